@@ -8,6 +8,11 @@ use hcddl::learn::calibrate::{self, Timer, check};
 use hcddl::learn::kernels::Isa;
 use std::time::Duration;
 
+/// That of the program.
+#[cfg(target_pointer_width = "64")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (mut models, mut seconds): (Option<Vec<String>>, f64) = (None, 0.4);
     let mut rest = std::env::args().skip(1);

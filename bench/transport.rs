@@ -19,6 +19,11 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 const ELEMENTS_MAX: usize = 26_214_400;
 const MIB: f64 = 1_048_576.0;
 
+/// That of the program.
+#[cfg(target_pointer_width = "64")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;

@@ -52,6 +52,11 @@ fn arguments() -> Result<Arguments, Box<dyn std::error::Error>> {
     Ok(result)
 }
 
+/// That of the program.
+#[cfg(target_pointer_width = "64")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments = arguments()?;
     println!("kernels: {}", Isa::best().name());

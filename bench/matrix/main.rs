@@ -14,6 +14,11 @@ use std::process::{Command, ExitCode};
 
 const CHILD: &str = "--child";
 
+/// That of the program.
+#[cfg(target_pointer_width = "64")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if let Some(at) = arguments.iter().position(|a| a == CHILD) {
