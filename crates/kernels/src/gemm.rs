@@ -181,9 +181,8 @@ impl Product<'_> {
                 let block = Block { i0, k0, height, depth, a, packed };
                 unsafe {
                     match WAY {
-                        SCATTERED => self.scattered::<L, M, V>(&block),
-                        ROW => self.row::<L, M, V>(&block),
-                        _ => self.panels::<L, M, V>(&block),
+                        ROW => self.columns::<L, 1, V, WAY>(&block),
+                        _ => self.columns::<L, M, V, WAY>(&block),
                     }
                 }
             }

@@ -31,7 +31,7 @@ fn by_definition(m: usize, n: usize, k: usize, a: View, b: View, c: &mut [f32], 
 
 #[test]
 fn every_shape_stride_and_instruction_set_gives_the_bits_of_the_definition() {
-    let sizes = [1, 2, 3, 5, 7, 12, 16, 17, 31, 33];
+    let sizes = [1, 2, 3, 5, 7, 9, 12, 16, 17, 31, 33];
     let mut shapes: Vec<(usize, usize, usize)> = vec![];
     for m in sizes {
         for n in sizes {
@@ -39,6 +39,8 @@ fn every_shape_stride_and_instruction_set_gives_the_bits_of_the_definition() {
         }
     }
     shapes.extend([(1, 10, 784), (32, 1, 1100), (1, 1, 513), (32, 128, 64), (7, 40, 1025), (25, 48, 512)]);
+    // Several runs of panels where k is short, read in place and copied.
+    shapes.extend([(14, 2100, 1), (14, 2100, 3), (20, 2100, 16)]);
     shapes.extend([(0, 3, 2), (3, 0, 2), (3, 2, 0)]);
     for (m, n, k) in shapes {
         let (a, b) = (random(m * k, 1), random(k * n, 2));

@@ -27,7 +27,7 @@ pub(super) trait Lanes: Copy {
     /// `a0 b0 a1 b1 ...`: the first halves of both, lane by lane, and the second halves.
     unsafe fn interleave(self, other: Self) -> (Self, Self);
 
-    /// Rows of values become columns that lie `to_stride` apart; both sides are 8 or 16.
+    /// Rows of values become columns that lie `to_stride` apart; both sides are 8 to 16.
     #[inline(always)]
     unsafe fn transpose(
         size: (usize, usize),

@@ -83,7 +83,7 @@ pub(super) unsafe fn strided<L: Lanes>(
                 } else if height == 1 {
                     let from = from(0);
                     (0..width).for_each(|c| *to.add(c * to_stride) = *from.add(c));
-                } else if height.is_multiple_of(8) && width.is_multiple_of(8) {
+                } else if height >= 8 && width >= 8 {
                     L::transpose((height, width), from, to, to_stride);
                 } else {
                     transpose_part::<L>((height, width), from, to, to_stride);

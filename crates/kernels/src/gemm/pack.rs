@@ -9,6 +9,10 @@ use std::cell::RefCell;
 /// Panels of B that are copied at once, so that more than one cache line is read of each row. Its rows often lie whole
 /// pages apart.
 pub(super) const PANELS: usize = 4;
+/// Where k is short they are more: so many values, 64 KiB.
+pub(super) const VALUES: usize = 16_384;
+/// Rows of B that span no more values stay in the first cache as they are: 16 KiB.
+pub(super) const NEAR: usize = 4096;
 
 /// Copies `depth` rows of `panels` panels of `V` vectors each, so that a panel is contiguous.
 #[inline(always)]

@@ -1,7 +1,7 @@
-//! The columns of a block, panel by panel, and how the right factor is read for that.
+//! The columns of a block, some panels at a time, and how the right factor is read for that.
 
-use super::tile::{Panel, tile, tile_rows};
-use super::{Block, K_BLOCK, M_BLOCK, Product, pack};
+use super::tile::{Panels, tile_rows, tiles};
+use super::{Block, K_BLOCK, M_BLOCK, Product, ROW, SCATTERED, pack};
 use crate::lanes::{LANES, Lanes};
 use crate::transpose;
 
@@ -9,167 +9,118 @@ use crate::transpose;
 const WIDE: usize = 4;
 
 impl Product<'_> {
-    /// All columns of a block of rows, where the rows of B start anywhere.
+    /// All columns of a block. The rows of a tile go through several panels before the next rows do: where k is short, writing C is
+    /// most of the work, and the processor fetches ahead along a few rows, not down a column.
     #[inline(always)]
-    pub(super) unsafe fn scattered<L: Lanes, const M: usize, const V: usize>(&self, block: &Block) {
-        let offsets = self.b.offsets.map(|offsets| offsets[block.k0..].as_ptr());
-        for j0 in (0..self.n).step_by(V * LANES) {
-            unsafe { self.panel::<L, M, V>(block, j0, V * LANES, (self.b.at(0, j0), 0), offsets) };
+    pub(super) unsafe fn columns<L: Lanes, const M: usize, const V: usize, const WAY: u8>(
+        &self,
+        block: &Block,
+    ) {
+        let mut j0 = 0;
+        if WAY == ROW {
+            // Several sums at a time hide how long each of them takes, and read longer pieces of B.
+            let panels = self.in_place(block, 0, self.n / (WIDE * LANES), WIDE * LANES);
+            unsafe { tiles::<L, 1, WIDE, false>(&panels, 0) };
+            j0 = panels.count * panels.width;
         }
-    }
-
-    /// All columns of one row. Several sums at a time hide how long each of them takes, and read longer pieces of B.
-    #[inline(always)]
-    pub(super) unsafe fn row<L: Lanes, const M: usize, const V: usize>(&self, block: &Block) {
-        let (mut j0, b) = (0, self.b);
+        let most = (pack::VALUES / (block.depth * V * LANES)).max(pack::PANELS);
         while j0 < self.n {
-            let from = (b.at(block.k0, j0), b.row_stride);
+            let width = (self.n - j0).min(V * LANES);
+            let mut panels = self.in_place(block, j0, ((self.n - j0) / (V * LANES)).clamp(1, most), width);
             unsafe {
-                if j0 + WIDE * LANES <= self.n {
-                    let (b, b_stride) = from;
-                    let (c, add) = (self.c.add(j0), self.add || block.k0 > 0);
-                    let panel = Panel { block, b, b_stride, offsets: None, c, add };
-                    self.tile::<L, 1, WIDE>(&panel, 0, WIDE * LANES);
-                    j0 += WIDE * LANES;
-                } else {
-                    self.panel::<L, M, V>(block, j0, V * LANES, from, None);
-                    j0 += V * LANES;
+                if self.copy::<L, M, V, WAY>(&panels, j0) {
+                    panels.b = block.packed.add(M_BLOCK * K_BLOCK);
+                    (panels.b_stride, panels.b_step) = (width.next_multiple_of(LANES), width * block.depth);
+                    panels.offsets = &[];
+                }
+                match (V == 2 && width > LANES, WAY == SCATTERED && !panels.offsets.is_empty()) {
+                    (true, true) => rows::<L, M, 2, true>(&panels),
+                    (true, false) => rows::<L, M, 2, false>(&panels),
+                    (false, true) => rows::<L, M, 1, true>(&panels),
+                    (false, false) => rows::<L, M, 1, false>(&panels),
                 }
             }
+            j0 += panels.count * width;
         }
     }
 
-    /// All columns of a block of rows. Panels of B are copied if that pays, some at a time; they stay in the second cache,
-    /// as the block of A does.
+    /// Panels from column `j0` on, where B has them.
     #[inline(always)]
-    pub(super) unsafe fn panels<L: Lanes, const M: usize, const V: usize>(&self, block: &Block) {
-        let Block { k0, height, depth, .. } = *block;
-        let (b, panel) = (self.b, V * LANES);
-        let packed = block.packed.wrapping_add(M_BLOCK * K_BLOCK);
-        let copy = b.column_stride == 1 && b.row_stride > panel && height > M;
-        let group = if copy { pack::PANELS * panel } else { panel };
-        for g0 in (0..self.n).step_by(group) {
-            let end = self.n.min(g0 + group);
-            if copy {
-                let from = b.at(k0, g0);
-                unsafe { pack::panels::<L, V>(from, b.row_stride, depth, (end - g0) / panel, packed) };
-            }
-            for j0 in (g0..end).step_by(panel) {
-                let width = panel.min(end - j0);
-                unsafe {
-                    if copy && width == panel {
-                        let from = packed.add((j0 - g0) * depth).cast_const();
-                        self.whole::<L, M, V>(block, j0, width, (from, width), None);
-                        continue;
-                    }
-                    let (first, stride) = (b.at(k0, j0), width.next_multiple_of(LANES));
-                    match b.offsets {
+    fn in_place<'a>(&'a self, block: &'a Block, j0: usize, count: usize, width: usize) -> Panels<'a> {
+        let scattered = self.b.offsets.filter(|_| self.b.column_stride == 1);
+        Panels {
+            block,
+            count,
+            width,
+            b: self.b.at(block.k0, j0),
+            b_stride: self.b.row_stride,
+            b_step: width,
+            offsets: scattered.map_or(&[], |offsets| &offsets[block.k0..]),
+            c: self.c.wrapping_add(block.i0 * self.n + j0),
+            c_stride: self.n,
+            add: self.add || block.k0 > 0,
+        }
+    }
+
+    /// Copies panels behind the block of A if that is needed or pays, and says whether it did.
+    #[inline(always)]
+    unsafe fn copy<L: Lanes, const M: usize, const V: usize, const WAY: u8>(
+        &self,
+        panels: &Panels,
+        j0: usize,
+    ) -> bool {
+        let Panels { block, count, width, b, b_stride, offsets, .. } = *panels;
+        let (depth, to) = (block.depth, block.packed.wrapping_add(M_BLOCK * K_BLOCK));
+        unsafe {
+            if WAY == super::PANELS && self.b.column_stride != 1 {
+                for j in (0..count).map(|panel| panel * width) {
+                    let (to, stride) = (to.add(j * depth), width.next_multiple_of(LANES));
+                    match self.b.offsets {
                         Some(offsets) => {
-                            let column = |j: usize| first.add(offsets[j0 + j] as usize);
-                            transpose::strided::<L>(width, depth, column, packed, stride);
-                        }
-                        None if b.column_stride != 1 => {
-                            let column = |j: usize| first.add(j * b.column_stride);
-                            transpose::strided::<L>(width, depth, column, packed, stride);
+                            let column = |c: usize| b.add(offsets[j0 + j + c] as usize);
+                            transpose::strided::<L>(width, depth, column, to, stride);
                         }
                         None => {
-                            self.panel::<L, M, V>(block, j0, width, (first, b.row_stride), None);
-                            continue;
+                            let column = |c: usize| b.add((j + c) * self.b.column_stride);
+                            transpose::strided::<L>(width, depth, column, to, stride);
                         }
                     }
-                    self.whole::<L, M, V>(block, j0, width, (packed, stride), None);
                 }
-            }
-        }
-    }
-
-    /// The columns from j0 on, at most `width`; B is read from there, with this distance of its rows. What does not fill
-    /// vectors is copied first: masks would take registers from the sums.
-    #[inline(always)]
-    unsafe fn panel<L: Lanes, const M: usize, const V: usize>(
-        &self,
-        block: &Block,
-        j0: usize,
-        width: usize,
-        (b, b_stride): (*const f32, usize),
-        offsets: Option<*const u32>,
-    ) {
-        let width = width.min(self.n - j0);
-        if width.is_multiple_of(LANES) {
-            return unsafe { self.whole::<L, M, V>(block, j0, width, (b, b_stride), offsets) };
-        }
-        let to = block.packed.wrapping_add(M_BLOCK * K_BLOCK);
-        unsafe {
-            match offsets {
-                Some(offsets) => pack::part::<L>(|p| b.add(*offsets.add(p) as usize), block.depth, width, to),
-                None => pack::part::<L>(|p| b.add(p * b_stride), block.depth, width, to),
-            }
-            let stride = width.next_multiple_of(LANES);
-            self.whole::<L, M, V>(block, j0, width, (to, stride), None);
-        }
-    }
-
-    /// As [`Self::panel`], where whole vectors can be read.
-    #[inline(always)]
-    unsafe fn whole<L: Lanes, const M: usize, const V: usize>(
-        &self,
-        block: &Block,
-        j0: usize,
-        width: usize,
-        (b, b_stride): (*const f32, usize),
-        offsets: Option<*const u32>,
-    ) {
-        unsafe {
-            let c = self.c.add(block.i0 * self.n + j0);
-            let panel = Panel { block, b, b_stride, offsets, c, add: self.add || block.k0 > 0 };
-            if V == 2 && width > LANES {
-                self.rows::<L, M, 2>(&panel, width);
+            } else if !width.is_multiple_of(LANES) {
+                // Masks would take registers from the sums.
+                let start = |p: usize| if WAY == SCATTERED { offsets[p] as usize } else { p * b_stride };
+                pack::part::<L>(|p| b.add(start(p)), depth, width, to);
+            } else if width == V * LANES
+                && b_stride > width
+                && block.height > M
+                && depth * b_stride > pack::NEAR
+            {
+                pack::panels::<L, V>(b, b_stride, depth, count, to);
             } else {
-                self.rows::<L, M, 1>(&panel, width);
+                return false;
             }
         }
+        true
     }
+}
 
-    /// All rows of a panel of columns.
-    #[inline(always)]
-    unsafe fn rows<L: Lanes, const M: usize, const V: usize>(&self, panel: &Panel, width: usize) {
-        let mut i = 0;
-        while i < panel.block.height {
-            unsafe {
-                i += match tile_rows::<M>(panel.block.height - i) {
-                    12 => self.tile::<L, 12, V>(panel, i, width),
-                    8 => self.tile::<L, 8, V>(panel, i, width),
-                    6 => self.tile::<L, 6, V>(panel, i, width),
-                    4 => self.tile::<L, 4, V>(panel, i, width),
-                    3 => self.tile::<L, 3, V>(panel, i, width),
-                    2 => self.tile::<L, 2, V>(panel, i, width),
-                    _ => self.tile::<L, 1, V>(panel, i, width),
-                };
-            }
-        }
-    }
-
-    /// R rows from row i; returns R.
-    #[inline(always)]
-    unsafe fn tile<L: Lanes, const R: usize, const V: usize>(
-        &self,
-        panel: &Panel,
-        i: usize,
-        width: usize,
-    ) -> usize {
-        let (a, stride, step) = match panel.block.a {
-            Some((a, stride, step)) => (a.wrapping_add(i * stride), stride, step),
-            None => (panel.block.packed.wrapping_add(i * panel.block.depth).cast_const(), 1, R),
-        };
+/// All rows of panels.
+#[inline(always)]
+unsafe fn rows<L: Lanes, const M: usize, const V: usize, const APART: bool>(panels: &Panels) {
+    let mut i = 0;
+    while i < panels.block.height {
+        let rows = tile_rows::<M>(panels.block.height - i);
         unsafe {
-            let c = panel.c.add(i * self.n);
-            match (width == V * LANES, panel.offsets.is_some()) {
-                (true, false) => tile::<L, R, V, false, false>(panel, a, stride, step, c, self.n, width),
-                (false, false) => tile::<L, R, V, true, false>(panel, a, stride, step, c, self.n, width),
-                (true, true) => tile::<L, R, V, false, true>(panel, a, stride, step, c, self.n, width),
-                (false, true) => tile::<L, R, V, true, true>(panel, a, stride, step, c, self.n, width),
+            match rows {
+                12 if M >= 12 => tiles::<L, 12, V, APART>(panels, i),
+                8 if M >= 8 => tiles::<L, 8, V, APART>(panels, i),
+                6 if M >= 6 => tiles::<L, 6, V, APART>(panels, i),
+                4 if M >= 4 => tiles::<L, 4, V, APART>(panels, i),
+                3 if M >= 3 => tiles::<L, 3, V, APART>(panels, i),
+                2 if M >= 2 => tiles::<L, 2, V, APART>(panels, i),
+                _ => tiles::<L, 1, V, APART>(panels, i),
             }
         }
-        R
+        i += rows;
     }
 }

@@ -20,42 +20,59 @@ pub(super) fn tile_rows<const M: usize>(left: usize) -> usize {
     }
 }
 
-/// A block with up to two vectors of columns.
-pub(super) struct Panel<'a> {
+/// Panels of a block side by side; only one if its last vector is not full.
+pub(super) struct Panels<'a> {
     pub(super) block: &'a Block,
+    pub(super) count: usize,
+    /// Columns of each.
+    pub(super) width: usize,
+    /// Start of the first one in B, distance of its rows, and from one panel to the next.
     pub(super) b: *const f32,
     pub(super) b_stride: usize,
-    /// Where its rows start, instead of the stride.
-    pub(super) offsets: Option<*const u32>,
+    pub(super) b_step: usize,
+    /// Where rows start, if they are scattered.
+    pub(super) offsets: &'a [u32],
     pub(super) c: *mut f32,
+    pub(super) c_stride: usize,
     pub(super) add: bool,
 }
 
-/// R x (V vectors) results in registers; `PART`: the last vector is not full; `SCATTERED`: the rows of B have offsets.
+/// R rows from row i, of all panels; `SCATTERED`: the rows of B have offsets.
 #[inline(always)]
-pub(super) unsafe fn tile<
-    L: Lanes,
-    const R: usize,
-    const V: usize,
-    const PART: bool,
-    const SCATTERED: bool,
->(
-    panel: &Panel,
-    mut a: *const f32,
-    a_stride: usize,
-    a_step: usize,
-    c: *mut f32,
-    c_stride: usize,
-    width: usize,
+pub(super) unsafe fn tiles<L: Lanes, const R: usize, const V: usize, const SCATTERED: bool>(
+    panels: &Panels,
+    i: usize,
 ) {
+    let Panels { block, count, width, b, b_step, .. } = *panels;
+    let a = match block.a {
+        Some((a, stride, step)) => (a.wrapping_add(i * stride), stride, step),
+        None => (block.packed.wrapping_add(i * block.depth).cast_const(), 1, R),
+    };
     unsafe {
-        let mask = L::mask(width - (V - 1) * LANES);
+        let c = panels.c.add(i * panels.c_stride);
+        if !SCATTERED && width < V * LANES {
+            return store::<L, R, V, true>(panels, sums::<L, R, V, false>(panels, a, b), c);
+        }
+        for panel in 0..count {
+            let sums = sums::<L, R, V, SCATTERED>(panels, a, b.add(panel * b_step));
+            store::<L, R, V, false>(panels, sums, c.add(panel * V * LANES));
+        }
+    }
+}
+
+/// R x (V vectors) results in registers. A is given by its start and the distances of its rows and of its columns.
+#[inline(always)]
+unsafe fn sums<L: Lanes, const R: usize, const V: usize, const SCATTERED: bool>(
+    panels: &Panels,
+    (mut a, a_stride, a_step): (*const f32, usize, usize),
+    first: *const f32,
+) -> [[L; V]; R] {
+    unsafe {
         let mut sums = [[L::splat(0.0); V]; R];
-        let mut b = panel.b;
-        let mut offsets = panel.offsets.unwrap_or(std::ptr::null());
-        for _ in 0..panel.block.depth {
+        let (mut b, mut offsets) = (first, panels.offsets.as_ptr());
+        for _ in 0..panels.block.depth {
             if SCATTERED {
-                b = panel.b.add(*offsets as usize);
+                b = first.add(*offsets as usize);
                 offsets = offsets.add(1);
             }
             let mut row = [L::splat(0.0); V];
@@ -70,9 +87,23 @@ pub(super) unsafe fn tile<
             }
             a = a.wrapping_add(a_step);
             if !SCATTERED {
-                b = b.wrapping_add(panel.b_stride);
+                b = b.wrapping_add(panels.b_stride);
             }
         }
+        sums
+    }
+}
+
+/// Writes them to C, or adds them; `PART`: the last vector is not full.
+#[inline(always)]
+unsafe fn store<L: Lanes, const R: usize, const V: usize, const PART: bool>(
+    panels: &Panels,
+    sums: [[L; V]; R],
+    c: *mut f32,
+) {
+    let Panels { width, c_stride, add, .. } = *panels;
+    unsafe {
+        let mask = L::mask(width - (V - 1) * LANES);
         // Of the last vectors, if they are not full. They go through memory: where rows are no constants the sums would not
         // stay in registers.
         let mut last = [[0f32; LANES]; R];
@@ -80,10 +111,10 @@ pub(super) unsafe fn tile<
             for v in 0..V {
                 let to = c.add(r * c_stride + v * LANES);
                 if PART && v == V - 1 {
-                    let sum = if panel.add { L::load_part(to, mask).add(sums[r][v]) } else { sums[r][v] };
+                    let sum = if add { L::load_part(to, mask).add(sums[r][v]) } else { sums[r][v] };
                     sum.store(last[r].as_mut_ptr());
                 } else {
-                    let sum = if panel.add { L::load(to).add(sums[r][v]) } else { sums[r][v] };
+                    let sum = if add { L::load(to).add(sums[r][v]) } else { sums[r][v] };
                     sum.store(to);
                 }
             }

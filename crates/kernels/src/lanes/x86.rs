@@ -210,7 +210,7 @@ impl Lanes for Pair {
         };
         (both(self.0, other.0), both(self.1, other.1))
     }
-    /// In blocks of eight, whose rows fit the registers.
+    /// In blocks of eight, whose rows fit the registers; the second one of a side below 16 overlaps the first.
     #[inline(always)]
     unsafe fn transpose(
         (height, width): (usize, usize),
@@ -220,6 +220,7 @@ impl Lanes for Pair {
     ) {
         for i in (0..height).step_by(8) {
             for j in (0..width).step_by(8) {
+                let (i, j) = (i.min(height - 8), j.min(width - 8));
                 unsafe { eight(|r| row(i + r).add(j), to.add(j * to_stride + i), to_stride) };
             }
         }
