@@ -58,6 +58,13 @@ impl Moments {
     }
 }
 
+#[inline(always)]
+fn affine(x: &[f32], y: &mut [f32], [mean, factor, shift]: [f32; 3]) {
+    for (y, x) in y.iter_mut().zip(x) {
+        *y = (x - mean).mul_add(factor, shift);
+    }
+}
+
 multiversion! {
     /// The moments of slices.
     pub fn moments(x: &[f32], planes: Planes) -> Moments {
@@ -76,8 +83,31 @@ multiversion! {
     /// y = (x - mean) factor + shift.
     pub fn shift_and_scale(x: &[f32], y: &mut [f32], planes: Planes, mean: f32, factor: f32, shift: f32) {
         for (x, y) in planes.of(x).zip(planes.of_mut(y)) {
-            for (y, x) in y.iter_mut().zip(x) {
-                *y = (x - mean).mul_add(factor, shift);
+            affine(x, y, [mean, factor, shift]);
+        }
+    }
+
+    /// As [`shift_and_scale`] for all channels of a row `[channels, pixels]`, each with its mean, factor and shift.
+    pub fn shift_and_scale_channels(x: &[f32], y: &mut [f32], pixels: usize, channels: &[[f32; 3]]) {
+        for (c, channel) in channels.iter().enumerate() {
+            affine(&x[c * pixels..][..pixels], &mut y[c * pixels..][..pixels], *channel);
+        }
+    }
+
+    /// A row `[channels, pixels]` normalised by groups of channels, times `scale` plus `shift`; `kept` gets each group's mean and variance.
+    pub fn group_norm(x: &[f32], y: &mut [f32], scale: &[f32], shift: &[f32], kept: &mut [[f32; 2]]) {
+        let (pixels, channels) = (x.len() / scale.len(), scale.len() / kept.len());
+        let len = channels * pixels;
+        let mean_of = |sum: f32| (f64::from(sum) / len as f64) as f32;
+        // All moments first: the divisions of small groups then overlap.
+        for (x, kept) in x.chunks_exact(len).zip(&mut *kept) {
+            let mean = mean_of(reduce::sum(x));
+            *kept = [mean, mean_of(reduce::sums(x, x, |x, _| [(x - mean) * (x - mean)])[0])];
+        }
+        for (group, &[mean, variance]) in kept.iter().enumerate() {
+            let precision = Moments { mean, variance }.precision();
+            for c in group * channels..(group + 1) * channels {
+                affine(&x[c * pixels..][..pixels], &mut y[c * pixels..][..pixels], [mean, precision * scale[c], shift[c]]);
             }
         }
     }

@@ -49,6 +49,7 @@ impl Window {
     }
 
     /// Along one axis, the pixels of window number `place` that lie inside of the image.
+    #[inline]
     #[must_use]
     pub fn pixels(&self, place: usize, side: usize) -> Range<usize> {
         let start = place * self.stride;

@@ -53,20 +53,14 @@ impl BatchNorm {
         pass.training.is_some() || self.statistics == Statistics::Batch
     }
 
-    /// The outputs of some rows; `moments` is asked for those of each channel in order.
-    fn normalise(
-        &self,
-        isa: Isa,
-        params: &[f32],
-        x: &[f32],
-        y: &mut [f32],
-        mut moments: impl FnMut(usize) -> Moments,
-    ) {
+    /// The forward pass channel by channel, each while the cache still has it from taking its moments.
+    fn by_channels(&self, isa: Isa, params: &[f32], Forward { x, y, kept, .. }: Forward<'_>) {
         let (scale, shift) = params.split_at(self.channels);
         for c in 0..self.channels {
-            let (planes, moments) = (self.planes(c), moments(c));
-            let factor = moments.precision() * scale[c];
-            norm::shift_and_scale(isa, x, y, planes, moments.mean, factor, shift[c]);
+            let planes = self.planes(c);
+            let moments = norm::moments(isa, x, planes);
+            (kept[c], kept[self.channels + c]) = (moments.mean, moments.variance);
+            norm::shift_and_scale(isa, x, y, planes, moments.mean, moments.precision() * scale[c], shift[c]);
             if self.pixels >= SHORT {
                 planes.of_mut(y).for_each(|plane| self.activation.forward(isa, plane));
             }
@@ -74,6 +68,28 @@ impl BatchNorm {
         if self.pixels < SHORT {
             self.activation.forward(isa, y);
         }
+    }
+
+    /// The outputs of some rows in the order of memory, where each channel's mean, factor and shift are known.
+    fn by_rows(&self, isa: Isa, channels: &[[f32; 3]], x: &[f32], y: &mut [f32]) {
+        for (x, y) in x.chunks_exact(self.input_len()).zip(y.chunks_exact_mut(self.input_len())) {
+            norm::shift_and_scale_channels(isa, x, y, self.pixels, channels);
+            self.activation.forward(isa, y);
+        }
+    }
+
+    /// Keeps the moments of all channels; a thread takes some channels over all rows.
+    fn measure_shared(&self, pass: Pass, x: &[f32], kept: &mut [f32]) {
+        let (mut means, mut variances) = kept.split_at_mut(self.channels);
+        let parts = share::ranges(self.channels, pass).map(|channels| {
+            (channels.clone(), cut(&mut means, channels.len()), cut(&mut variances, channels.len()))
+        });
+        share::each(parts, |(channels, means, variances)| {
+            for ((c, to_mean), to_variance) in channels.zip(means).zip(variances) {
+                Moments { mean: *to_mean, variance: *to_variance } =
+                    norm::moments(pass.isa, x, self.planes(c));
+            }
+        });
     }
 
     /// The gradients of a channel's scale and shift, and the factors that its dx is combined with.
@@ -184,6 +200,10 @@ impl Layer for BatchNorm {
         2 * self.channels
     }
 
+    fn evaluates_rows_apart(&self) -> bool {
+        self.statistics == Statistics::Aggregated
+    }
+
     fn forward_flops(&self) -> f64 {
         self.input_len() as f64 * (7.0 + self.activation.flops())
     }
@@ -202,36 +222,26 @@ impl Layer for BatchNorm {
     }
 
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
-        let Forward { x, mut y, kept, .. } = io;
-        let (mut means, mut variances) = kept.split_at_mut(self.channels);
-        let measure = |c: usize| match self.by_itself(pass) {
-            true => norm::moments(pass.isa, x, self.planes(c)),
-            false => self.kept_moments(&params[2 * self.channels..], c),
-        };
-        if !share::pays(pass, self.forward_flops() * pass.rows() as f64) {
-            return self.normalise(pass.isa, params, x, y, |c| {
-                let moments = measure(c);
-                (means[c], variances[c]) = (moments.mean, moments.variance);
-                moments
-            });
+        let is_shared = share::pays(pass, self.forward_flops() * pass.rows() as f64);
+        match (self.by_itself(pass), is_shared) {
+            (true, false) => return self.by_channels(pass.isa, params, io),
+            (true, true) => self.measure_shared(pass, io.x, io.kept),
+            (false, _) => io.kept[..2 * self.channels].copy_from_slice(&params[2 * self.channels..]),
         }
-        // A thread takes some channels' moments over all rows, then the outputs of some rows.
-        let parts = share::ranges(self.channels, pass).map(|channels| {
-            (channels.clone(), cut(&mut means, channels.len()), cut(&mut variances, channels.len()))
-        });
-        share::each(parts, |(channels, means, variances)| {
-            for ((c, to_mean), to_variance) in channels.zip(means).zip(variances) {
-                Moments { mean: *to_mean, variance: *to_variance } = measure(c);
-            }
-        });
-        let kept = &*kept;
+        let Forward { x, mut y, kept, scratch } = io;
+        let channels = &mut scratch.as_chunks_mut().0[..self.channels];
+        for (c, channel) in channels.iter_mut().enumerate() {
+            let moments = self.kept_moments(kept, c);
+            *channel = [moments.mean, moments.precision() * params[c], params[self.channels + c]];
+        }
+        if !is_shared {
+            return self.by_rows(pass.isa, channels, x, y);
+        }
         let parts = share::ranges(pass.rows(), pass).map(|rows| {
             let own = rows.start * self.input_len()..rows.end * self.input_len();
             (&x[own.clone()], cut(&mut y, own.len()))
         });
-        share::each(parts, |(x, y)| {
-            self.normalise(pass.isa, params, x, y, |c| self.kept_moments(kept, c));
-        });
+        share::each(parts, |(x, y)| self.by_rows(pass.isa, channels, x, y));
     }
 
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>) {

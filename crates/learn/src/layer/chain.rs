@@ -1,6 +1,6 @@
 //! Layers one after another; itself a layer.
 
-use super::{Backward, Forward, Layer, Pass, Tensor, share};
+use super::{Backward, Composite, Forward, Infer, Layer, Pass, Tensor, infer, share};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use std::borrow::Cow;
@@ -18,6 +18,8 @@ pub struct Chain {
     params_len: usize,
     /// Layers that stood before it in the chain that it was taken from: it keeps the random numbers of its own.
     before: usize,
+    /// See [`Composite::rows_at_a_time`].
+    at_a_time: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -27,6 +29,12 @@ struct Place {
     name: String,
     /// Its own part of the parameters.
     params: Range<usize>,
+}
+
+fn at_a_time(places: &[Place]) -> Option<usize> {
+    let widest = places.iter().map(|place| place.layer.output_len()).max()?;
+    let rows = infer::rows_at_a_time(places.last()?.params.end, widest);
+    places.iter().all(|place| place.layer.evaluates_rows_apart()).then_some(rows)
 }
 
 impl Chain {
@@ -48,7 +56,8 @@ impl Chain {
             params_len += layer.tensors().iter().map(Tensor::len).sum::<usize>();
             Place { name, params: start..params_len, layer }
         });
-        Self { places: places.collect(), params_len, before: 0 }
+        let places: Vec<Place> = places.collect();
+        Self { at_a_time: at_a_time(&places), places, params_len, before: 0 }
     }
 
     /// Takes the layers from `at` on out, as a chain of their own; this one keeps those before.
@@ -65,7 +74,8 @@ impl Chain {
         }
         let params_len = self.params_len - start;
         self.params_len = start;
-        Self { places, params_len, before: self.before + at }
+        self.at_a_time = at_a_time(&self.places);
+        Self { at_a_time: at_a_time(&places), places, params_len, before: self.before + at }
     }
 
     /// The same pass with random numbers of its own for this layer.
@@ -162,6 +172,10 @@ impl Layer for Chain {
         self.places[self.places.len() - 1].layer.output_len()
     }
 
+    fn as_composite(&self) -> Option<&dyn Composite> {
+        Some(self)
+    }
+
     fn batch_min(&self) -> usize {
         self.places.iter().map(|place| place.layer.batch_min()).max().unwrap_or(1)
     }
@@ -238,5 +252,30 @@ impl Layer for Chain {
         let (odd, scratch) = scratch.split_at_mut(widest);
         let mut deltas = Deltas { gradients: [even, odd], scratch };
         self.back(0, pass, params, Back { x, y, dy, dx, kept, gradient }, &mut deltas);
+    }
+}
+
+impl Composite for Chain {
+    fn rows_at_a_time(&self) -> Option<usize> {
+        self.at_a_time
+    }
+
+    fn infer_len(&self, pass: Pass) -> usize {
+        let mut inner = 0;
+        self.walk(pass, |layer, pass, _| inner = inner.max(infer::scratch_len(layer, pass)));
+        2 * infer::whole_lines(self.widest(pass)) + inner
+    }
+
+    fn infer(&self, mut pass: Pass, params: &[f32], io: Infer<'_>) {
+        let widest = infer::whole_lines(self.widest(pass));
+        let (mut from, scratch) = io.scratch.split_at_mut(widest);
+        let (mut to, scratch) = scratch.split_at_mut(widest);
+        for (i, Place { layer, params: own, .. }) in self.places.iter().enumerate() {
+            let (after, is_last) = (layer.after(pass), i + 1 == self.places.len());
+            let x = if i == 0 { io.x } else { &from[..layer.input_len() * pass.rows()] };
+            let y = if is_last { &mut *io.y } else { &mut to[..layer.output_len() * after.rows()] };
+            infer::run(layer.as_ref(), pass, &params[own.clone()], Infer { x, y, scratch });
+            (from, to, pass) = (to, from, after);
+        }
     }
 }

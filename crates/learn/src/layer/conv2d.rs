@@ -117,6 +117,13 @@ impl Conv2d {
         fit.min(batch).max(1)
     }
 
+    /// The same in a forward pass, whose bits do not depend on it. An evaluation comes a few samples at a time (`infer`), and to
+    /// transpose fewer than a vector holds costs more than it saves where one sample fills panels.
+    fn forward_at_a_time(&self, pass: Pass) -> usize {
+        let samples = self.together(pass.rows());
+        if pass.training.is_none() && samples < 16 && self.pixels() >= 32 { 1 } else { samples }
+    }
+
     /// Whether so many samples side by side make a small product.
     fn is_small(&self, samples: usize) -> bool {
         samples == 1 && self.weights() * self.pixels() < LARGE_PRODUCT
@@ -370,7 +377,7 @@ impl Layer for Conv2d {
             self.depthwise().forward(pass.isa, params, x, y, scratch);
             return self.activation.forward(pass.isa, y);
         }
-        let (samples, offsets) = (self.together(pass.rows()), self.offsets());
+        let (samples, offsets) = (self.forward_at_a_time(pass), self.offsets());
         let batches = x.chunks(samples * self.input_len()).zip(y.chunks_mut(samples * self.output_len()));
         for (x, y) in batches {
             self.forward_together(pass.isa, params, &offsets, (x, y), scratch);

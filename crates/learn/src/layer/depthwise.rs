@@ -7,7 +7,7 @@ use hcddl_kernels::{Isa, Window, elementwise, multiversion, transpose_strided};
 /// Samples side by side: the lanes of a vector.
 const SIDE: usize = 16;
 
-/// Filter f sees channel f channels / filters. Works plane after plane, on the same plane of 16 samples side by side
+/// Filter f sees channel f channels / filters. The backward pass works plane after plane, on the same plane of 16 samples side by side
 /// (the sample is the fastest index; missing samples are zeros): so rows may be short and strided.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Depthwise {
@@ -29,22 +29,35 @@ impl Depthwise {
         SIDE * (2 * inputs + outputs + taps)
     }
 
-    /// All of y, without the activation.
+    /// All of y, without the activation. Nothing is summed over samples here, so any 16 planes that follow each other go side by
+    /// side, each with its own filter: a single sample fills the lanes too, and memory is read in order.
     pub(super) fn forward(&self, isa: Isa, params: &[f32], x: &[f32], y: &mut [f32], scratch: &mut [f32]) {
         let (inputs, outputs, taps) = self.sizes();
-        let (x_len, y_len) = (self.channels * inputs, self.filters * outputs);
         let (weight, bias) = params.split_at(self.filters * taps);
-        let (from, to) = scratch.split_at_mut(SIDE * inputs);
-        let to = &mut to[..SIDE * outputs];
-        for (x, y) in x.chunks(SIDE * x_len).zip(y.chunks_mut(SIDE * y_len)) {
-            let samples = x.len() / x_len;
-            for filter in 0..self.filters {
-                let channel = filter * self.channels / self.filters;
-                gather(isa, samples, &x[channel * inputs..], (inputs, x_len), from);
-                let bias = if self.bias { bias[filter] } else { 0.0 };
-                forward_plane(isa, self.window, from, &weight[filter * taps..], bias, to);
-                let y = (&mut y[filter * outputs..], y_len);
-                transpose_strided(isa, (outputs, samples), (to, SIDE), y);
+        let (from, rest) = scratch.split_at_mut(SIDE * inputs);
+        let (to, rest) = rest.split_at_mut(SIDE * outputs);
+        let weights = &mut rest.as_chunks_mut::<SIDE>().0[..taps];
+        let per_channel = self.filters / self.channels;
+        let parts = x.chunks(SIDE * inputs).zip(y.chunks_mut(SIDE * per_channel * outputs));
+        for (part, (x, y)) in parts.enumerate() {
+            let (planes, first) = (x.len() / inputs, part * SIDE % self.channels);
+            gather(isa, planes, x, (inputs, inputs), from);
+            for own in 0..per_channel {
+                let filter = |lane: usize| (first + lane) % self.channels * per_channel + own;
+                if first + SIDE <= self.channels {
+                    let filters = &weight[filter(0) * taps..];
+                    gather(isa, SIDE, filters, (taps, per_channel * taps), weights.as_flattened_mut());
+                } else {
+                    for lane in 0..SIDE {
+                        let taps = weights.iter_mut().zip(&weight[filter(lane) * taps..]);
+                        taps.for_each(|(lanes, weight)| lanes[lane] = *weight);
+                    }
+                }
+                let bias =
+                    if self.bias { std::array::from_fn(|lane| bias[filter(lane)]) } else { [0.0; SIDE] };
+                forward_planes(isa, self.window, from, weights, &bias, to);
+                let y = (&mut y[own * outputs..], per_channel * outputs);
+                transpose_strided(isa, (outputs, planes), (to, SIDE), y);
             }
         }
     }
@@ -94,26 +107,26 @@ impl Depthwise {
     }
 }
 
-/// One plane of each sample, side by side.
-fn gather(isa: Isa, samples: usize, from: &[f32], (len, stride): (usize, usize), to: &mut [f32]) {
-    if samples < SIDE {
+/// Planes that lie a stride apart, side by side.
+fn gather(isa: Isa, planes: usize, from: &[f32], (len, stride): (usize, usize), to: &mut [f32]) {
+    if planes < SIDE {
         to.fill(0.0);
     }
-    transpose_strided(isa, (samples, len), (from, stride), (to, SIDE));
+    transpose_strided(isa, (planes, len), (from, stride), (to, SIDE));
 }
 
 /// sum = factor x + sum in each lane.
 #[inline(always)]
-fn add_product(sum: &mut [f32; SIDE], factor: f32, x: &[f32; SIDE]) {
+fn add_product(sum: &mut [f32; SIDE], factor: &[f32; SIDE], x: &[f32; SIDE]) {
     for l in 0..SIDE {
-        sum[l] = factor.mul_add(x[l], sum[l]);
+        sum[l] = factor[l].mul_add(x[l], sum[l]);
     }
 }
 
 // Rows of three pixels, which are most of those of a 3x3 window, are unrolled.
 multiversion! {
     /// y = bias, then pixel after pixel of the window y = w x + y.
-    fn forward_plane(window: Window, x: &[f32], weight: &[f32], bias: f32, y: &mut [f32]) {
+    fn forward_planes(window: Window, x: &[f32], weight: &[[f32; SIDE]], bias: &[f32; SIDE], y: &mut [f32]) {
         let (x, y) = (x.as_chunks::<SIDE>().0, y.as_chunks_mut::<SIDE>().0);
         let (rows, columns) = window.places();
         for row in 0..rows {
@@ -122,18 +135,18 @@ multiversion! {
             for column in 0..columns {
                 let inside = window.pixels(column, window.width);
                 let kx = inside.start + window.padding - column * window.stride;
-                let mut sum = [bias; SIDE];
+                let mut sum = *bias;
                 for (line, ky) in lines.clone().zip(ky..) {
                     let x = &x[line * window.width..][inside.clone()];
                     let weight = &weight[ky * window.size + kx..];
                     if let ([a, b, c], [u, v, w, ..]) = (x, weight) {
-                        add_product(&mut sum, *u, a);
-                        add_product(&mut sum, *v, b);
-                        add_product(&mut sum, *w, c);
+                        add_product(&mut sum, u, a);
+                        add_product(&mut sum, v, b);
+                        add_product(&mut sum, w, c);
                         continue;
                     }
                     for (x, weight) in x.iter().zip(weight) {
-                        add_product(&mut sum, *weight, x);
+                        add_product(&mut sum, weight, x);
                     }
                 }
                 y[row * columns + column] = sum;
@@ -156,13 +169,13 @@ multiversion! {
                     let dx = &mut dx[line * window.width..][inside.clone()];
                     let weight = &weight[ky * window.size + kx..];
                     if let ([a, b, c], [u, v, w, ..]) = (&mut *dx, weight) {
-                        add_product(a, *u, &dy);
-                        add_product(b, *v, &dy);
-                        add_product(c, *w, &dy);
+                        add_product(a, &[*u; SIDE], &dy);
+                        add_product(b, &[*v; SIDE], &dy);
+                        add_product(c, &[*w; SIDE], &dy);
                         continue;
                     }
                     for (dx, weight) in dx.iter_mut().zip(weight) {
-                        add_product(dx, *weight, &dy);
+                        add_product(dx, &[*weight; SIDE], &dy);
                     }
                 }
             }
@@ -185,10 +198,15 @@ multiversion! {
                 let dy = dy[row * columns + column];
                 for (line, ky) in lines.clone().zip(ky..) {
                     let x = &x[line * window.width..][inside.clone()];
-                    for (sum, x) in sums[ky * window.size + kx..].iter_mut().zip(x) {
-                        for l in 0..SIDE {
-                            sum[l] = x[l].mul_add(dy[l], sum[l]);
-                        }
+                    let sums = &mut sums[ky * window.size + kx..];
+                    if let ([a, b, c], [u, v, w, ..]) = (x, &mut *sums) {
+                        add_product(u, a, &dy);
+                        add_product(v, b, &dy);
+                        add_product(w, c, &dy);
+                        continue;
+                    }
+                    for (sum, x) in sums.iter_mut().zip(x) {
+                        add_product(sum, x, &dy);
                     }
                 }
             }

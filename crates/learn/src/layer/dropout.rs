@@ -30,6 +30,10 @@ impl Layer for Dropout {
         self.len
     }
 
+    fn evaluates_rows_apart(&self) -> bool {
+        true
+    }
+
     fn forward_flops(&self) -> f64 {
         self.len as f64
     }

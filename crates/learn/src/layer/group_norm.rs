@@ -108,25 +108,16 @@ impl Layer for GroupNorm {
             pass.rows() * self.input_len(),
         );
         all.push(count::rows(Operation::new(Kind::GroupNorm, size, 1).near(2 * values)));
-        count::activation(self.activation, self.group_len(), pass.rows() * self.groups, all);
+        count::activation(self.activation, self.input_len(), pass.rows(), all);
         count::activation_backward(self.activation, values, all);
         all.push(count::rows(Operation::new(Kind::GroupNormBackward, size, 1).far(values).near(2 * values)));
     }
 
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
         let (scale, shift) = params.split_at(self.channels);
-        let (len, pixels) = (self.group_len(), self.pixels);
-        let groups = io.x.chunks_exact(len).zip(io.y.chunks_exact_mut(len)).zip(io.kept.chunks_exact_mut(2));
-        for (index, ((x, y), kept)) in groups.enumerate() {
-            let moments = norm::moments(pass.isa, x, Planes::whole(len));
-            kept.copy_from_slice(&[moments.mean, moments.variance]);
-            let precision = moments.precision();
-            let first = index % self.groups * (self.channels / self.groups);
-            let planes = x.chunks_exact(pixels).zip(y.chunks_exact_mut(pixels));
-            for (c, (x, y)) in (first..).zip(planes) {
-                let (whole, factor) = (Planes::whole(pixels), precision * scale[c]);
-                norm::shift_and_scale(pass.isa, x, y, whole, moments.mean, factor, shift[c]);
-            }
+        let rows = io.x.chunks_exact(self.input_len()).zip(io.y.chunks_exact_mut(self.input_len()));
+        for ((x, y), kept) in rows.zip(io.kept.as_chunks_mut().0.chunks_exact_mut(self.groups)) {
+            norm::group_norm(pass.isa, x, y, scale, shift, kept);
             self.activation.forward(pass.isa, y);
         }
     }

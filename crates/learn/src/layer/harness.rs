@@ -1,6 +1,6 @@
 //! Both passes of a layer on their own, for tests.
 
-use super::{Backward, Forward, Layer, Pass, Tensor, share};
+use super::{Backward, Forward, Infer, Layer, Pass, Tensor, infer, share};
 
 /// What both passes of a layer compute.
 #[derive(Debug, PartialEq)]
@@ -57,4 +57,12 @@ pub(super) fn run(
     };
     share::backward(layer, pass, params, io);
     Outcome { y, dx, gradient }
+}
+
+/// The outputs of a pass that keeps nothing; buffers are full of NaN before.
+pub(super) fn inferred(layer: &dyn Layer, pass: Pass, params: &[f32], x: &[f32]) -> Vec<f32> {
+    let mut y = vec![f32::NAN; layer.after(pass).rows() * layer.output_len()];
+    let scratch = &mut vec![f32::NAN; infer::scratch_len(layer, pass)];
+    infer::run(layer, pass, params, Infer { x, y: &mut y, scratch });
+    y
 }

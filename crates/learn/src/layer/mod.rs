@@ -12,6 +12,7 @@ mod embedding;
 mod global_avg_pool;
 mod group_norm;
 mod gru;
+pub(crate) mod infer;
 mod last_step;
 mod layer_norm;
 mod linear;
@@ -33,6 +34,7 @@ pub use embedding::Embedding;
 pub use global_avg_pool::GlobalAvgPool;
 pub use group_norm::GroupNorm;
 pub use gru::Gru;
+pub use infer::{Composite, Infer};
 pub use last_step::LastStep;
 pub use layer_norm::LayerNorm;
 pub use linear::Linear;
@@ -185,6 +187,14 @@ pub trait Layer: Any + Send + Sync + Debug {
     /// there are no parameters: rows can then be shared out among threads.
     fn rows_apart(&self) -> bool {
         false
+    }
+    /// Whether the forward pass computes each row by itself when evaluating.
+    fn evaluates_rows_apart(&self) -> bool {
+        self.as_composite().map_or(self.rows_apart(), |layer| layer.rows_at_a_time().is_some())
+    }
+    /// Itself, if it is made of layers.
+    fn as_composite(&self) -> Option<&dyn Composite> {
+        None
     }
     /// The fully connected layer that it is, if it is one.
     fn as_linear(&self) -> Option<&Linear> {

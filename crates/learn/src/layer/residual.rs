@@ -1,6 +1,8 @@
 //! A block whose input is added to its output.
 
-use super::{Activation, Backward, Chain, Forward, Layer, Pass, Role, Tensor, count};
+use super::{
+    Activation, Backward, Chain, Composite, Forward, Infer, Layer, Pass, Role, Tensor, count, share,
+};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use hcddl_kernels::elementwise;
@@ -52,8 +54,9 @@ impl Residual {
     }
 }
 
-/// Values that are added and activated at a time, so that they stay in the first cache.
-const CHUNK: usize = 4096;
+fn add(pass: Pass, sum: &mut [f32], other: &[f32]) {
+    share::elements(pass, [sum], |part, [sum]| elementwise::add_scaled(pass.isa, sum, 1.0, &other[part]));
+}
 
 /// The same pass with random numbers of its own for the body (0) or the shortcut (1).
 fn own_pass(pass: Pass, part: u64) -> Pass {
@@ -71,6 +74,10 @@ impl Layer for Residual {
 
     fn output_len(&self) -> usize {
         self.body.output_len()
+    }
+
+    fn as_composite(&self) -> Option<&dyn Composite> {
+        Some(self)
     }
 
     fn batch_min(&self) -> usize {
@@ -156,12 +163,11 @@ impl Layer for Residual {
             }
             None => x,
         };
-        let chunks = y.chunks_mut(CHUNK).zip(other.chunks(CHUNK)).zip(body_y.chunks(CHUNK));
-        for ((y, other), body_y) in chunks {
-            y.copy_from_slice(other);
-            elementwise::add_scaled(pass.isa, y, 1.0, body_y);
+        share::elements(pass, [y], |part, [y]| {
+            y.copy_from_slice(&other[part.clone()]);
+            elementwise::add_scaled(pass.isa, y, 1.0, &body_y[part]);
             self.activation.forward(pass.isa, y);
-        }
+        });
     }
 
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>) {
@@ -171,11 +177,10 @@ impl Layer for Residual {
         let (body_y, kept) = kept.split_at_mut(self.outputs(pass));
         let (body_kept, kept) = kept.split_at_mut(self.body.kept_len(pass));
         let (body_dy, scratch) = scratch.split_at_mut(dy.len());
-        let chunks = dy.chunks_mut(CHUNK).zip(y.chunks(CHUNK)).zip(body_dy.chunks_mut(CHUNK));
-        for ((dy, y), body_dy) in chunks {
-            self.activation.backward(pass.isa, dy, y);
+        share::elements(pass, [&mut *dy, &mut *body_dy], |part, [dy, body_dy]| {
+            self.activation.backward(pass.isa, dy, &y[part]);
             body_dy.copy_from_slice(dy);
-        }
+        });
         let io = Backward {
             x,
             y: body_y,
@@ -188,7 +193,7 @@ impl Layer for Residual {
         self.body.backward(own_pass(pass, 0), own, io);
         let Some(shortcut) = &self.shortcut else {
             if let Some(dx) = dx {
-                elementwise::add_scaled(pass.isa, dx, 1.0, dy);
+                add(pass, dx, dy);
             }
             return;
         };
@@ -198,7 +203,35 @@ impl Layer for Residual {
         let io = Backward { x, y: shortcut_y, dy, dx: wanted, kept, gradient: other_gradient, scratch };
         shortcut.backward(own_pass(pass, 1), others, io);
         if let Some(dx) = dx {
-            elementwise::add_scaled(pass.isa, dx, 1.0, shortcut_dx);
+            add(pass, dx, shortcut_dx);
         }
+    }
+}
+
+impl Composite for Residual {
+    fn rows_at_a_time(&self) -> Option<usize> {
+        self.body.rows_at_a_time().filter(|_| self.shortcut.as_ref().is_none_or(Chain::evaluates_rows_apart))
+    }
+
+    fn infer_len(&self, pass: Pass) -> usize {
+        let shortcut = self.shortcut.as_ref().map_or(0, |chain| self.outputs(pass) + chain.infer_len(pass));
+        self.body.infer_len(pass).max(shortcut)
+    }
+
+    fn infer(&self, pass: Pass, params: &[f32], Infer { x, y, scratch }: Infer<'_>) {
+        let (own, others) = params.split_at(self.body.params_len());
+        self.body.infer(pass, own, Infer { x, y, scratch });
+        let other = match &self.shortcut {
+            Some(shortcut) => {
+                let (y, scratch) = scratch.split_at_mut(self.outputs(pass));
+                shortcut.infer(pass, others, Infer { x, y, scratch });
+                &*y
+            }
+            None => x,
+        };
+        share::elements(pass, [y], |part, [y]| {
+            elementwise::add_scaled(pass.isa, y, 1.0, &other[part]);
+            self.activation.forward(pass.isa, y);
+        });
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn pays(pass: Pass, work: f64) -> bool {
 }
 
 /// These rows on one thread. Layers whose rows are apart see no steps.
-fn of_rows(pass: Pass, rows: usize) -> Pass {
+pub(super) fn of_rows(pass: Pass, rows: usize) -> Pass {
     Pass { batch: rows, steps: 1, threads: 1, ..pass }
 }
 
@@ -101,13 +101,34 @@ pub(super) fn product(pass: Pass, m: usize, n: usize, k: usize, a: View, b: View
     each(parts, |(i, c)| gemm(pass.isa, c.len() / n, n, k, a.below(i * rows), b, c, add));
 }
 
+/// Calls `f` with parts of vectors of one length, and where they lie in these. A part stays in the first cache.
+pub(super) fn elements<const N: usize>(
+    pass: Pass,
+    mut vectors: [&mut [f32]; N],
+    f: impl Fn(Range<usize>, [&mut [f32]; N]) + Sync,
+) {
+    const PART: usize = 2048;
+    let len = vectors[0].len();
+    let in_parts = |(range, mut vectors): (Range<usize>, [&mut [f32]; N])| {
+        for start in range.clone().step_by(PART) {
+            let len = PART.min(range.end - start);
+            f(start..start + len, vectors.each_mut().map(|vector| cut(vector, len)));
+        }
+    };
+    // About four values are moved for each.
+    if !pays(pass, 4.0 * len as f64) {
+        return in_parts((0..len, vectors));
+    }
+    let own =
+        |range: Range<usize>| (range.clone(), vectors.each_mut().map(|vector| cut(vector, range.len())));
+    each(ranges(len, pass).map(own), in_parts);
+}
+
 /// [`Activation::backward`], shared out.
 pub(super) fn activation_backward(pass: Pass, activation: Activation, dy: &mut [f32], y: &[f32]) {
-    if activation == Activation::Identity || !pays(pass, dy.len() as f64) {
-        return activation.backward(pass.isa, dy, y);
+    if activation != Activation::Identity {
+        elements(pass, [dy], |part, [dy]| activation.backward(pass.isa, dy, &y[part]));
     }
-    let len = part(dy.len(), pass);
-    each(dy.chunks_mut(len).zip(y.chunks(len)), |(dy, y)| activation.backward(pass.isa, dy, y));
 }
 
 /// The first values of a slice, which loses them.

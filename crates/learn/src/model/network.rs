@@ -2,7 +2,7 @@
 
 use super::{DataShape, Init};
 use crate::batch::Batch;
-use crate::layer::{Backward, Chain, Forward, Layer, Linear, Pass, Role, Tensor};
+use crate::layer::{Backward, Chain, Forward, Infer, Layer, Linear, Pass, Role, Tensor, infer};
 use crate::local::Statistic;
 use crate::loss::Loss;
 use hcddl_core::domain::operation::{Kind, Operation, Operations};
@@ -340,9 +340,14 @@ impl Network {
         assert_eq!(params.len(), self.params_len(), "parameters of another model");
         assert_eq!(batch.x.len(), batch.rows() * self.shape.row_len(), "samples of another shape");
         let outputs = self.chain.output_len() * self.chain.after(pass).rows();
+        let (x, y) = (&batch.x, first(&mut work.outputs, outputs));
+        if pass.training.is_none() {
+            let scratch = work.scratch.first(infer::scratch_len(&self.chain, pass));
+            return infer::run(&self.chain, pass, params, Infer { x, y, scratch });
+        }
         let io = Forward {
-            x: &batch.x,
-            y: first(&mut work.outputs, outputs),
+            x,
+            y,
             kept: work.kept.first(self.chain.kept_len(pass)),
             scratch: work.scratch.first(self.chain.scratch_len(pass)),
         };

@@ -85,7 +85,9 @@ impl Conv2d {
         if self.is_depthwise() {
             let size = [self.output_size().1, self.filters * rows.div_ceil(16), self.kernel * self.kernel];
             let (values_in, values_out) = (rows * self.input_len(), rows * self.output_len());
-            let forward = Operation::new(Kind::Depthwise, size, 1).near(values_in + values_out);
+            let side_by_side = self.filters / self.channels * (rows * self.channels).div_ceil(16);
+            let forward = Operation::new(Kind::Depthwise, [size[0], side_by_side, size[2]], 1)
+                .near(values_in + values_out);
             all.push(count::rows(forward));
             count::activation(self.activation, rows * self.output_len(), 1, all);
             let backward = Operation::new(Kind::DepthwiseBackward, size, 1);
