@@ -78,6 +78,26 @@ pub fn growth() -> Vec<Line> {
     counts.into()
 }
 
+/// The same question of policies that choose among their children, count or rank them.
+pub fn growth_by_policy() -> Vec<Line> {
+    let policies = [
+        ("{name: fedavg, clients: 10}", 10_000),
+        ("{name: fedbuff, concurrency: 50}", 10_000),
+        ("k_async(10)", 10_000),
+        ("basgd(5)", 10_000),
+        ("async_diloco", 100_000),
+    ];
+    let line = |(policy, rounds): (&str, u64)| {
+        let [few, many] = [100, 100_000].map(|workers| {
+            let scenario = flat(workers, policy, rounds, NETWORKS[0].1);
+            let costs = (0..RUNS).map(|_| timed(|| scenario.run(RunnerKind::Direct, 1)));
+            median(costs.map(|(run, cost)| cost.cpu_s * 1e6 / run.summary.events as f64).collect())
+        });
+        Line::new(policy, format!("{few:.2} and {many:.2} us an event, {:.1} times", many / few), "goal 1.5")
+    };
+    policies.map(line).into()
+}
+
 /// A tree of 13 levels of two, under fair share.
 pub fn deep_tree() -> Vec<Line> {
     let scenario = ready(&format!(

@@ -38,6 +38,7 @@ const SECTIONS: &[Section] = &[
     ("events, 10,000 workers under one asynchronous server", events::asynchronous),
     ("events, 10,000 workers under one synchronous server", events::synchronous),
     ("events by the number of workers, asynchronous, no contention", events::growth),
+    ("events by policy, 100 and 100,000 workers", events::growth_by_policy),
     ("events in a tree of 13 levels of two, fair share", events::deep_tree),
     ("peers, timing only", events::peers),
     ("tree of 131,072 workers, timing only", events::large_tree),
@@ -55,6 +56,11 @@ const SECTIONS: &[Section] = &[
     ("a report", program::report),
     ("without fused multiply-add", program::portable),
 ];
+
+/// That of the program.
+#[cfg(target_pointer_width = "64")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -27,6 +27,18 @@ impl<T> ByNode<T> {
         }
     }
 
+    /// How many nodes come before this one, if it is there.
+    #[must_use]
+    pub fn place(&self, node: NodeId) -> Option<usize> {
+        self.find(node).ok()
+    }
+
+    /// All nodes and their values by their places.
+    #[must_use]
+    pub fn as_slice(&self) -> &[(NodeId, T)] {
+        &self.0
+    }
+
     /// The value of a node.
     #[must_use]
     pub fn get(&self, node: &NodeId) -> Option<&T> {

@@ -47,8 +47,8 @@ pub struct WorkerState {
     around: Around,
     /// What it has made of an assignment so far, if it asks before it sends that.
     so_far: Option<Box<Trained>>,
-    /// The newest assignment that came while it was busy.
-    queued: Option<Message>,
+    /// The newest assignment that came while it was busy; boxed, since few of many workers have one.
+    queued: Option<Box<Message>>,
     /// Names of its jobs.
     jobs: Jobs,
 }
@@ -119,7 +119,7 @@ impl Worker {
         if self.state.phase != Phase::Idle {
             // Not after the one that waits already, but in its place: the server knows only of the newest that it is trained
             // on, and would count work on the older one as late or stale.
-            self.state.queued = Some(message);
+            self.state.queued = Some(Box::new(message));
             return;
         }
         let (head, model, beside) = message.open();
@@ -167,7 +167,7 @@ impl Worker {
         self.state.phase = Phase::Idle;
         if answer.head.version == round.version {
             let head = answer.head;
-            self.state.queued = Some(answer);
+            self.state.queued = Some(Box::new(answer));
             self.trained(trained, head, out);
         } else {
             self.remember(&trained);
@@ -255,7 +255,7 @@ impl Worker {
             Some(answer) if answer.head.version == done.version => answer.params().cloned(),
             Some(newer) => {
                 self.state.phase = Phase::Idle;
-                return self.assigned(newer, out);
+                return self.assigned(*newer, out);
             }
             None => None,
         };
@@ -270,7 +270,7 @@ impl Worker {
     fn rest(&mut self, out: &mut Effects) {
         self.state.phase = Phase::Idle;
         if let Some(message) = self.state.queued.take() {
-            self.assigned(message, out);
+            self.assigned(*message, out);
         }
     }
 
@@ -358,7 +358,7 @@ impl Node for Worker {
                 }
                 (Phase::Ahead(mine, round), Outcome::Trained(trained)) if mine == job => {
                     match self.state.queued.take() {
-                        Some(answer) => self.caught_up(trained, round, answer, out),
+                        Some(answer) => self.caught_up(trained, round, *answer, out),
                         None => self.state.phase = Phase::Early(Box::new(trained), round),
                     }
                 }

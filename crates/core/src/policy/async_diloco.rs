@@ -5,6 +5,7 @@
 
 use super::asynchronous::{Async, Weighting};
 use super::diloco::{Outer, inner};
+use super::ranking::Ranking;
 use super::{
     Assignment, Claims, Composition, Policy, PolicyEvent, PolicyRow, ServerView, Verdict, choice,
     state_is_self,
@@ -48,7 +49,7 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     optimizer.options.insert("every".to_owned(), every.into());
     let updates = Async::new(Weighting::One, None);
     Ok(Composition {
-        policy: Box::new(Dynamic { updates, dylu, given: BTreeMap::new(), pace: BTreeMap::new() }),
+        policy: Box::new(Dynamic { updates, dylu, given: BTreeMap::new(), pace: Ranking::default() }),
         update: UpdateKind::Delta,
         fold: choice("sum", None),
         optimizer,
@@ -66,14 +67,14 @@ struct Dynamic {
     /// When each child got the model that it works on.
     given: BTreeMap<NodeId, Time>,
     /// Nanoseconds that a step took each child the last time, its messages included.
-    pace: BTreeMap<NodeId, u64>,
+    pace: Ranking,
 }
 
 impl Dynamic {
     fn assignment(&self, child: NodeId) -> Assignment {
-        let fastest = self.pace.values().min().copied().unwrap_or(0);
-        let part = match self.pace.get(&child) {
-            Some(own) if *own > fastest => (fastest * MILLION / own).max(1),
+        let fastest = self.pace.least().map_or(0, |(pace, _)| pace);
+        let part = match self.pace.get(child) {
+            Some(own) if own > fastest => (fastest * MILLION / own).max(1),
             _ => 0,
         };
         Assignment { part, ..Assignment::default() }
@@ -97,7 +98,7 @@ impl Policy for Dynamic {
                 }
             }
             PolicyEvent::Lost(child) => {
-                self.pace.remove(&child);
+                self.pace.remove(child);
             }
             _ => {}
         }
@@ -121,8 +122,10 @@ mod tests {
     /// Steps of 10, 20 and 40 ms: all, half and a quarter of the work.
     #[test]
     fn work_goes_by_speed() {
-        let pace = [(1, 10_000_000), (2, 20_000_000), (3, 40_000_000)];
-        let pace = pace.into_iter().map(|(child, took)| (NodeId(child), took)).collect();
+        let mut pace = Ranking::default();
+        for (child, took) in [(3, 1), (1, 10_000_000), (2, 20_000_000), (3, 40_000_000)] {
+            pace.insert(NodeId(child), took);
+        }
         let updates = Async::new(Weighting::One, None);
         let policy = Dynamic { updates, dylu: true, given: BTreeMap::new(), pace };
         let parts = [1, 2, 3, 4].map(|child| policy.assignment(NodeId(child)).part);

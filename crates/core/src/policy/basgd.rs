@@ -41,7 +41,7 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let mut fold = choice("by_child", Some(("buffers", 0.0)));
     fold.options.insert("buffers".to_owned(), buffers.into());
     Ok(Composition {
-        policy: Box::new(Basgd { buffers, waits: None, senders: BTreeSet::new() }),
+        policy: Box::new(Basgd { buffers, waits: None, filled: BTreeSet::new() }),
         update: UpdateKind::Gradient,
         fold,
         optimizer: choice("sgd", Some(("lr", 0.1))),
@@ -56,25 +56,20 @@ struct Basgd {
     buffers: usize,
     /// Whose update has filled the last buffer: it is answered with the new model.
     waits: Option<NodeId>,
-    /// Who has sent something since the last fold.
-    senders: BTreeSet<NodeId>,
+    /// The buffers that have got something since the last fold.
+    filled: BTreeSet<usize>,
 }
 
 impl Basgd {
     /// Folds everything once each buffer that somebody can still fill has something.
     fn maybe_fold(&mut self, view: &ServerView<'_>) -> Option<Verdict> {
-        let (mut filled, mut possible) = (BTreeSet::new(), BTreeSet::new());
-        for (place, (id, child)) in view.children.iter().enumerate() {
-            let buffer = place % self.buffers;
-            if self.senders.contains(id) {
-                filled.insert(buffer);
-            } else if child.alive {
-                possible.insert(buffer);
-            }
-        }
-        let is_full = !filled.is_empty() && possible.is_subset(&filled);
+        let children = |buffer| view.children.as_slice().iter().skip(buffer).step_by(self.buffers);
+        let is_awaited =
+            |buffer| !self.filled.contains(&buffer) && children(buffer).any(|(_, child)| child.alive);
+        let is_full =
+            !self.filled.is_empty() && !(0..self.buffers.min(view.children.count())).any(is_awaited);
         is_full.then(|| {
-            self.senders.clear();
+            self.filled.clear();
             Verdict { fold: view.pending.keys().map(|id| (*id, 1.0)).collect(), ..Verdict::nothing() }
         })
     }
@@ -90,7 +85,7 @@ impl Policy for Basgd {
             PolicyEvent::Start => Verdict::nothing().reply(view.free()),
             PolicyEvent::Update(id) => {
                 let from = view.pending[&id].from;
-                self.senders.insert(from);
+                self.filled.extend(view.children.place(from).map(|place| place % self.buffers));
                 let fold = self.maybe_fold(view);
                 self.waits = fold.is_some().then_some(from);
                 fold.unwrap_or_else(|| Verdict::nothing().reply([from]))

@@ -91,7 +91,7 @@ impl Deadline {
 
     /// Folds at the deadline, and before it when nobody is left to wait for.
     fn maybe_fold(&self, view: &ServerView<'_>) -> Verdict {
-        let busy = view.children.values().any(|c| c.alive && c.busy);
+        let busy = view.children.busy_count() > 0;
         if view.pending.is_empty() || (busy && (!self.overdue || view.pending.len() < self.minimum)) {
             return Verdict::nothing();
         }

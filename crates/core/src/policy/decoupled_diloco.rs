@@ -92,7 +92,7 @@ impl Quorum {
 
     /// Merges, waits for others, or for the quorum.
     fn look(&mut self, view: &ServerView<'_>) -> Verdict {
-        let busy = view.children.values().filter(|child| child.alive && child.busy).count();
+        let busy = view.children.busy_count();
         let answers = view.pending.len();
         if answers == 0 || answers < self.quorum && busy > 0 {
             return Verdict::nothing();

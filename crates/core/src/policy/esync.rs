@@ -7,6 +7,7 @@
 //! told to make it to when it asked (c), and since when it makes the running one (t). With s the slowest, the one with
 //! the largest c, child r is told to send if r = s, if s has sent, or if c_r + eps > c_s - (now - t_s).
 
+use super::ranking::Ranking;
 use super::{
     Claims, Composition, Local, Order, Policy, PolicyEvent, PolicyRow, ServerView, Verdict, choice,
     state_is_self,
@@ -46,7 +47,7 @@ impl Default for Options {
 fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let Options { eps } = options.options()?;
     Ok(Composition {
-        policy: Box::new(ESync { eps: eps.0, steps: BTreeMap::new(), folding: false }),
+        policy: Box::new(ESync { eps: eps.0, ..ESync::default() }),
         update: UpdateKind::Model,
         fold: choice("mean", None),
         optimizer: choice("sgd", Some(("lr", 1.0))),
@@ -56,11 +57,13 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     })
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 struct ESync {
     eps: Span,
     /// Of each child that is there.
     steps: BTreeMap<NodeId, Step>,
+    /// c: the nanoseconds that the last step of each took; 0 before its first.
+    took: Ranking,
     /// A fold is on its way.
     folding: bool,
 }
@@ -68,8 +71,6 @@ struct ESync {
 /// What the state server knows of a child.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Step {
-    /// c: how long its last step took; none before its first.
-    took: Span,
     /// t: since when it makes the running one.
     since: Time,
     /// It was told to send, or has sent.
@@ -80,15 +81,15 @@ impl ESync {
     fn begin(&mut self, view: &ServerView<'_>) -> Verdict {
         self.folding = false;
         for child in view.free() {
-            let took = self.steps.get(&child).map_or(Span::ZERO, |step| step.took);
-            self.steps.insert(child, Step { took, since: view.now, ready: false });
+            self.took.insert(child, self.took.get(child).unwrap_or(0));
+            self.steps.insert(child, Step { since: view.now, ready: false });
         }
         Verdict::nothing().reply(view.free())
     }
 
     /// Folds when nobody is at work any more.
     fn maybe_fold(&mut self, view: &ServerView<'_>) -> Verdict {
-        if self.folding || view.living().any(|child| view.children[&child].busy) {
+        if self.folding || view.children.busy_count() > 0 {
             return Verdict::nothing();
         }
         if view.pending.is_empty() {
@@ -100,10 +101,10 @@ impl ESync {
 
     /// Whether another step of this child would keep the slowest waiting.
     fn is_ready(&self, child: NodeId, now: Time) -> bool {
-        let slowest = self.steps.iter().max_by_key(|(id, step)| (step.took, **id));
-        let Some((slowest, last)) = slowest else { return true };
-        let rest = last.took.0.saturating_sub(now.since(last.since).0);
-        child == *slowest || last.ready || self.steps[&child].took.0.saturating_add(self.eps.0) > rest
+        let Some((longest, slowest)) = self.took.greatest() else { return true };
+        let (last, own) = (&self.steps[&slowest], self.took.get(child).unwrap_or(0));
+        let rest = longest.saturating_sub(now.since(last.since).0);
+        child == slowest || last.ready || own.saturating_add(self.eps.0) > rest
     }
 }
 
@@ -119,6 +120,7 @@ impl Policy for ESync {
             }
             PolicyEvent::Lost(child) => {
                 self.steps.remove(&child);
+                self.took.remove(child);
                 self.maybe_fold(view)
             }
             // Who comes takes part from the next round on; if nobody is left in this one, that is now.
@@ -129,7 +131,7 @@ impl Policy for ESync {
 
     fn asked(&mut self, child: NodeId, view: &ServerView<'_>) -> Verdict {
         let Some(step) = self.steps.get_mut(&child) else { return Verdict::nothing() };
-        step.took = view.now.since(step.since);
+        self.took.insert(child, view.now.since(step.since).0);
         step.since = view.now;
         let ready = self.is_ready(child, view.now);
         if let Some(step) = self.steps.get_mut(&child) {
@@ -145,20 +147,20 @@ impl Policy for ESync {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::{ByNode, Era, Seeds, Version};
-    use crate::policy::Child;
+    use crate::domain::{Era, Seeds, Version};
+    use crate::policy::{Child, Children};
 
     /// Child 1 needs 1 s for a step and child 2 needs 4 s. In the first round nobody knows that, and both make one. In the
     /// second child 1 asks when 3 and 2 s are left, in which another second and eps fit, and when 1 s is left, in which they
     /// do not.
     #[test]
     fn as_many_steps_as_fit_in() {
-        let mut policy = ESync { eps: Span::from_millis(500), steps: BTreeMap::new(), folding: false };
+        let mut policy = ESync { eps: Span::from_millis(500), ..ESync::default() };
         let child =
             |busy| Child { alive: true, busy, clock: 0, said: None, holds: Version(0), era: Era::new(0, 0) };
         let children = |busy| [(NodeId(1), child(busy)), (NodeId(2), child(busy))].into_iter().collect();
         let at = |seconds: u64, busy: bool, question: &mut dyn FnMut(&ServerView<'_>) -> Verdict| {
-            let children: ByNode<Child> = children(busy);
+            let children: Children = children(busy);
             question(&ServerView {
                 now: Time(1_000_000_000 * seconds),
                 version: Version(0),

@@ -80,15 +80,17 @@ impl FedBuff {
         let Some(cap) = self.concurrency else {
             return asking.to_vec();
         };
-        let busy = view.children.values().filter(|c| c.alive && c.busy).count();
-        let mut free: Vec<NodeId> = view.free().collect();
-        let mut chosen = Vec::new();
-        while busy + chosen.len() < cap && !free.is_empty() {
-            let i = view.stream("fedbuff", self.draws).below(free.len() as u64) as usize;
+        let free = view.children.free_count();
+        let wanted = cap.saturating_sub(view.children.busy_count()).min(free);
+        // Places among the free, ascending. A draw counts only those that are left.
+        let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
+        for taken in 0..wanted {
+            let drawn = view.stream("fedbuff", self.draws).below((free - taken) as u64) as usize;
             self.draws += 1;
-            chosen.push(free.remove(i));
+            let before = chosen.iter().zip(drawn..).take_while(|(taken, place)| *taken <= place).count();
+            chosen.insert(before, drawn + before);
         }
-        chosen
+        chosen.into_iter().filter_map(|place| view.children.nth_free(place)).collect()
     }
 
     fn fold(&self, view: &ServerView<'_>) -> Verdict {

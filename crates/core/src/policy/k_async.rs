@@ -65,7 +65,7 @@ struct KAsync {
 impl KAsync {
     /// Folds once K updates wait, or as many as there are workers that could send one.
     fn maybe_fold(&self, view: &ServerView<'_>) -> Option<Verdict> {
-        let busy = view.children.values().filter(|c| c.alive && c.busy).count();
+        let busy = view.children.busy_count();
         let possible = if self.batch { usize::MAX } else { view.pending.len() + busy };
         let enough = view.pending.len() >= self.k.min(possible) && !view.pending.is_empty();
         let fold = view.pending.keys().take(self.k).map(|id| (*id, 1.0));

@@ -9,6 +9,7 @@ mod afl;
 mod async_diloco;
 mod asynchronous;
 mod basgd;
+mod children;
 mod dc_asgd;
 mod dc_asgd_a;
 mod deadline;
@@ -38,6 +39,7 @@ mod local_sgd;
 mod mime;
 pub mod optimizer;
 mod q_fedavg;
+mod ranking;
 mod rennala;
 mod ringmaster;
 mod scaffold;
@@ -48,12 +50,12 @@ mod streaming_diloco;
 mod synchronous;
 mod waves;
 
+pub use children::{Child, Children};
 pub use local::{Local, LocalMethod};
 
 use crate::domain::work::UpdateKind;
 use crate::domain::{
-    Build, ByNode, Choice, Era, NodeId, Pluggable, Progress, Row, Seeds, Span, Stream, Table, Time, UpdateId,
-    Version,
+    Build, ByNode, Choice, NodeId, Pluggable, Row, Seeds, Span, Stream, Table, Time, UpdateId, Version,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,7 +145,7 @@ pub struct ServerView<'a> {
     /// Commits so far, over all its lives.
     pub commits: u64,
     /// Every child, ascending.
-    pub children: &'a ByNode<Child>,
+    pub children: &'a Children,
     /// Updates that are neither folded nor dropped, in order of arrival.
     pub pending: &'a BTreeMap<UpdateId, UpdateMeta>,
     /// Who contributed to the last fold: ascending, but the one whose update came last at the end.
@@ -175,44 +177,6 @@ impl ServerView<'_> {
     /// Children that are alive, ascending.
     pub fn living(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.children.iter().filter(|(_, c)| c.alive).map(|(id, _)| *id)
-    }
-}
-
-/// Updates that one message of a child may say to have finished, so that no sum overflows.
-const CLOCKS_MAX: u64 = 1 << 40;
-
-/// What a server knows of a child.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Child {
-    /// Reachable.
-    pub alive: bool,
-    /// Has been given a model and has not answered yet.
-    pub busy: bool,
-    /// Updates it has finished, as it says itself (the clock of SSP; a local server's is the minimum below it). Who joins
-    /// begins with the slowest, and counts on over its restarts.
-    pub clock: u64,
-    /// What it said last of that, and in which era; nothing yet to a server that was started again.
-    pub said: Option<(Era, u64)>,
-    /// Version of the model it was given last.
-    pub holds: Version,
-    /// The era between the two: models go out with this number and updates come back with it.
-    pub era: Era,
-}
-
-impl Child {
-    /// Takes note of how many updates it says that it has finished. A child that was started again counts from 0.
-    ///
-    /// In the era that it says itself: what was on its way when the child was lost is of the life before.
-    pub fn count(&mut self, progress: Progress) {
-        let Progress { clock: finished, era } = progress;
-        let new = match self.said {
-            None => 1,
-            Some((_, last)) if finished >= last => finished - last,
-            Some((before, _)) if before != era => finished,
-            Some(_) => return,
-        };
-        self.clock = self.clock.saturating_add(new.min(CLOCKS_MAX));
-        self.said = Some((era, finished));
     }
 }
 

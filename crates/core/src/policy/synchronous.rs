@@ -183,15 +183,17 @@ impl Sync {
 
     /// The children of the next round, ascending.
     fn select(&mut self, view: &ServerView<'_>) -> Vec<NodeId> {
-        let living: Vec<NodeId> = view.living().collect();
-        let wanted = self.options.selected(living.len());
-        if wanted >= living.len() {
-            return living;
+        let living = view.children.living_count();
+        let wanted = self.options.selected(living);
+        if wanted >= living {
+            return view.living().collect();
         }
         let round = self.state.round;
         let mut chosen = match &mut self.selector {
-            Some(selector) => selector.select(wanted, &living, round, view),
-            None => Uniform.select(wanted, &living, round, view),
+            Some(selector) => selector.select(wanted, &view.living().collect::<Vec<_>>(), round, view),
+            None => Uniform::places(wanted, living, round, view)
+                .filter_map(|place| view.children.nth_living(place))
+                .collect(),
         };
         chosen.sort_unstable();
         chosen

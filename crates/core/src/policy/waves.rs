@@ -55,7 +55,7 @@ struct Waves {
 impl Waves {
     /// Lets the next ones of the wave begin, or the next wave when this one is over.
     fn go_on(&mut self, view: &ServerView<'_>) -> Verdict {
-        let busy = view.living().filter(|child| view.children[child].busy).count();
+        let busy = view.children.busy_count();
         if busy == 0 && self.waiting.is_empty() {
             self.waiting = view.free().collect();
         }

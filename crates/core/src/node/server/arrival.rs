@@ -19,7 +19,7 @@ impl Server {
     pub(super) fn heard_child(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Effects) {
         if message.kind == PULL {
             // Only what was offered since the child was last lost, and only once.
-            if let Some(grant) = self.state.grants.get_mut(&from)
+            if let Some(Some(grant)) = self.state.grants.get_mut(&from)
                 && std::mem::take(&mut grant.offered)
             {
                 let assignment = grant.assignment;
@@ -94,20 +94,22 @@ impl Server {
         (tensor, beside): (Params, ThinVec<Params>),
     ) -> PolicyEvent {
         let state = &mut self.state;
-        let child = state.children.get_mut(&from).expect("only children send updates");
-        // A child that was cancelled, or given a newer model since, still counts as working on that.
-        let current = child.busy && head.version == child.holds;
-        if current {
-            child.busy = false;
-        }
-        child.count(head.detail.into());
+        let current = state.children.change(from, |child| {
+            // A child that was cancelled, or given a newer model since, still counts as working on that.
+            let current = child.busy && head.version == child.holds;
+            if current {
+                child.busy = false;
+            }
+            child.count(head.detail.into());
+            current
+        });
         state.next_update += 1;
         let id = UpdateId(state.next_update);
         let base = head.base.min(state.version);
         let Head { steps, samples, loss, .. } = *head;
         let meta = UpdateMeta { from, base, current, steps, samples, loss, arrived: state.time.at(cx.now) };
         state.pending.insert(id, meta);
-        let (origin, snapshot) = match state.grants.get(&from) {
+        let (origin, snapshot) = match state.grants[&from].as_ref() {
             Some(grant) => (grant.origin, grant.snapshot.clone()),
             None => (self.uplink.as_ref().map_or(base, Uplink::parent_version), None),
         };

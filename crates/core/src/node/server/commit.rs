@@ -105,7 +105,7 @@ impl Server {
 
     /// The place of a child among all children.
     fn place(&self, child: NodeId) -> usize {
-        self.state.children.iter().position(|(id, _)| *id == child).unwrap_or_default()
+        self.state.children.place(child).unwrap_or_default()
     }
 
     pub(super) fn folded(&mut self, cx: &Cx, folding: Folding, folded: Folded, out: &mut Effects) {

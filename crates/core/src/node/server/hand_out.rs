@@ -13,12 +13,10 @@ use std::ops::Range;
 impl Server {
     /// Gives a child the current model, now or as soon as the parent has answered.
     pub(super) fn reply(&mut self, child: NodeId, assignment: Assignment, out: &mut Effects) {
-        let known = self.state.children.get_mut(&child).expect("a policy replies to children only");
-        if !known.alive {
+        if !self.state.children[&child].alive {
             return;
         }
-        known.busy = true;
-        known.holds = self.state.version;
+        self.state.children.change(child, |known| (known.busy, known.holds) = (true, self.state.version));
         if !self.uplink.as_mut().is_some_and(|uplink| uplink.holds_back(child, assignment)) {
             self.grant(child, assignment, out);
         }
@@ -27,9 +25,9 @@ impl Server {
     pub(super) fn grant(&mut self, child: NodeId, assignment: Assignment, out: &mut Effects) {
         match self.config.traffic {
             Traffic::Pull => {
-                let sent = self.state.grants.get(&child).and_then(|grant| grant.sent);
+                let sent = self.state.grants[&child].as_ref().and_then(|grant| grant.sent);
                 let grant = self.new_grant(assignment, sent, true);
-                self.state.grants.insert(child, grant);
+                self.state.grants.insert(child, Some(grant));
                 out.send(child, Message::control(READY, self.head(child, assignment)));
             }
             Traffic::Broadcast | Traffic::Relay | Traffic::Overlay => self.deliver(child, assignment, out),
@@ -75,8 +73,8 @@ impl Server {
         // encoded first. What it holds, and the snapshot of its gradient, are what really leaves.
         let sent = Some((self.state.children[&child].era, self.state.version));
         let grant = self.new_grant(assignment, sent, false);
-        self.state.grants.insert(child, grant);
-        self.state.children.get_mut(&child).expect("a child").holds = self.state.version;
+        self.state.grants.insert(child, Some(grant));
+        self.state.children.change(child, |known| known.holds = self.state.version);
         let down = self.config.method.as_ref().map_or(0, |method| method.vectors().down);
         let beside = self.state.beside.iter().take(down).cloned();
         out.send(child, Message::with(ASSIGN, self.head(child, assignment), "model", data).and(beside));
@@ -86,7 +84,7 @@ impl Server {
     fn news(&self, child: NodeId) -> Range<usize> {
         let (version, era) = (self.state.version, self.state.children[&child].era);
         // A local server also changes its whole model when it adopts its parent's.
-        let sent = self.state.grants.get(&child).and_then(|grant| grant.sent);
+        let sent = self.state.grants[&child].as_ref().and_then(|grant| grant.sent);
         match sent.filter(|_| self.uplink.is_none()) {
             Some((met, before)) if met == era && before.next() == version => self.fragment(before),
             _ => 0..self.state.model.len(),

@@ -19,7 +19,7 @@ use super::uplink::{self, Below, Uplink, UplinkConfig};
 use super::work::{OptState, Outcome, UpdateKind};
 use super::{Cx, Effect, Effects, Event, Jobs, Node, NodeState};
 use crate::attack::Lie;
-use crate::domain::{ByNode, Era, Head, JobId, Message, NodeId, Params, Token, Version};
+use crate::domain::{Era, Head, JobId, Message, NodeId, Params, Token, Version};
 use crate::policy::fold::{Counting, FoldRule};
 use crate::policy::optimizer::ServerOptimizer;
 use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
@@ -116,7 +116,7 @@ impl Server {
             opt: OptState::default(),
             beside: vec![init.zeros(); config.method.as_ref().map_or(0, |m| m.vectors().served)],
             children: config.children.iter().map(|id| (*id, newcomer(&config, *id))).collect(),
-            grants: ByNode::default(),
+            grants: config.children.iter().map(|id| (*id, None)).collect(),
             pending: BTreeMap::new(),
             held: BTreeMap::new(),
             inbox: VecDeque::new(),
@@ -172,7 +172,7 @@ impl Server {
             model: &state.model,
             is_untouched: state.version == Version(0),
             is_folding: state.folding.is_some(),
-            clock: &|| slowest(children),
+            clock: &|| children.slowest_clock(),
             jobs: &mut state.jobs,
         };
         match uplink.on(input, below, out) {
@@ -244,14 +244,15 @@ impl Server {
                 }
             };
             if let PolicyEvent::Joined(child) = event {
-                let least = slowest(&self.state.children);
-                let known = self.state.children.get_mut(&child).expect("only children join");
-                if known.alive {
+                if self.state.children[&child].alive {
                     // The news of its return is older than this server's own start, which counted it in.
                     continue;
                 }
-                (known.alive, known.busy) = (true, false);
-                known.clock = known.clock.max(least);
+                let least = self.state.children.slowest_clock();
+                self.state.children.change(child, |known| {
+                    (known.alive, known.busy) = (true, false);
+                    known.clock = known.clock.max(least);
+                });
             }
             let verdict = self.ask(cx, event);
             self.obey(cx, verdict, out);
@@ -266,9 +267,9 @@ impl Server {
         }
         // Before the replies, so that a child which is cancelled and gets new work is not cancelled in that.
         for child in verdict.cancel {
-            let known = self.state.children.get_mut(&child).expect("a policy cancels children only");
-            known.busy = false;
-            if let Some(grant) = self.state.grants.get_mut(&child) {
+            self.state.children.change(child, |known| known.busy = false);
+            let known = &self.state.children[&child];
+            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
                 grant.offered = false;
             }
             // Control messages may overtake models and be overtaken: say which work is meant.
@@ -317,27 +318,28 @@ impl Server {
     /// A neighbour is lost or back. A child gets nothing more from the moment of its loss, and something again only
     /// once the policy has heard of both.
     fn neighbour_changed(&mut self, cx: &Cx, child: NodeId, alive: bool, out: &mut Effects) {
-        let Some(known) = self.state.children.get_mut(&child) else {
+        if !self.state.children.contains_key(&child) {
             if !alive {
                 self.tell_uplink(uplink::Input::Lost, out);
                 self.pump(cx, out);
             }
             return;
-        };
+        }
         let event = if alive { PolicyEvent::Joined(child) } else { PolicyEvent::Lost(child) };
         let mut is_news = true;
         if !alive {
             // A child that is lost once more before the policy has heard of its return never came back to that.
             let returned = Input::Event(PolicyEvent::Joined(child));
             self.state.inbox.retain(|input| *input != returned);
-            is_news = std::mem::take(&mut known.alive);
-            known.busy = false;
-            known.era = known.era.next();
+            is_news = self.state.children.change(child, |known| {
+                (known.busy, known.era) = (false, known.era.next());
+                std::mem::take(&mut known.alive)
+            });
             if let Some(uplink) = &mut self.uplink {
                 uplink.forget(child);
             }
             self.state.asked.remove(&child);
-            if let Some(grant) = self.state.grants.get_mut(&child) {
+            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
                 grant.offered = false;
             }
         }
@@ -346,13 +348,6 @@ impl Server {
         }
         self.pump(cx, out);
     }
-}
-
-/// The clock of the slowest child that is there, or of the fastest if nobody is: it never goes back.
-fn slowest(children: &ByNode<Child>) -> u64 {
-    let clocks =
-        |alive: bool| children.values().filter(move |child| child.alive == alive).map(|child| child.clock);
-    clocks(true).min().or_else(|| clocks(false).max()).unwrap_or(0)
 }
 
 fn newcomer(config: &ServerConfig, child: NodeId) -> Child {

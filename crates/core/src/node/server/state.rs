@@ -5,7 +5,7 @@ use crate::domain::{ByNode, Data, Era, Head, JobId, NodeId, Params, UpdateId, Ve
 use crate::node::uplink::UplinkState;
 use crate::node::work::OptState;
 use crate::node::{Contribution, Jobs};
-use crate::policy::{Assignment, Child, PolicyEvent, UpdateMeta};
+use crate::policy::{Assignment, Children, PolicyEvent, UpdateMeta};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use thin_vec::ThinVec;
@@ -20,8 +20,9 @@ pub struct ServerState {
     pub(super) opt: OptState,
     /// What the children's algorithm has it keep beside the model.
     pub(super) beside: Vec<Params>,
-    pub(super) children: ByNode<Child>,
-    pub(super) grants: ByNode<Grant>,
+    pub(super) children: Children,
+    /// A place for every child from the start: to make one in the middle would move all behind it.
+    pub(super) grants: ByNode<Option<Grant>>,
     pub(super) pending: BTreeMap<UpdateId, UpdateMeta>,
     pub(super) held: BTreeMap<UpdateId, Held>,
     pub(super) inbox: VecDeque<Input>,

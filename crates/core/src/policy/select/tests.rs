@@ -24,7 +24,7 @@ impl Server {
             now: Time(self.round),
             version: Version(self.round),
             commits: 0,
-            children: &ByNode::default(),
+            children: &crate::policy::Children::default(),
             pending: &BTreeMap::new(),
             contributors: &[],
             seeds: Seeds::all(1),

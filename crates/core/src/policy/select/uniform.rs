@@ -4,6 +4,7 @@ use super::{Selector, SelectorRow};
 use crate::domain::{Choice, NoOptions, NodeId, OptionError, Tables, options};
 use crate::policy::{ServerView, state_is_self};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "uniform",
@@ -23,6 +24,23 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionErr
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Uniform;
 
+impl Uniform {
+    /// Which of so many candidates: the first steps of Fisher and Yates' shuffle. Only what was moved is noted, so that to choose ten
+    /// of a million takes ten steps.
+    pub(crate) fn places(
+        wanted: usize,
+        of: usize,
+        round: u64,
+        view: &ServerView<'_>,
+    ) -> impl Iterator<Item = usize> {
+        let (mut stream, mut moved) = (view.stream("select", round), BTreeMap::new());
+        (0..wanted).map(move |i| {
+            let j = i + stream.below((of - i) as u64) as usize;
+            moved.insert(j, moved.get(&i).copied().unwrap_or(i)).unwrap_or(j)
+        })
+    }
+}
+
 impl Selector for Uniform {
     fn select(
         &mut self,
@@ -31,14 +49,7 @@ impl Selector for Uniform {
         round: u64,
         view: &ServerView<'_>,
     ) -> Vec<NodeId> {
-        let mut chosen = candidates.to_vec();
-        let mut stream = view.stream("select", round);
-        for i in 0..wanted {
-            let j = i + stream.below((chosen.len() - i) as u64) as usize;
-            chosen.swap(i, j);
-        }
-        chosen.truncate(wanted);
-        chosen
+        Self::places(wanted, candidates.len(), round, view).map(|place| candidates[place]).collect()
     }
 
     state_is_self!();
