@@ -60,7 +60,7 @@ pub(super) fn share_of(fraction: f64, len: usize) -> usize {
 }
 
 /// Values that are looked at together.
-const BLOCK: usize = 16;
+const BLOCK: usize = 32;
 
 /// The bound is guessed from one value in so many. No width of a layer is a multiple of it.
 const STEP: usize = 17;
@@ -86,22 +86,39 @@ fn coarse_bound(values: impl Iterator<Item = f32>, count: usize) -> u32 {
     (class as u32) << DROPPED
 }
 
+/// A bit for each of at most 32 values: whether its magnitude is `least` or more.
+#[inline(always)]
+fn reached(values: &[f32], least: u32) -> u32 {
+    // Signed, which both fit: AVX2 compares no others.
+    let reaches = |value: f32| u32::from(magnitude(value) as i32 >= least as i32);
+    values.iter().enumerate().fold(0, |bits, (i, value)| bits | reaches(*value) << i)
+}
+
+/// Appends the places of the bits that are set, counted from `first`.
+#[inline(always)]
+fn push_ones(first: u32, mut bits: u32, indices: &mut Vec<u32>) {
+    while bits != 0 {
+        indices.push(first + bits.trailing_zeros());
+        bits &= bits - 1;
+    }
+}
+
 multiversion! {
     /// Appends the indices of the values whose magnitude is `least` or more, ascending.
     fn reaching(values: &[f32], least: u32, indices: &mut Vec<u32>) {
-        let mut found = [0u32; BLOCK];
-        for (block, values) in values.chunks(BLOCK).enumerate() {
-            // Most blocks have none, which is seen without a branch for each value.
-            if !values.iter().fold(false, |any, value| any | (magnitude(*value) >= least)) {
-                continue;
-            }
+        let (blocks, rest) = values.as_chunks::<BLOCK>();
+        // In two passes, of which the first has no branch: which blocks have such a value cannot be predicted.
+        let mut found = [(0u32, 0u32); 256];
+        for (part, blocks) in blocks.chunks(found.len()).enumerate() {
             let mut many = 0;
-            for (i, value) in values.iter().enumerate() {
-                found[many % BLOCK] = (block * BLOCK + i) as u32;
-                many += usize::from(magnitude(*value) >= least);
+            for (block, values) in blocks.iter().enumerate() {
+                let bits = reached(values, least);
+                found[many] = (((part * found.len() + block) * BLOCK) as u32, bits);
+                many += usize::from(bits != 0);
             }
-            indices.extend_from_slice(&found[..many]);
+            found[..many].iter().for_each(|(first, bits)| push_ones(*first, *bits, indices));
         }
+        push_ones((blocks.len() * BLOCK) as u32, reached(rest, least), indices);
     }
 
     fn add(values: &[f32], to: &mut [f32]) {
