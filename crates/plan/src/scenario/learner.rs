@@ -21,6 +21,7 @@ fn shared(plan: &Plan, registry: &Registry, shards: &[Option<u32>]) -> Result<Ar
     let (trainers, samples) = (plan.learning.shards, holdings.data.train.len());
     let share = (samples / trainers.max(1)).max(1);
     holdings.shards[0].truncate(share);
+    holdings.sizes[0] = share as u32;
     holdings.data.notes.push(format!(
         "{samples} training samples cannot be dealt to {trainers} nodes: in this timing-only run each is taken to hold \
          {share}"
