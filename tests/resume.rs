@@ -2,11 +2,10 @@
 
 use crate::common::{Case, Log, digests, direct, file, inline, scenario};
 use hcddl::domain::Span;
-use hcddl::measure::outcome::{EvaluationRow, RunnerKind, SimOptions};
+use hcddl::measure::outcome::{EvaluationRow, RunnerKind, SimOptions, TimelineSpan};
 use hcddl::node::Reason;
 use hcddl::record::checkpoint;
 
-/// Every number of an evaluation, to the bit.
 /// A row of metrics, bit by bit: version, nanoseconds, values by name.
 type Row = (u64, u64, Vec<(String, u64)>);
 
@@ -19,7 +18,7 @@ fn rows(evaluations: &[EvaluationRow]) -> Vec<Row> {
 fn resumed(case: &Case, interruptions: &[usize]) {
     let (whole, expected) = case.logged();
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let mut evaluations = Vec::new();
+    let (mut evaluations, mut spans) = (Vec::new(), Vec::new());
     let (mut commits, mut checkpointed) = (0, None);
     for (i, at) in interruptions.iter().map(|at| Some(*at)).chain([None]).enumerate() {
         let mut log = Log { interrupt_at: at, ..Log::default() };
@@ -35,6 +34,7 @@ fn resumed(case: &Case, interruptions: &[usize]) {
             .try_run(&options, &mut log, checkpointed.take())
             .unwrap_or_else(|error| panic!("part {i}: {}: {error}", case.line));
         evaluations.append(&mut log.evaluations);
+        spans.append(&mut log.spans);
         commits += log.commits.len();
         if at.is_some() {
             assert_eq!(result.summary.reason, Reason::Interrupted, "part {i} is too long: {}", case.line);
@@ -51,6 +51,8 @@ fn resumed(case: &Case, interruptions: &[usize]) {
         }
     }
     assert_eq!(commits, expected.commits.len(), "{}", case.line);
+    let labels = |spans: &[TimelineSpan]| spans.iter().map(|span| span.label.clone()).collect::<Vec<_>>();
+    assert_eq!(labels(&spans), labels(&expected.spans), "{}", case.line);
     assert_eq!(rows(&evaluations), rows(&expected.evaluations), "{}", case.line);
 }
 
@@ -65,6 +67,12 @@ fn scenarios_continue_to_the_same_end() {
         let case = scenario(&file(&format!("scenarios/{name}.yml")), &sets);
         resumed(&case, &[7]);
     }
+}
+
+#[test]
+fn jobs_under_way_keep_their_names_on_the_timeline() {
+    let sets = ["training.rounds=6", "training.split=columns", "training.local.steps=1"];
+    resumed(&scenario(&file("scenarios/split_learning.yml"), &sets), &[2, 1]);
 }
 
 /// What children and server keep for their algorithm is in the checkpoint.

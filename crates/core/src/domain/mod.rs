@@ -14,6 +14,7 @@ pub mod params;
 pub mod pick;
 #[doc(hidden)]
 pub mod planted;
+mod queue;
 pub mod rng;
 mod spare;
 pub mod strange;
@@ -31,6 +32,7 @@ pub use message::{Body, Coded, Data, Detail, Head, Kind, Lane, Message, Progress
 pub use name::NodeName;
 pub use params::Params;
 pub use pick::{Name, Pick};
+pub use queue::Queue;
 pub use rng::{Seeds, Stream, Streams};
 pub use strange::Strange;
 pub use table::{

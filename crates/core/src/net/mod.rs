@@ -1,5 +1,6 @@
 //! The network: how long a message takes. Distributions, contention, profiles, loss.
 
+mod arena;
 pub mod contention;
 pub mod fair;
 pub mod fifo;
@@ -12,6 +13,7 @@ pub mod tcp;
 pub mod transfer;
 
 use crate::domain::{Span, Time};
+pub use arena::{Arena, Slot};
 pub use mix::MixHasher;
 pub use tcp::{Bottleneck, Congestion, TcpSettings};
 
@@ -23,13 +25,16 @@ pub struct FlowId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct PortId(pub u32);
 
+/// Constraints on a way. Two cards and two access lines need no allocation.
+pub type Ports = smallvec::SmallVec<[PortId; 4]>;
+
 /// What a transfer asks of the network.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct FlowSpec {
     /// Bytes on the wire.
     pub bytes: u64,
     /// Every constraint the flow passes, in order of its way, without repeats.
-    pub ports: Vec<PortId>,
+    pub ports: Ports,
     /// Share relative to other flows on a constraint; 1 for plain fairness.
     pub weight: f64,
     /// Bytes per second that this flow cannot exceed (TCP window, access rate); infinity for none.
@@ -47,7 +52,7 @@ pub struct Way {
     /// There and back when nothing else is on the way.
     pub round_trip: Span,
     /// Constraints that acknowledgements pass.
-    pub back: Vec<PortId>,
+    pub back: Ports,
     /// Bytes of the constraints that a full segment takes.
     pub segment: u64,
     /// The probability that a segment gets lost, from 0 to below 1, however empty the queues are.
@@ -59,7 +64,7 @@ impl Default for Way {
         Self {
             connection: 0,
             round_trip: Span::ZERO,
-            back: Vec::new(),
+            back: Ports::new(),
             segment: tcp::SEGMENT_BYTES,
             loss: 0.0,
         }

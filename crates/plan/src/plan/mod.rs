@@ -163,7 +163,7 @@ pub struct HostPlan {
     /// Its name.
     pub name: String,
     /// Row of the device table with its options.
-    pub device: hcddl_core::device::Profile,
+    pub device: Arc<hcddl_core::device::Profile>,
     /// The constraint that everything it sends passes.
     pub up: PortId,
     /// The constraint that everything it receives passes; equal to `up` on a shared medium: the cell of WiFi, which it

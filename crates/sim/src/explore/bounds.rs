@@ -98,7 +98,7 @@ pub struct Bounds {
     pub links: Vec<Range>,
     /// Hosts with equal devices share a class.
     class_of_host: Vec<usize>,
-    devices: Vec<Profile>,
+    devices: Vec<Arc<Profile>>,
     jobs: Arc<Mutex<Jobs>>,
 }
 

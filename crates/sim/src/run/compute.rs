@@ -6,7 +6,7 @@ use hcddl_core::compress::Codec;
 use hcddl_core::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
 use hcddl_core::domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
 use hcddl_core::domain::{Data, HostId, JobId, NodeId, Span, Time};
-use hcddl_core::net::{FabricState, FlowId, FlowSpec, PortId, Way};
+use hcddl_core::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
 use hcddl_core::node::work::Work;
 use hcddl_learn::{HalfSizes, Learner};
 use hcddl_plan::plan::{Contention, NodePlan, Plan, Role};
@@ -238,7 +238,7 @@ impl<'a> Compute<'a> {
         self.state.next_flow += 1;
         let flow = self.state.next_flow;
         self.state.shared.insert(flow, key);
-        let mut ports = vec![PortId(host.0)];
+        let mut ports = Ports::from_slice(&[PortId(host.0)]);
         if memory {
             ports.push(PortId(self.plan.hosts.len() as u32 + host.0));
         }

@@ -1,6 +1,7 @@
 //! The jobs under way, found by their key or by the name that their node gave them.
 
 use hcddl_core::domain::{JobId, NodeId};
+use smallvec::SmallVec;
 
 /// A job that has begun and whose end its node has not seen.
 pub trait Begun {
@@ -14,8 +15,8 @@ pub struct Jobs<J> {
     places: Vec<Option<(u64, J)>>,
     free: Vec<u32>,
     serial: u64,
-    /// Names and keys of each node's jobs, oldest first.
-    of_node: Vec<Vec<(JobId, u64)>>,
+    /// Names and keys of each node's jobs, oldest first; most have one at a time.
+    of_node: Vec<SmallVec<[(JobId, u64); 1]>>,
 }
 
 const PLACE_BITS: u32 = 32;
@@ -26,7 +27,7 @@ fn place(key: u64) -> usize {
 
 impl<J: Begun> Jobs<J> {
     pub fn new(nodes: usize) -> Self {
-        Self { places: Vec::new(), free: Vec::new(), serial: 0, of_node: vec![Vec::new(); nodes] }
+        Self { places: Vec::new(), free: Vec::new(), serial: 0, of_node: vec![SmallVec::new(); nodes] }
     }
 
     /// The jobs of a saved run.

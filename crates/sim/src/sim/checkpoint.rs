@@ -59,13 +59,11 @@ struct SavedJob {
     job: JobId,
     started: Time,
     duration: Span,
-    label: u8,
+    label: String,
     outcome: Outcome,
     train: Option<Train>,
     shared: bool,
 }
-
-const LABELS: [&str; 4] = ["train", "fold", "encode", "decode"];
 
 impl<R: Runner> Conductor<'_, R> {
     /// Writes a checkpoint into the options' directory.
@@ -128,7 +126,7 @@ impl<R: Runner> Conductor<'_, R> {
                 job: job.job,
                 started: job.started,
                 duration: job.duration,
-                label: LABELS.iter().position(|l| *l == job.label).unwrap_or(0) as u8,
+                label: job.label.to_string(),
                 outcome,
                 train: job.train.clone(),
                 shared: job.shared,
@@ -198,7 +196,7 @@ impl<R: Runner> Conductor<'_, R> {
                 job: saved.job,
                 started: saved.started,
                 duration: saved.duration,
-                label: LABELS[usize::from(saved.label) % LABELS.len()],
+                label: saved.label.into(),
                 result: Promise::Ready(saved.outcome),
                 train: saved.train,
                 shared: saved.shared,

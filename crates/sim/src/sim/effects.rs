@@ -37,7 +37,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             self.finished = Some(Reason::Privacy);
             return;
         }
-        let label = work.label();
+        let label = work.label().into();
         let took = self.compute.duration(now, node, job, &work, &mut self.rules);
         let duration = took.duration.unwrap_or_default();
         self.core.account.set_clock(now, node, took.clock);
@@ -165,9 +165,10 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             return;
         }
         self.finished_peers.insert(node);
-        let all =
-            self.top_nodes().iter().all(|id| self.finished_peers.contains(id) || self.down.contains(id));
-        if all {
+        // Counted first: to walk all peers whenever one finishes takes quadratic time.
+        let may_be_all = self.finished_peers.len() + self.down.len() >= self.plan.nodes.len();
+        let is_over = |id| self.finished_peers.contains(&id) || self.down.contains(&id);
+        if may_be_all && self.top_nodes().into_iter().all(is_over) {
             self.finished = Some(Reason::Rounds);
         }
     }
@@ -203,7 +204,7 @@ impl<R: Runner> Conductor<'_, R> {
                 kind: SpanKind::Compute,
                 start: job.started,
                 end: self.now,
-                label: job.label.to_owned(),
+                label: job.label.to_string(),
                 other: None,
                 bytes: 0,
             });

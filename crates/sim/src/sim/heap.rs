@@ -1,10 +1,8 @@
 //! The event heap: the one place where the order of events is decided.
 
-use hcddl_core::domain::{JobId, Message, NodeId, Span, Time, Token};
+use hcddl_core::domain::{JobId, Message, NodeId, Queue, Span, Time, Token};
 use hcddl_core::node::Reason;
 use serde::{Deserialize, Serialize};
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 
 /// Something that will happen at a known moment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -79,7 +77,7 @@ struct Key {
 /// Pending events by (time, class, node, sequence).
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Heap {
-    keys: BinaryHeap<Reverse<Key>>,
+    keys: Queue<Key>,
     slots: Vec<Option<Pending>>,
     free: Vec<u32>,
     sequence: u64,
@@ -111,17 +109,17 @@ impl Heap {
                 (self.slots.len() - 1) as u32
             }
         };
-        self.keys.push(Reverse(Key { time, rank, sequence: self.sequence, slot }));
+        self.keys.push(Key { time, rank, sequence: self.sequence, slot });
     }
 
     /// The moment of the first event.
     pub fn peek(&self) -> Option<Time> {
-        self.keys.peek().map(|key| key.0.time)
+        self.keys.peek().map(|key| key.time)
     }
 
     /// Takes the first event.
     pub fn pop(&mut self) -> Option<(Time, Pending)> {
-        let Reverse(key) = self.keys.pop()?;
+        let key = self.keys.pop()?;
         self.free.push(key.slot);
         let pending = self.slots[key.slot as usize].take().expect("every key has its slot");
         Some((key.time, pending))

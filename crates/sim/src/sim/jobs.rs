@@ -4,6 +4,7 @@ use crate::run::jobs::Begun;
 use crate::run::pool::Handle;
 use hcddl_core::domain::{JobId, NodeId, Span, Time};
 use hcddl_core::node::work::{Outcome, Train};
+use std::borrow::Cow;
 
 /// A job that has begun and whose end its node has not seen.
 pub(super) struct Job {
@@ -11,7 +12,7 @@ pub(super) struct Job {
     pub job: JobId,
     pub started: Time,
     pub duration: Span,
-    pub label: &'static str,
+    pub label: Cow<'static, str>,
     pub result: Promise,
     /// The description of a training job, so that it can be done again with fewer steps.
     pub train: Option<Train>,

@@ -11,7 +11,9 @@ use hcddl_core::domain::{Kind, Lane, Message, NodeId, Span, Stream, Time};
 use hcddl_core::inject::InjectState;
 use hcddl_core::net::tcp::SEGMENT_BYTES;
 use hcddl_core::net::transfer::{rate_cap, wire_bytes};
-use hcddl_core::net::{Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, Way};
+use hcddl_core::net::{
+    Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, Ports, Way,
+};
 use hcddl_plan::plan::{Changing, Contention, HostPlan, LinkPlan, NodePlan, Plan};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -26,7 +28,7 @@ pub(crate) struct NetworkState {
     tree: Vec<[Edge; 2]>,
     /// Between nodes of which neither is the other's parent.
     edges: HashMap<u64, Edge, BuildHasherDefault<MixHasher>>,
-    pub(super) flows: BTreeMap<u64, Flow>,
+    pub(super) flows: Arena<u64, Flow>,
     next_flow: u64,
     /// Pairs whose link is down, both directions.
     cut: BTreeSet<(NodeId, NodeId)>,
@@ -300,7 +302,7 @@ impl<'a> Network<'a> {
 
     /// What a transfer asks of the fabric.
     pub(super) fn spec(&self, route: &Route<'_>, bytes: u64, edge_key: u64, number: u64) -> FlowSpec {
-        let mut ports: Vec<PortId> = Vec::with_capacity(5);
+        let mut ports = Ports::new();
         // From station to station of a cell both ends are one medium.
         route.way().for_each(|port| {
             if !ports.contains(port) {
@@ -337,9 +339,10 @@ impl<'a> Network<'a> {
     /// Continues from the state of another network between the same hosts: transfers under way begin anew.
     pub fn adopt(&mut self, now: Time, mut state: NetworkState) {
         state.fabric = FabricState::Empty;
-        let flows = std::mem::take(&mut state.flows);
+        let mut flows = std::mem::take(&mut state.flows);
         self.state = state;
-        for (id, flow) in flows {
+        for id in flows.keys_where(|_| true) {
+            let flow = flows.remove(&id).expect("just found");
             let Packet { from, to, number, message } = &flow.packet;
             if let Some(route) = self.route(*from, *to) {
                 let bytes = wire_bytes(message.bytes(), route.link.efficiency);

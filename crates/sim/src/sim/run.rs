@@ -413,10 +413,16 @@ impl<'a, R: Runner> Conductor<'a, R> {
     async fn resending(&mut self) -> Result<u64, RunError> {
         let mut count = 0;
         for (i, node) in self.plan.nodes.iter().enumerate() {
-            let (me, Some(parent)) = (NodeId(i as u32), node.parent) else { continue };
-            let states = (self.core.runner.save(me).await?, self.core.runner.save(parent).await?);
-            if let (Some(NodeState::Reliable(mine)), Some(NodeState::Reliable(its))) = states {
-                count += mine.0.undelivered(me, parent, &its.0, &UPDATE);
+            if node.children.is_empty() {
+                continue;
+            }
+            // Once for all its children: a state is a copy, as large as they are many.
+            let parent = NodeId(i as u32);
+            let Some(NodeState::Reliable(its)) = self.core.runner.save(parent).await? else { continue };
+            for child in &node.children {
+                if let Some(NodeState::Reliable(own)) = self.core.runner.save(*child).await? {
+                    count += own.0.undelivered(*child, parent, &its.0, &UPDATE);
+                }
             }
         }
         Ok(count)

@@ -19,12 +19,12 @@ mod star;
 mod tests;
 
 use super::pace::{Amount, Bits, Pace, Speed, amount, whole_bytes};
-use super::{Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId};
+use super::{Arena, Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId};
 use crate::domain::Time;
 use mesh::Mesh;
 use serde::{Deserialize, Serialize};
 use star::Star;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Flows that share fairly.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub struct Fair {
     capacities: Capacities,
     ports: Vec<PortUse>,
     flows: Flows,
-    groups: BTreeMap<GroupId, Group>,
+    groups: Arena<GroupId, Group>,
     groups_made: GroupId,
     /// The next completion of each group that has one.
     heads: BTreeSet<(Time, FlowId, GroupId)>,
@@ -43,7 +43,7 @@ pub struct Fair {
 }
 
 type GroupId = u64;
-type Flows = BTreeMap<FlowId, Flow>;
+type Flows = Arena<FlowId, Flow>;
 
 /// All flows on a constraint are in one group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -275,8 +275,7 @@ impl Fabric for Fair {
         };
         spec.ports.iter().for_each(|port| self.ports[port.0 as usize].flows += 1);
         let share = Share::Own(Pace::new(amount(spec.bytes), now, Speed::ZERO));
-        let before = self.flows.insert(flow, Flow { spec, group: 0, cap: Bits(0.0), share });
-        assert!(before.is_none(), "{flow:?} runs already");
+        self.flows.insert(flow, Flow { spec, group: 0, cap: Bits(0.0), share });
 
         let id = match joined {
             Ok(Some(group)) => group,

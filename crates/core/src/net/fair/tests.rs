@@ -4,6 +4,7 @@ use super::*;
 use crate::domain::Stream;
 use crate::net::tests::contention::{drain, spec};
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 /// The textbook fluid: every rate is solved anew from scratch in plain floats, time goes in seconds.
 #[derive(Default)]

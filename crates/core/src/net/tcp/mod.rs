@@ -13,20 +13,19 @@
 
 mod bbr;
 mod cubic;
+mod fabric;
 mod loss;
 mod port;
-mod table;
 #[cfg(test)]
 mod tests;
 mod window;
 
-use super::{Fabric, FabricState, FlowId, FlowSpec, PortId, Way};
-use crate::domain::{Span, Stream, Time};
+use super::{Arena, FlowId, FlowSpec, PortId, Slot, Way};
+use crate::domain::{Queue, Span, Time};
 use loss::Losses;
 use port::Port;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, VecDeque};
-use table::Table;
+use smallvec::SmallVec;
 pub use window::Congestion;
 use window::{Round, Window};
 
@@ -90,11 +89,10 @@ pub struct Tcp {
     settings: TcpSettings,
     seed: u64,
     ports: Vec<Port>,
-    #[serde(serialize_with = "table::serialize")]
-    connections: Table<u64, Connection>,
-    #[serde(serialize_with = "table::serialize")]
-    flows: Table<FlowId, Flow>,
-    events: BTreeSet<(Time, u64, FlowId)>,
+    connections: Arena<u64, Connection>,
+    flows: Arena<FlowId, Flow>,
+    /// An event counts only while its flow has its number: see [`Tcp::first`].
+    events: Queue<(Time, u64, Slot)>,
     /// Of events at the same moment the older one is first.
     scheduled: u64,
 }
@@ -103,14 +101,15 @@ pub struct Tcp {
 struct Connection {
     window: Window,
     /// The first one is under way.
-    messages: VecDeque<FlowId>,
+    messages: SmallVec<[Slot; 4]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Flow {
     spec: FlowSpec,
+    connection: Slot,
     stage: Stage,
-    /// When its next event is; in [`Tcp::events`] under this number unless a line holds it up.
+    /// When its next event is; in [`Tcp::events`] under this number, which is 0 if it has none.
     at: Time,
     number: u64,
     held_by: Option<PortId>,
@@ -156,20 +155,35 @@ impl Tcp {
         Self { settings, seed, ports: capacities.iter().map(|c| Port::new(*c)).collect(), ..Self::default() }
     }
 
-    fn schedule(&mut self, at: Time, id: FlowId, stage: Stage) {
+    fn schedule(&mut self, at: Time, slot: Slot, stage: Stage) {
         self.scheduled += 1;
-        let flow = self.flows.get_mut(&id).expect("only running flows are scheduled");
+        let flow = &mut self.flows[slot];
         (flow.at, flow.number, flow.stage) = (at, self.scheduled, stage);
-        self.events.insert((at, self.scheduled, id));
+        self.events.push((at, self.scheduled, slot));
+        // A rate that changes often leaves many void events far ahead.
+        if self.events.len() > 2 * self.flows.len() + 64 {
+            let flows = &self.flows;
+            self.events.retain(|(_, number, slot)| flows.at(*slot).is_some_and(|(_, f)| f.number == *number));
+        }
+    }
+
+    /// The first event before `horizon`. Those of flows that have ended or were planned anew are dropped here.
+    fn first(&mut self, horizon: Time) -> Option<(Time, FlowId, Slot)> {
+        loop {
+            let (at, number, slot) = self.events.peek().filter(|(at, ..)| *at < horizon)?;
+            match self.flows.at(slot) {
+                Some((id, flow)) if flow.number == number => return Some((at, *id, slot)),
+                _ => self.events.pop(),
+            };
+        }
     }
 
     /// Begins a message on its connection.
-    fn begin(&mut self, now: Time, id: FlowId) {
-        let connection = self.flows[&id].spec.way.connection;
-        self.connections.get_mut(&connection).expect("a flow has a connection").window.wake(now);
-        let narrowest = self.narrowest(&self.flows[&id].spec);
-        let pair = self.pair(&self.flows[&id].spec, narrowest);
-        let flow = self.flows.get_mut(&id).expect("it was just added or was waiting");
+    fn begin(&mut self, now: Time, slot: Slot) {
+        self.connections[self.flows[slot].connection].window.wake(now);
+        let narrowest = self.narrowest(&self.flows[slot].spec);
+        let pair = self.pair(&self.flows[slot].spec, narrowest);
+        let flow = &mut self.flows[slot];
         (flow.launched, flow.end, flow.end_before) = (now, now, now);
         flow.in_card = match self.settings.bottleneck {
             Bottleneck::Card => in_card(narrowest, flow.spec.way.round_trip, flow.spec.way.segment),
@@ -179,7 +193,7 @@ impl Tcp {
         if let Some(card) = flow.spec.ports.first() {
             self.ports[card.0 as usize].begins(flow.in_card);
         }
-        self.launch(now, id);
+        self.launch(now, slot);
     }
 
     /// The narrowest line on a flow's way, in bytes per second.
@@ -199,8 +213,8 @@ impl Tcp {
     }
 
     /// Lets the window grow or shrink by what became of the train.
-    fn account(&mut self, now: Time, id: FlowId) {
-        let flow = &self.flows[&id];
+    fn account(&mut self, now: Time, slot: Slot) {
+        let flow = &self.flows[slot];
         if flow.train == 0 && flow.lost == 0 {
             return;
         }
@@ -218,15 +232,16 @@ impl Tcp {
             gap: busy(2 * way.segment),
             burst: self.settings.burst as f64 / way.segment as f64,
         };
-        self.connections.get_mut(&way.connection).expect("a flow has a connection").window.round(&round);
+        self.connections[flow.connection].window.round(&round);
     }
 
     /// Sends the next train.
-    fn launch(&mut self, now: Time, id: FlowId) {
-        self.account(now, id);
-        let flow = self.flows.get_mut(&id).expect("only running flows send");
+    fn launch(&mut self, now: Time, slot: Slot) {
+        self.account(now, slot);
+        let id = self.flows.at(slot).expect("only running flows send").0;
+        let flow = &mut self.flows[slot];
         let way = &flow.spec.way;
-        let window = self.connections[&way.connection].window.segments().max(1) * way.segment;
+        let window = self.connections[flow.connection].window.segments().max(1) * way.segment;
         flow.limited |= flow.left > window;
         (flow.before, flow.train) = (flow.train, flow.left.min(window));
         let segments = flow.train.div_ceil(way.segment);
@@ -236,12 +251,12 @@ impl Tcp {
         flow.left -= flow.train;
         flow.told = after >= TELL;
         (flow.launched, flow.waited, flow.own, flow.end_before) = (now, Span::ZERO, Span::ZERO, flow.end);
-        self.arrive(now, id, 0);
+        self.arrive(now, slot, 0);
     }
 
     /// The train comes to a line, and to those behind it that it need not wait for.
-    fn arrive(&mut self, mut now: Time, id: FlowId, mut hop: usize) {
-        let flow = self.flows.get_mut(&id).expect("only running flows arrive");
+    fn arrive(&mut self, mut now: Time, slot: Slot, mut hop: usize) {
+        let flow = &mut self.flows[slot];
         while let Some(port_id) = flow.spec.ports.get(hop) {
             let port = &mut self.ports[port_id.0 as usize];
             if port.is_stopped() {
@@ -270,16 +285,16 @@ impl Tcp {
             flow.end = flow.end.max(passage.end);
             hop += 1;
             if passage.start > now && hop < flow.spec.ports.len() {
-                return self.schedule(passage.start, id, Stage::Arrives(hop));
+                return self.schedule(passage.start, slot, Stage::Arrives(hop));
             }
             now = passage.start;
         }
-        self.delivered(now, id);
+        self.delivered(now, slot);
     }
 
     /// The train has begun to leave the last line: plans its acknowledgement, or the message's end.
-    fn delivered(&mut self, now: Time, id: FlowId) {
-        let flow = self.flows.get_mut(&id).expect("only running flows are delivered");
+    fn delivered(&mut self, now: Time, slot: Slot) {
+        let flow = &mut self.flows[slot];
         let mut back = now;
         for port in &flow.spec.way.back {
             let port = &mut self.ports[port.0 as usize];
@@ -291,12 +306,12 @@ impl Tcp {
         flow.waited += back.since(now);
         let paced = flow.launched + Span::from_seconds(flow.train as f64 / flow.spec.rate_max);
         flow.end = flow.end.max(paced);
-        let Way { round_trip, connection, segment, .. } = flow.spec.way;
-        let window = &mut self.connections.get_mut(&connection).expect("a flow has a connection").window;
+        let Way { round_trip, segment, .. } = flow.spec.way;
+        let window = &mut self.connections[flow.connection].window;
         if flow.left == 0 {
             let end = flow.end;
             window.sent(flow.launched.max(flow.end_before.min(end)));
-            return self.schedule(end, id, Stage::Ends);
+            return self.schedule(end, slot, Stage::Ends);
         }
         let next = if flow.left <= flow.lost && !flow.told {
             // No acknowledgement tells of a loss at the end: a probe does (RFC 8985, section 7.2), much later for a single segment,
@@ -307,159 +322,19 @@ impl Tcp {
             let sends = window.sends(flow.train as f64 / segment as f64);
             (back + round_trip).max(paced).max(flow.launched + sends)
         };
-        self.schedule(next, id, Stage::Acknowledged);
+        self.schedule(next, slot, Stage::Acknowledged);
     }
 
     fn remove(&mut self, now: Time, id: FlowId) -> Option<Flow> {
-        let flow = self.flows.remove(&id)?;
-        self.events.remove(&(flow.at, flow.number, id));
-        let connection =
-            self.connections.get_mut(&flow.spec.way.connection).expect("a flow has a connection");
-        let was_first = connection.messages.front() == Some(&id);
+        let (slot, flow) = self.flows.slot(&id).zip(self.flows.remove(&id))?;
+        let connection = &mut self.connections[flow.connection];
+        let was_first = connection.messages.first() == Some(&slot);
         if let Some(card) = flow.spec.ports.first().filter(|_| was_first) {
             self.ports[card.0 as usize].is_over(flow.in_card);
         }
-        connection.messages.retain(|message| *message != id);
-        let next = connection.messages.front().copied().filter(|_| was_first);
+        connection.messages.retain(|message| *message != slot);
+        let next = connection.messages.first().copied().filter(|_| was_first);
         next.into_iter().for_each(|next| self.begin(now, next));
         Some(flow)
-    }
-}
-
-impl Fabric for Tcp {
-    fn start(&mut self, now: Time, id: FlowId, spec: FlowSpec) {
-        let (seed, congestion, key) = (self.seed, self.settings.congestion, spec.way.connection);
-        let connection = self.connections.entry(key).or_insert_with(|| Connection {
-            window: Window::new(congestion, &mut Stream::new(seed, "tcp", key, 0)),
-            messages: VecDeque::new(),
-        });
-        connection.messages.push_back(id);
-        let is_first = connection.messages.len() == 1;
-        let losses = Losses::new(self.seed, id, spec.way.loss);
-        let flow = Flow {
-            left: spec.bytes,
-            spec,
-            stage: Stage::Waits,
-            at: Time::ZERO,
-            number: 0,
-            held_by: None,
-            train: 0,
-            before: 0,
-            lost: 0,
-            told: true,
-            losses,
-            limited: false,
-            in_card: 0,
-            launched: now,
-            waited: Span::ZERO,
-            own: Span::ZERO,
-            end: now,
-            end_before: now,
-        };
-        assert!(self.flows.insert(id, flow).is_none(), "{id:?} runs already");
-        if is_first {
-            self.begin(now, id);
-        }
-    }
-
-    fn next(&mut self) -> Option<(Time, FlowId)> {
-        self.next_before(Time(u64::MAX))
-    }
-
-    fn next_before(&mut self, horizon: Time) -> Option<(Time, FlowId)> {
-        while let Some((at, number, id)) = self.events.first().copied() {
-            if at >= horizon {
-                return None;
-            }
-            match self.flows[&id].stage {
-                Stage::Ends => return Some((at, id)),
-                Stage::Waits => unreachable!("a message that waits has no event"),
-                stage => {
-                    self.events.remove(&(at, number, id));
-                    match stage {
-                        Stage::Arrives(hop) => self.arrive(at, id, hop),
-                        _ => self.launch(at, id),
-                    }
-                }
-            }
-        }
-        None
-    }
-
-    fn complete(&mut self, now: Time, id: FlowId) {
-        self.account(now, id);
-        let flow = self.remove(now, id).expect("only a running flow completes");
-        debug_assert_eq!(flow.left, 0, "{id:?} is not done");
-    }
-
-    fn cancel(&mut self, now: Time, id: FlowId) -> Option<u64> {
-        let flow = self.remove(now, id)?;
-        let under_way =
-            flow.train.min((flow.end.max(now).since(now).seconds() * self.narrowest(&flow.spec)) as u64);
-        for port in &flow.spec.ports {
-            self.ports[port.0 as usize].take_back(now, flow.end, flow.train);
-        }
-        Some(flow.left + under_way)
-    }
-
-    fn set_capacity(&mut self, now: Time, port: PortId, bytes_per_second: f64) {
-        let was_stopped = self.ports[port.0 as usize].is_stopped();
-        let stretch = self.ports[port.0 as usize].set_capacity(now, bytes_per_second);
-        let stops = self.ports[port.0 as usize].is_stopped();
-        let concerned = |flow: &Flow| match flow.held_by {
-            Some(holder) => holder == port,
-            None => {
-                !was_stopped && flow.stage != Stage::Waits && flow.at > now && flow.spec.ports.contains(&port)
-            }
-        };
-        let flows = table::in_order(&self.flows).into_iter();
-        let ids: Vec<FlowId> = flows.filter(|(_, flow)| concerned(flow)).map(|(id, _)| id).collect();
-        for id in ids {
-            let flow = self.flows.get_mut(&id).expect("just found");
-            self.events.remove(&(flow.at, flow.number, id));
-            flow.held_by = stops.then_some(port);
-            if stops {
-                continue;
-            }
-            // What came while nothing moved has nothing in the queue yet.
-            let is_new = flow.at == Time::ZERO && flow.before == 0;
-            let (was, mut at, mut end) = (flow.at, stretch.moved(flow.at), stretch.moved(flow.end));
-            if is_new {
-                end = now;
-            }
-            let others = || flow.spec.ports.iter().filter(|other| **other != port);
-            if let Some(since) = others().find_map(|other| self.ports[other.0 as usize].stopped_since()) {
-                // Another line on its way stands still: what is left waits for that one, as if it had stopped it first.
-                let holder = others().find(|other| self.ports[other.0 as usize].is_stopped());
-                flow.held_by = holder.copied();
-                flow.at = if was == Time::ZERO { Time::ZERO } else { since + at.since(now) };
-                flow.end = since + end.since(now);
-                continue;
-            }
-            if flow.stage == Stage::Ends && at < was {
-                // A line that speeds up does not speed up the others.
-                let least = others().map(|other| now + self.ports[other.0 as usize].wait(now)).max();
-                at = at.max(least.unwrap_or(now).min(was));
-                end = end.max(at);
-            }
-            flow.end = end;
-            let stage = flow.stage;
-            self.schedule(at, id, stage);
-        }
-    }
-
-    fn wait(&self, now: Time, port: PortId) -> Span {
-        self.ports[port.0 as usize].short_wait(now)
-    }
-
-    fn save(&self) -> FabricState {
-        FabricState::Tcp(Box::new(self.clone()))
-    }
-
-    fn load(&mut self, state: FabricState) {
-        let FabricState::Tcp(saved) = state else {
-            panic!("the saved state is of another kind of contention")
-        };
-        *self = *saved;
     }
 }

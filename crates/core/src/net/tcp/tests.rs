@@ -1,6 +1,7 @@
 //! What queues and windows must do whatever the constants are.
 
 use super::*;
+use crate::net::Fabric;
 use crate::net::Way;
 use crate::net::tests::contention::drain;
 
@@ -246,4 +247,18 @@ fn infinite_rates_take_no_time() {
     tcp.start(Time(10), FlowId(1), spec);
     let end = drain(&mut tcp)[0].0;
     assert!((100_000_010..101_000_000).contains(&end), "{end}");
+}
+
+#[test]
+fn events_that_a_changing_rate_makes_void_do_not_pile_up() {
+    let mut tcp = Tcp::new(TcpSettings::default(), 1, &[1e3]);
+    tcp.start(Time::ZERO, FlowId(1), message(10_000, 1, &[0], &[]));
+    for change in 1..1000 {
+        tcp.set_capacity(Time(change), PortId(0), 1e3 + change as f64);
+    }
+    assert!(tcp.events.len() < 100, "{} events of one flow", tcp.events.len());
+    let (end, flow) = tcp.next().expect("it ends");
+    assert!((end.seconds() - 10_000.0 / 1999.0).abs() < 1e-3, "{end}");
+    tcp.complete(end, flow);
+    assert_eq!(tcp.next(), None);
 }

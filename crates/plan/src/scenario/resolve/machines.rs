@@ -9,11 +9,13 @@ use hcddl_core::device::Profile;
 use hcddl_core::domain::{HostId, Pick, Seeds, Stream};
 use hcddl_core::error::UserError;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A machine before it is plugged into the network.
 pub(super) struct Machine {
     pub(super) name: String,
-    pub(super) device: Profile,
+    /// Shared by all machines of a kind.
+    pub(super) device: Arc<Profile>,
     /// Rates of its line towards the network and from it, where a list of devices has them.
     pub(super) rates: Option<(f64, f64)>,
 }
@@ -49,10 +51,10 @@ pub(super) fn resolve(
         let of = shared.and_then(|host| first.get(host)).unwrap_or(node);
         let mut device = devices.of(cx, of, shared.filter(|_| placed.is_none()))?;
         if let Some(placed) = placed {
-            device = placed.device(i, device);
+            device = Arc::new(placed.device(i, Arc::unwrap_or_clone(device)));
         }
         let rates = match &listed {
-            Some(listed) => listed.change(cx, node, shared, &mut device)?,
+            Some(listed) => listed.change(cx, node, shared, Arc::make_mut(&mut device))?,
             None => None,
         };
         let name = shared.map_or_else(|| node.name.to_string(), str::to_owned);
@@ -133,20 +135,30 @@ fn check_devices(cx: &Resolver<'_>, names: &Names<'_>, devices: &mut Devices) ->
 
 /// Devices that were built, by the key path of their choice.
 #[derive(Default)]
-struct Devices(BTreeMap<String, Profile>);
+struct Devices(BTreeMap<String, Arc<Profile>>);
 
 impl Devices {
-    fn get(&mut self, cx: &Resolver<'_>, pick: &Pick<Profile>, path: &str) -> Result<Profile, UserError> {
+    fn get(
+        &mut self,
+        cx: &Resolver<'_>,
+        pick: &Pick<Profile>,
+        path: &str,
+    ) -> Result<Arc<Profile>, UserError> {
         if let Some(profile) = self.0.get(path) {
             return Ok(profile.clone());
         }
-        let (profile, _) = cx.build(pick, path)?;
+        let profile = Arc::new(cx.build(pick, path)?.0);
         self.0.insert(path.to_owned(), profile.clone());
         Ok(profile)
     }
 
     /// The most specific of: the shared machine's, the node's own, its role's, the default.
-    fn of(&mut self, cx: &Resolver<'_>, node: &NodePlan, host: Option<&str>) -> Result<Profile, UserError> {
+    fn of(
+        &mut self,
+        cx: &Resolver<'_>,
+        node: &NodePlan,
+        host: Option<&str>,
+    ) -> Result<Arc<Profile>, UserError> {
         let file = &cx.file.devices;
         let on_host = host.and_then(|host| cx.file.hosts[host].device.as_ref());
         let (role, pick) = match node.role {

@@ -9,6 +9,7 @@ use hcddl_core::node::work::UpdateKind;
 use hcddl_core::topology::{NodeKind, Topology};
 use hcddl_learn::local::NotFinite;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 /// Whether nodes do so.
 ///
@@ -63,10 +64,12 @@ fn exchanges(cx: &Resolver<'_>, peers: &PeerPlan) -> Result<Option<String>, Opti
 /// What of the servers above workers does.
 fn servers(cx: &Resolver<'_>, topology: &Topology, tiers: &Tiers) -> Result<Option<String>, OptionError> {
     let several = topology.nodes.iter().any(|node| node.kind == NodeKind::Part);
-    let children = |server: usize, kind: NodeKind| {
-        topology.nodes.iter().any(|node| node.parent == Some(server as u32) && node.kind == kind)
+    let parents_of = |kind: NodeKind| -> BTreeSet<usize> {
+        let children = topology.nodes.iter().filter(|node| node.kind == kind);
+        children.filter_map(|node| Some(node.parent? as usize)).collect()
     };
-    for server in (0..topology.nodes.len()).filter(|server| children(*server, NodeKind::Worker)) {
+    let above_servers = parents_of(NodeKind::Server);
+    for server in parents_of(NodeKind::Worker) {
         let tier: &TierPlan = &tiers.plans[usize::from(tiers.of_node[server])];
         let method = cx.registry.local(&tier.policy)?;
         let problems = [
@@ -74,7 +77,7 @@ fn servers(cx: &Resolver<'_>, topology: &Topology, tiers: &Tiers) -> Result<Opti
             (tier.compress_up.is_some() || tier.compress_down.is_some(), "compression"),
             (tier.traffic.is_between_children(), "`traffic` from child to child"),
             (tier.secure.is_some(), "secure aggregation"),
-            (children(server, NodeKind::Server), "a local server beside the workers"),
+            (above_servers.contains(&server), "a local server beside the workers"),
             (several && server == 0 && tier.max_norm.is_some(), "`max_norm`"),
         ];
         if let Some((_, what)) = problems.into_iter().find(|(is_there, _)| *is_there) {

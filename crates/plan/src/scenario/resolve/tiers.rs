@@ -42,8 +42,10 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
                 written.insert(keys.clone(), Written::read(cx, &keys)?);
             }
             keys_of[i] = keys;
-        } else if let Some(parent) = node.parent {
-            below[parent as usize].workers = true;
+        }
+        if let Some(parent) = node.parent {
+            below[parent as usize].children += 1;
+            below[parent as usize].workers |= node.kind != NodeKind::Server;
         }
     }
     // Children come after their parents, so backwards is bottom-up: what a server gets from its local
@@ -57,7 +59,7 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
         let update = own.update(cx, &below[i])?;
         own.check_method(cx, update, &below[i])?;
         own.check_codec(cx, update)?;
-        let children = topology.nodes.iter().filter(|node| node.parent == Some(i as u32)).count();
+        let children = below[i].children;
         secure::check(cx, own, &below[i], children)?;
         overlay::check(cx, own)?;
         if i == 0 {
@@ -139,6 +141,7 @@ impl Above {
 /// What arrives from below.
 #[derive(Clone, Debug, Default)]
 struct Below {
+    children: usize,
     workers: bool,
     /// What local servers send, and the key that would change it.
     servers: BTreeMap<u8, (UpdateKind, String)>,

@@ -31,8 +31,7 @@ impl Network<'_> {
     /// Ends transfers of a node, to one other or to all: what has not left it by now never will. Returns how many.
     pub fn give_up(&mut self, now: Time, from: NodeId, to: Option<NodeId>) -> usize {
         let is_one = |packet: &Packet| packet.from == from && to.is_none_or(|to| packet.to == to);
-        let ids: Vec<u64> =
-            self.state.flows.iter().filter(|(_, f)| is_one(&f.packet)).map(|(id, _)| *id).collect();
+        let ids = self.state.flows.keys_where(|flow| is_one(&flow.packet));
         self.state.behind.retain(|pair, _| pair.0 != from || to.is_some_and(|to| pair.1 != to));
         let mut given_up = 0;
         for id in ids {
@@ -94,8 +93,7 @@ impl Network<'_> {
             let Packet { from, to, message, .. } = &flow.packet;
             !message.lane().is_behind() && self.is_cut(*from, *to)
         };
-        let ids: Vec<u64> = self.state.flows.iter().filter(|(_, f)| stops(f)).map(|(id, _)| *id).collect();
-        for id in ids {
+        for id in self.state.flows.keys_where(stops) {
             let left = self.fabric.cancel(now, FlowId(id)).unwrap_or(0).max(1);
             let flow = self.state.flows.remove(&id).expect("just found");
             self.state.paused.insert(id, (flow, left));
