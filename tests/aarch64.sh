@@ -13,7 +13,6 @@ set -eu
 cd "$(dirname "$0")/.."
 target=aarch64-unknown-linux-gnu
 dir=$PWD/target/aarch64
-features="--release --no-default-features --features runtime"
 
 skip() { echo "skipped: $1"; exit 0; }
 for tool in qemu-aarch64-static aarch64-linux-gnu-gcc; do
@@ -70,11 +69,9 @@ WRAPPER
 digests() { sed -n 's/^ *"\(trace\|weight\)_digest": *"\([0-9a-f]*\)".*/\1 \2/p' "$1"; }
 
 find_rustc
-# shellcheck disable=SC2086
-cargo build $features || exit 2
-# shellcheck disable=SC2086
+cargo build --release || exit 2
 env RUSTC="$arm_rustc" CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc CARGO_TARGET_DIR="$dir/build" \
-    cargo build $features --target $target || exit 2
+    cargo build --release --target $target || exit 2
 native=${CARGO_TARGET_DIR:-target}/release/hcddl
 arm="qemu-aarch64-static -L /usr/aarch64-linux-gnu $dir/build/$target/release/hcddl"
 
