@@ -376,3 +376,30 @@ fn a_model_of_numbers_has_no_accuracy() {
     let target = ["sim", "s.yml", "--set", "training.target_accuracy=0.9"];
     refused(dir.path(), &target, &["training.target_accuracy", "has no accuracy"]);
 }
+
+/// What `hcddl check` says of a subject.
+fn checked(scenario: &str, subject: &str) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("s.yml"), format!("training: {{rounds: 1}}\n{scenario}")).unwrap();
+    let said: serde_json::Value =
+        serde_json::from_str(&done(folder.path(), &["check", "--json", "s.yml"])).unwrap();
+    said["plan"][subject].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn more_workers_than_samples_are_charged_for_their_share_and_not_for_all() {
+    let data = checked("topology: flat(2000)\ntiming_only: true", "data");
+    assert!(data.ends_with("2000 shards of 1 to 1 samples"), "{data}");
+}
+
+/// The model has 38,440 bytes. A server has three of its own and an update of each child of a round; SCAFFOLD adds a control
+/// variate to the model and to each update.
+#[test]
+fn check_tells_the_memory_of_a_server_by_its_policy() {
+    for (policy, vectors) in [("fedavg", 103), ("{name: fedavg, clients: 10}", 13), ("scaffold", 204)] {
+        let scenario = format!("topology: flat(100)\nmodel: mlp\ntiers: {{global: {{policy: {policy}}}}}");
+        let (said, expected) =
+            (checked(&scenario, "memory, deployed"), hcddl_report::terminal::bytes(vectors * 38_440));
+        assert!(said.contains(&format!(" {expected} for a server")), "{policy}: {said}");
+    }
+}

@@ -89,8 +89,8 @@ const LAYERS: [(&str, &[&str]); 9] = [
     (
         "crates/report",
         &[
-            "figure", "carbon", "read", "sheet", "export", "terminal", "explain", "page", "validity", "run",
-            "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
+            "figure", "carbon", "read", "sheet", "export", "terminal", "explain", "memory", "page",
+            "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
         ],
     ),
     ("crates/deploy", &["transport", "deploy", "profile", "replay", "storm"]),

@@ -4,6 +4,7 @@ use super::{Ending, ScenarioArgs, output, session};
 use clap::Args;
 use hcddl_plan::registry::Registry;
 use hcddl_report::explain;
+use hcddl_report::memory::Memory;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 
@@ -24,6 +25,7 @@ pub fn execute(args: &CheckArgs, registry: &Registry) -> anyhow::Result<Ending> 
     let learner = session.learner()?;
     let notes = learner.notes();
     let mut lines = explain::plan(&session.plan, Some(learner.as_ref()));
+    lines.extend(Memory::of(&session.plan, learner.as_ref(), registry)?.lines());
     let look = learner.look();
     explain::with_samples(&mut lines, look.lines);
     look.doubts.iter().for_each(|doubt| output::note("warning", doubt));

@@ -4,6 +4,7 @@ use super::{Ending, ScenarioArgs, Usage, interrupt, output, session};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use hcddl_core::domain::Params;
+use hcddl_core::domain::Span;
 use hcddl_core::domain::units::Duration;
 use hcddl_core::error::UserError;
 use hcddl_core::node::Reason;
@@ -49,9 +50,15 @@ pub struct SimArgs {
     /// Do not write timeline.json
     #[arg(long)]
     no_timeline: bool,
-    /// Real time between two checkpoints
-    #[arg(long, value_name = "DURATION", default_value = "30s")]
-    checkpoint_every: Duration,
+    /// Real time between two checkpoints [default: 30s; with more than 100,000 nodes only Ctrl-C leaves one]
+    #[arg(long, value_name = "DURATION")]
+    checkpoint_every: Option<Duration>,
+}
+
+/// Real time between two checkpoints unless it is given. A checkpoint copies every node: of a very large run it would double the
+/// memory, and take much of the time to the next one.
+fn checkpoint_interval(nodes: usize) -> Span {
+    if nodes > 100_000 { Span(u64::MAX) } else { Span::from_millis(30_000) }
 }
 
 /// How the simulator runs; nothing here changes a result in virtual time.
@@ -164,7 +171,9 @@ fn run(args: &SimArgs, session: &session::Session<'_>, out: Option<&Path>) -> an
     let (mut recorder, mut repeat) = open(args, session, &dir, resume.as_ref())?;
     let options = SimOptions {
         checkpoint_dir: Some(dir.path().to_owned()),
-        checkpoint_every: args.checkpoint_every.0,
+        checkpoint_every: args
+            .checkpoint_every
+            .map_or(checkpoint_interval(session.plan.nodes.len()), |every| every.0),
         ..args.how.options()
     };
     let quiet = args.quiet || args.json;

@@ -9,6 +9,7 @@ pub mod export;
 pub mod figure;
 pub mod holdings;
 pub mod junit;
+pub mod memory;
 pub mod page;
 pub mod progress;
 pub mod read;
