@@ -388,7 +388,7 @@ fn checked(scenario: &str, subject: &str) -> String {
 
 #[test]
 fn more_workers_than_samples_are_charged_for_their_share_and_not_for_all() {
-    let data = checked("topology: flat(2000)\ntiming_only: true", "data");
+    let data = checked("topology: flat(2000)\nmodel: mlp\ntiming_only: true", "data");
     assert!(data.ends_with("2000 shards of 1 to 1 samples"), "{data}");
 }
 

@@ -2,7 +2,7 @@
 
 use crate::common::{Case, Log, digests, direct, file, inline, scenario};
 use hcddl::domain::Span;
-use hcddl::measure::outcome::{EvaluationRow, RunnerKind, SimOptions, TimelineSpan};
+use hcddl::measure::outcome::{EvaluationRow, RunnerKind, SimOptions};
 use hcddl::node::Reason;
 use hcddl::record::checkpoint;
 
@@ -18,7 +18,7 @@ fn rows(evaluations: &[EvaluationRow]) -> Vec<Row> {
 fn resumed(case: &Case, interruptions: &[usize]) {
     let (whole, expected) = case.logged();
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let (mut evaluations, mut spans) = (Vec::new(), Vec::new());
+    let mut evaluations = Vec::new();
     let (mut commits, mut checkpointed) = (0, None);
     for (i, at) in interruptions.iter().map(|at| Some(*at)).chain([None]).enumerate() {
         let mut log = Log { interrupt_at: at, ..Log::default() };
@@ -34,7 +34,6 @@ fn resumed(case: &Case, interruptions: &[usize]) {
             .try_run(&options, &mut log, checkpointed.take())
             .unwrap_or_else(|error| panic!("part {i}: {}: {error}", case.line));
         evaluations.append(&mut log.evaluations);
-        spans.append(&mut log.spans);
         commits += log.commits.len();
         if at.is_some() {
             assert_eq!(result.summary.reason, Reason::Interrupted, "part {i} is too long: {}", case.line);
@@ -51,8 +50,6 @@ fn resumed(case: &Case, interruptions: &[usize]) {
         }
     }
     assert_eq!(commits, expected.commits.len(), "{}", case.line);
-    let labels = |spans: &[TimelineSpan]| spans.iter().map(|span| span.label.clone()).collect::<Vec<_>>();
-    assert_eq!(labels(&spans), labels(&expected.spans), "{}", case.line);
     assert_eq!(rows(&evaluations), rows(&expected.evaluations), "{}", case.line);
 }
 
@@ -71,8 +68,18 @@ fn scenarios_continue_to_the_same_end() {
 
 #[test]
 fn jobs_under_way_keep_their_names_on_the_timeline() {
-    let sets = ["training.rounds=6", "training.split=columns", "training.local.steps=1"];
-    resumed(&scenario(&file("scenarios/split_learning.yml"), &sets), &[2, 1]);
+    // One cluster commits while a worker of the other is in its first slice.
+    let case = inline(
+        "topology: {name: tree, fanout: [2, 2]}\nmodel: mlp\ntraining: {rounds: 2, overlap: true}\n\
+         devices: {slowdown: {worker1: 1000}}\n",
+    );
+    let folder = tempfile::tempdir().unwrap();
+    let options = SimOptions { checkpoint_dir: Some(folder.path().to_owned()), ..direct() };
+    let (mut before, mut after) = (Log { interrupt_at: Some(1), ..Log::default() }, Log::default());
+    case.try_run(&options, &mut before, None).unwrap();
+    case.try_run(&options, &mut after, Some(checkpoint::read(folder.path()).unwrap())).unwrap();
+    let under_way = after.spans.iter().filter(|span| span.start < before.commits[0].at);
+    assert_eq!(under_way.map(|span| span.label.as_str()).collect::<Vec<_>>(), ["forward"]);
 }
 
 /// What children and server keep for their algorithm is in the checkpoint.

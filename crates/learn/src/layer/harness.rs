@@ -24,7 +24,7 @@ pub(super) fn params_len(layer: &dyn Layer) -> usize {
 }
 
 /// The outputs and what the forward pass leaves; buffers are full of `dirt` before.
-pub(super) fn forward(layer: &dyn Layer, pass: Pass, params: &[f32], x: &[f32], dirt: f32) -> [Vec<f32>; 2] {
+pub(crate) fn forward(layer: &dyn Layer, pass: Pass, params: &[f32], x: &[f32], dirt: f32) -> [Vec<f32>; 2] {
     let mut y = vec![dirt; layer.after(pass).rows() * layer.output_len()];
     let mut kept = vec![dirt; layer.kept_len(pass)];
     let scratch = &mut vec![dirt; share::scratch_len(layer, pass)];
@@ -60,7 +60,7 @@ pub(super) fn run(
 }
 
 /// The outputs of a pass that keeps nothing; buffers are full of NaN before.
-pub(super) fn inferred(layer: &dyn Layer, pass: Pass, params: &[f32], x: &[f32]) -> Vec<f32> {
+pub(crate) fn inferred(layer: &dyn Layer, pass: Pass, params: &[f32], x: &[f32]) -> Vec<f32> {
     let mut y = vec![f32::NAN; layer.after(pass).rows() * layer.output_len()];
     let scratch = &mut vec![f32::NAN; infer::scratch_len(layer, pass)];
     infer::run(layer, pass, params, Infer { x, y: &mut y, scratch });

@@ -271,4 +271,4 @@ mod golden_tests;
 #[cfg(test)]
 mod gradient_tests;
 #[cfg(test)]
-mod harness;
+pub(crate) mod harness;

@@ -78,3 +78,6 @@ pub(crate) mod gradient_tests;
 #[cfg(test)]
 #[path = "models_tests.rs"]
 mod models_tests;
+
+#[cfg(test)]
+mod infer_tests;
