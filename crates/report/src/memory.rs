@@ -1,5 +1,6 @@
 //! The memory that a plan will need, estimated before it runs: a gradient step's buffers and the vectors as long as the model that a
-//! node holds at once. The program itself and the data set come on top.
+//! node holds at once. The program itself and the data set come on top, and so do the moments of a server's optimiser and
+//! what secure aggregation keeps. A split network is counted as a whole one.
 
 use super::terminal::bytes;
 use hcddl_core::domain::{NodeId, OptionError};

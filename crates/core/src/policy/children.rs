@@ -135,7 +135,7 @@ impl Children {
     /// Changes what is known of a child.
     ///
     /// # Panics
-    /// If the node is no child.
+    /// If the node is not a child.
     pub(crate) fn change<T>(&mut self, id: NodeId, change: impl FnOnce(&mut Child) -> T) -> T {
         let place = self.all.place(id).expect("a policy names children only");
         let child = self.all.get_mut(&id).expect("just found");

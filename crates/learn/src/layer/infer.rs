@@ -71,7 +71,7 @@ pub(super) fn whole_lines(values: usize) -> usize {
     values.next_multiple_of(16)
 }
 
-/// The outputs of any layer, in a pass that is no training.
+/// The outputs of any layer, when evaluating.
 pub(crate) fn run(layer: &dyn Layer, pass: Pass, params: &[f32], io: Infer<'_>) {
     let Infer { x, y, mut scratch } = io;
     let Some(layer) = layer.as_composite() else {
