@@ -9,6 +9,7 @@ Prints seconds, fits and the accuracy on the 360 test images.
 
 import sys
 import time
+from functools import cache
 from pathlib import Path
 
 import numpy as np
@@ -16,6 +17,7 @@ import numpy as np
 COUNT, PIXELS, TRAIN, BATCH, RATE = 1797, 64, 1437, 32, np.float32(0.1)
 
 
+@cache
 def data():
     """Images in [0, 1] and labels, shuffled once."""
     raw = np.frombuffer((Path(__file__).parents[2] / "assets/digits.bin").read_bytes(), np.uint8)
@@ -23,6 +25,16 @@ def data():
     labels = raw[COUNT * PIXELS :].astype(np.int64)
     order = np.random.default_rng(0).permutation(COUNT)
     return images[order], labels[order]
+
+
+def initial(rng):
+    scale = np.sqrt(2 / PIXELS), np.sqrt(2 / 128)
+    return (
+        (rng.standard_normal((PIXELS, 128)) * scale[0]).astype(np.float32),
+        np.zeros(128, np.float32),
+        (rng.standard_normal((128, 10)) * scale[1]).astype(np.float32),
+        np.zeros(10, np.float32),
+    )
 
 
 def forward(model, x):
@@ -57,13 +69,7 @@ def main():
     images, labels = data()
     shards = np.array_split(np.arange(TRAIN), clients)
     rng = np.random.default_rng(1)
-    scale = np.sqrt(2 / PIXELS), np.sqrt(2 / 128)
-    model = (
-        (rng.standard_normal((PIXELS, 128)) * scale[0]).astype(np.float32),
-        np.zeros(128, np.float32),
-        (rng.standard_normal((128, 10)) * scale[1]).astype(np.float32),
-        np.zeros(10, np.float32),
-    )
+    model = initial(rng)
     start = time.perf_counter()
     for _ in range(rounds):
         chosen = range(clients) if sampled == clients else rng.choice(clients, sampled, replace=False)
