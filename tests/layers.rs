@@ -16,6 +16,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
             "math",
             "lanes",
             "reduce",
+            "vfp",
             "fused",
             "sse2",
             "portable",

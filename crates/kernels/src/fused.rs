@@ -53,6 +53,7 @@ mod tests {
     fn check(a: f32, b: f32, c: f32) {
         let expected = a.mul_add(b, c);
         let [all_a, all_b, all_c] = [[a; LANES], [b; LANES], [c; LANES]];
+        #[allow(unused_mut, reason = "only x86-64 adds to it")]
         let mut found = vec![exact(a, b, c), fma(all_a, all_b, all_c)[LANES - 1]];
         #[cfg(target_arch = "x86_64")]
         {

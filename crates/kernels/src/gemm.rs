@@ -7,15 +7,17 @@
 //! The `gemm` crate would do for large shapes when the caller splits k, but it changes its order for
 //! vectors and small shapes (horizontal sums), and allocates in each call.
 
+mod indirect;
 mod pack;
 mod panels;
 mod tile;
 
-use super::Isa;
 use super::lanes::{LANES, Lanes};
+use super::{Isa, transpose_strided};
 
-/// Longest chain of fused multiply-adds.
-pub const K_BLOCK: usize = 512;
+pub use super::lanes::K_BLOCK;
+pub use indirect::{Term, gemm_indirect};
+
 /// Rows of A in a block; of K_BLOCK columns they take 384 KiB.
 const M_BLOCK: usize = 192;
 /// Elements of a block of A from which on it is packed.
@@ -29,25 +31,59 @@ pub struct View<'a> {
     row_stride: usize,
     column_stride: usize,
     offsets: Option<&'a [u32]>,
+    /// Whether it was [packed](Self::packed): panel after panel of `row_stride` columns.
+    is_packed: bool,
 }
 
 impl<'a> View<'a> {
     /// A matrix stored row after row, `columns` elements each.
     #[must_use]
     pub fn rows(data: &'a [f32], columns: usize) -> Self {
-        Self { data, row_stride: columns, column_stride: 1, offsets: None }
+        Self { data, row_stride: columns, column_stride: 1, offsets: None, is_packed: false }
     }
 
     /// The transpose of a matrix stored row after row, `columns` elements each.
     #[must_use]
     pub fn transposed(data: &'a [f32], columns: usize) -> Self {
-        Self { data, row_stride: 1, column_stride: columns, offsets: None }
+        Self { data, row_stride: 1, column_stride: columns, offsets: None, is_packed: false }
     }
 
     /// A matrix whose rows start at these offsets of the slice; they may overlap. Only a right factor can be one.
     #[must_use]
     pub fn scattered(data: &'a [f32], offsets: &'a [u32]) -> Self {
-        Self { data, row_stride: 0, column_stride: 1, offsets: Some(offsets) }
+        Self { data, row_stride: 0, column_stride: 1, offsets: Some(offsets), is_packed: false }
+    }
+
+    /// Values that a [packed](Self::packed) matrix of k x n takes at most.
+    #[must_use]
+    pub fn packed_len(k: usize, n: usize) -> usize {
+        k * n.next_multiple_of(2 * LANES)
+    }
+
+    /// A copy of this right factor (k x n) in the order in which `isa` reads it, which many products then need not make each.
+    /// It is good for nothing else.
+    ///
+    /// # Panics
+    /// If this matrix is scattered or packed, or `to` is shorter than [`Self::packed_len`].
+    #[must_use]
+    pub fn packed(self, isa: Isa, k: usize, n: usize, to: &mut [f32]) -> View<'_> {
+        assert!(self.offsets.is_none() && !self.is_packed, "only a plain matrix can be packed");
+        let width = panel_width(isa);
+        for j in (0..n).step_by(width) {
+            let (columns, to) = (width.min(n - j), &mut to[j * k..][..width * k]);
+            if columns < width {
+                to.fill(0.0);
+            }
+            if self.column_stride == 1 {
+                for (p, to) in to.chunks_exact_mut(width).enumerate() {
+                    to[..columns].copy_from_slice(&self.data[p * self.row_stride + j..][..columns]);
+                }
+            } else {
+                let from = (&self.data[j * self.column_stride..], self.column_stride);
+                transpose_strided(isa, (columns, k), from, (to, width));
+            }
+        }
+        View { is_packed: true, ..View::rows(&to[..k * n.next_multiple_of(width)], width) }
     }
 
     /// Rows as columns.
@@ -90,11 +126,17 @@ impl<'a> View<'a> {
 /// If a matrix does not fit its slice.
 #[allow(clippy::too_many_arguments)]
 pub fn gemm(isa: Isa, m: usize, n: usize, k: usize, a: View, b: View, c: &mut [f32], add: bool) {
-    assert!(a.offsets.is_none(), "the left factor of a product is scattered");
+    assert!(a.offsets.is_none() && !a.is_packed, "the left factor of a product is scattered or packed");
     a.check(m, k);
-    b.check(k, n);
+    if b.is_packed {
+        let width = panel_width(isa);
+        let fits = (b.row_stride, b.data.len()) == (width, k * n.next_multiple_of(width));
+        assert!(fits, "the right factor was packed for another product");
+    } else {
+        b.check(k, n);
+    }
     assert!(c.len() >= m * n, "the result of a product does not fit its slice");
-    if n == 1 && m > 1 && b.offsets.is_none() {
+    if n == 1 && m > 1 && b.offsets.is_none() && !b.is_packed {
         // A column is computed as a row, so that vectors are full.
         return gemm(isa, 1, m, k, b.transpose(), a.transpose(), c, add);
     }
@@ -106,10 +148,15 @@ pub fn gemm(isa: Isa, m: usize, n: usize, k: usize, a: View, b: View, c: &mut [f
     unsafe {
         match (b.offsets.is_some(), b.column_stride == 1) {
             (true, true) => job.on::<SCATTERED>(isa),
-            (false, true) if m == 1 => job.on::<ROW>(isa),
+            (false, true) if m == 1 && !b.is_packed => job.on::<ROW>(isa),
             _ => job.on::<PANELS>(isa),
         }
     }
+}
+
+/// Columns of a tile.
+fn panel_width(isa: Isa) -> usize {
+    if isa == Isa::Avx512 { 2 * LANES } else { LANES }
 }
 
 // How the right factor is read. Each way is a function of its own, so that small products do not pay for the others.
@@ -155,7 +202,7 @@ impl Product<'_> {
                 #[cfg(target_arch = "aarch64")]
                 Isa::Neon => self.run::<super::lanes::arm::Quad, 6, 1, WAY>(),
                 #[cfg(target_arch = "x86_64")]
-                _ => self.run::<super::sse2::Four, 2, 1, WAY>(),
+                _ => self.run::<super::sse2::Four, 12, 1, WAY>(),
                 #[cfg(not(target_arch = "x86_64"))]
                 _ => self.run::<[f32; LANES], 4, 1, WAY>(),
             }

@@ -1,7 +1,7 @@
 use super::*;
-use crate::{bits, gemm_dot, transpose};
+use crate::{bits, gemm_dot};
 
-fn random(len: usize, salt: u64) -> Vec<f32> {
+pub(super) fn random(len: usize, salt: u64) -> Vec<f32> {
     // Weyl's sequence, scrambled as in SplitMix64 (Steele, Lea, Flood 2014).
     let uniform = |i: usize| {
         let mut x = (salt << 32 | i as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -53,9 +53,45 @@ fn every_shape_stride_and_instruction_set_gives_the_bits_of_the_definition() {
                         let mut c = random(m * n, 3);
                         gemm(*isa, m, n, k, a, b, &mut c, add);
                         assert!(bits(&c) == bits(&expected), "{m}x{n}x{k} {isa:?} add {add}");
+                        if k > 0 {
+                            let (mut c, mut to) = (random(m * n, 3), vec![f32::NAN; View::packed_len(k, n)]);
+                            gemm(*isa, m, n, k, a, b.packed(*isa, k, n, &mut to), &mut c, add);
+                            assert!(bits(&c) == bits(&expected), "{m}x{n}x{k} {isa:?} add {add}, packed");
+                        }
                     }
                 }
             }
+        }
+    }
+}
+
+/// Where multiply-adds are not fused by the processor, each of these kinds of values takes a way of its own.
+#[test]
+fn zeros_few_bits_and_extreme_magnitudes_give_the_bits_of_the_definition() {
+    let kinds: [fn(f32) -> f32; 10] = [
+        |v| v,
+        |v| v.max(0.0),
+        |v| (v * 16.0).round() / 16.0,
+        // Sums just beside the middle between two f32.
+        |v| [1.0, 1.0 + f32::EPSILON, (1.0 - f32::EPSILON) / 16_777_216.0][(v.abs() * 5.9) as usize],
+        |v| v * 1e-13,
+        |v| v * 1e-20,
+        |v| v.min(0.0) * 1e-39,
+        |v| v * 5e19,
+        |v| if v > 0.49 { f32::INFINITY } else { v },
+        |v| if v > 0.49 { f32::NAN } else { 0.0 },
+    ];
+    let (m, n, k) = (13, 32, 40);
+    for (i, j) in (0..kinds.len()).flat_map(|i| (0..kinds.len()).map(move |j| (i, j))) {
+        let a: Vec<f32> = random(m * k, 1).into_iter().map(kinds[i]).collect();
+        let b: Vec<f32> = random(k * n, 2).into_iter().map(kinds[j]).collect();
+        let (a, b, mut expected) = (View::rows(&a, k), View::rows(&b, n), vec![0.0; m * n]);
+        by_definition(m, n, k, a, b, &mut expected, false);
+        for isa in Isa::available() {
+            let mut c = vec![0.0; m * n];
+            gemm(*isa, m, n, k, a, b, &mut c, false);
+            let same = |(a, b): (&f32, &f32)| a.to_bits() == b.to_bits() || a.is_nan() && b.is_nan();
+            assert!(c.iter().zip(&expected).all(same), "kinds {i} and {j}, {isa:?}");
         }
     }
 }
@@ -101,8 +137,10 @@ fn the_tiles_of_avx512_give_the_same_bits_with_avx2() {
             let mut expected = random(m * n, 3);
             by_definition(m, n, k, a, View::rows(&b, n), &mut expected, true);
             let columns = &mut vec![0.0; k * n];
-            transpose(Isa::Portable, k, n, &b, columns);
+            crate::transpose(Isa::Portable, k, n, &b, columns);
+            let packed = &mut vec![f32::NAN; View::packed_len(k, n)];
             for (way, b) in [
+                (PANELS, View::rows(&b, n).packed(Isa::Avx512, k, n, packed)),
                 (PANELS, View::rows(&b, n)),
                 (PANELS, View::transposed(columns, k)),
                 (SCATTERED, View::scattered(&b, &offsets)),

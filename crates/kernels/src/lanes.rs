@@ -4,6 +4,8 @@
 
 /// Lanes of a vector.
 pub const LANES: usize = 16;
+/// Longest chain of fused multiply-adds.
+pub const K_BLOCK: usize = 512;
 
 /// Sixteen f32.
 ///
@@ -26,6 +28,16 @@ pub(super) trait Lanes: Copy {
     unsafe fn add(self, other: Self) -> Self;
     /// `a0 b0 a1 b1 ...`: the first halves of both, lane by lane, and the second halves.
     unsafe fn interleave(self, other: Self) -> (Self, Self);
+
+    /// A tile of a product, `R` rows by `V` vectors: chains of fused multiply-adds from zero, of at most [`K_BLOCK`] terms. A term
+    /// is a column of the left factor, whose values lie `stride` apart, and a row of the right one.
+    #[inline(always)]
+    unsafe fn chains<const R: usize, const V: usize>(
+        terms: impl Iterator<Item = (*const f32, *const f32)> + Clone,
+        stride: usize,
+    ) -> [[Self; V]; R] {
+        unsafe { chains(terms, stride) }
+    }
 
     /// Rows of values become columns that lie `to_stride` apart; both sides are 8 to 16.
     #[inline(always)]
@@ -51,6 +63,31 @@ pub(super) trait Lanes: Copy {
             half /= 2;
         }
         v[0]
+    }
+}
+
+/// [`Lanes::chains`] with all sums in registers.
+#[inline(always)]
+#[allow(clippy::needless_range_loop, reason = "the indexes are constants that name registers")]
+pub(super) unsafe fn chains<L: Lanes, const R: usize, const V: usize>(
+    terms: impl Iterator<Item = (*const f32, *const f32)>,
+    stride: usize,
+) -> [[L; V]; R] {
+    unsafe {
+        let mut sums = [[L::splat(0.0); V]; R];
+        for (a, b) in terms {
+            let mut row = [L::splat(0.0); V];
+            for v in 0..V {
+                row[v] = L::load(b.add(v * LANES));
+            }
+            for r in 0..R {
+                let left = L::splat(*a.add(r * stride));
+                for v in 0..V {
+                    sums[r][v] = left.fma(row[v], sums[r][v]);
+                }
+            }
+        }
+        sums
     }
 }
 

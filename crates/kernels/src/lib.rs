@@ -24,6 +24,8 @@ pub mod softmax;
 mod sse2;
 mod transpose;
 pub mod unfold;
+#[cfg(all(target_arch = "arm", target_os = "linux", target_abi = "eabihf"))]
+mod vfp;
 mod window;
 
 pub use gemm::{View, gemm};

@@ -6,41 +6,26 @@ use super::{multiversion, reduce};
 /// Added to variances, as PyTorch does by default.
 pub const EPSILON: f32 = 1e-5;
 
-/// Slices of equal length, evenly spaced in a vector: a channel's pixels in each row of a batch.
-#[derive(Clone, Copy, Debug)]
-pub struct Planes {
-    /// First value of the first slice.
-    pub start: usize,
-    /// From the start of one slice to the start of the next.
-    pub stride: usize,
-    /// Values of a slice.
-    pub len: usize,
+/// A loop over the channels of `[channels, pixels]`, with the range of each. The smallest images get loops of their own, which the
+/// compiler unrolls: one for any length takes longer to start than these to finish.
+macro_rules! for_channels {
+    ($c:ident, $own:ident in $channels:expr, $pixels:expr => $body:block) => {
+        match $pixels {
+            1 => for_channels!(@ $c, $own, $channels, 1, $body),
+            4 => for_channels!(@ $c, $own, $channels, 4, $body),
+            16 => for_channels!(@ $c, $own, $channels, 16, $body),
+            pixels => for_channels!(@ $c, $own, $channels, pixels, $body),
+        }
+    };
+    (@ $c:ident, $own:ident, $channels:expr, $pixels:expr, $body:block) => {
+        for $c in 0..$channels {
+            let $own = || $c * $pixels..$c * $pixels + $pixels;
+            $body
+        }
+    };
 }
 
-impl Planes {
-    /// One slice: all of a vector.
-    #[must_use]
-    pub fn whole(len: usize) -> Self {
-        Self { start: 0, stride: len, len }
-    }
-
-    /// The slices of a vector that is not empty.
-    #[inline(always)]
-    pub fn of(self, data: &[f32]) -> impl Iterator<Item = &[f32]> {
-        data.get(self.start..).unwrap_or_default().chunks(self.stride).map(move |chunk| &chunk[..self.len])
-    }
-
-    /// The slices of a vector; none of an empty one.
-    #[inline(always)]
-    pub fn of_mut(self, data: &mut [f32]) -> impl Iterator<Item = &mut [f32]> {
-        data.get_mut(self.start..)
-            .unwrap_or_default()
-            .chunks_mut(self.stride)
-            .map(move |chunk| &mut chunk[..self.len])
-    }
-}
-
-/// Mean and biased variance of all values of the slices, in two passes.
+/// Mean and biased variance.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Moments {
     /// The mean.
@@ -66,32 +51,26 @@ fn affine(x: &[f32], y: &mut [f32], [mean, factor, shift]: [f32; 3]) {
 }
 
 multiversion! {
-    /// The moments of slices.
-    pub fn moments(x: &[f32], planes: Planes) -> Moments {
-        let mut count = 0;
-        let mut total = 0f64;
-        for plane in planes.of(x) {
-            count += plane.len();
-            total += f64::from(reduce::sum(plane));
-        }
-        let mean = (total / count as f64) as f32;
-        let squares = |plane: &[f32]| reduce::sums(plane, plane, |x, _| [(x - mean) * (x - mean)])[0];
-        let total = planes.of(x).fold(0f64, |total, plane| total + f64::from(squares(plane)));
-        Moments { mean, variance: (total / count as f64) as f32 }
+    /// Adds the sum of each channel of `[channels, pixels]` to its total.
+    pub fn add_sums(x: &[f32], pixels: usize, totals: &mut [f64]) {
+        for_channels!(c, own in totals.len(), pixels => {
+            totals[c] += f64::from(reduce::sum(&x[own()]));
+        });
     }
 
-    /// y = (x - mean) factor + shift.
-    pub fn shift_and_scale(x: &[f32], y: &mut [f32], planes: Planes, mean: f32, factor: f32, shift: f32) {
-        for (x, y) in planes.of(x).zip(planes.of_mut(y)) {
-            affine(x, y, [mean, factor, shift]);
-        }
+    /// As [`add_sums`], of the squared distances from each channel's mean.
+    pub fn add_squares(x: &[f32], pixels: usize, means: &[f32], totals: &mut [f64]) {
+        for_channels!(c, own in totals.len(), pixels => {
+            let (x, mean) = (&x[own()], means[c]);
+            totals[c] += f64::from(reduce::sums(x, x, |x, _| [(x - mean) * (x - mean)])[0]);
+        });
     }
 
-    /// As [`shift_and_scale`] for all channels of a row `[channels, pixels]`, each with its mean, factor and shift.
-    pub fn shift_and_scale_channels(x: &[f32], y: &mut [f32], pixels: usize, channels: &[[f32; 3]]) {
-        for (c, channel) in channels.iter().enumerate() {
-            affine(&x[c * pixels..][..pixels], &mut y[c * pixels..][..pixels], *channel);
-        }
+    /// y = (x - mean) factor + shift, with these three of each channel of `[channels, pixels]`.
+    pub fn shift_and_scale(x: &[f32], y: &mut [f32], pixels: usize, channels: &[[f32; 3]]) {
+        for_channels!(c, own in channels.len(), pixels => {
+            affine(&x[own()], &mut y[own()], channels[c]);
+        });
     }
 
     /// A row `[channels, pixels]` normalised by groups of channels, times `scale` plus `shift`; `kept` gets each group's mean and variance.
@@ -112,25 +91,23 @@ multiversion! {
         }
     }
 
-    /// The sums of dy and of dy (x - mean).
-    pub fn gradient_sums(dy: &[f32], x: &[f32], planes: Planes, mean: f32) -> [f64; 2] {
-        let mut sums = [0f64; 2];
-        for (dy, x) in planes.of(dy).zip(planes.of(x)) {
-            let own = reduce::sums(dy, x, |d, x| [d, d * (x - mean)]);
-            sums[0] += f64::from(own[0]);
-            sums[1] += f64::from(own[1]);
-        }
-        sums
+    /// As [`add_sums`], of dy and of dy (x - mean).
+    pub fn add_gradient_sums(dy: &[f32], x: &[f32], pixels: usize, means: &[f32], totals: &mut [[f64; 2]]) {
+        for_channels!(c, own in totals.len(), pixels => {
+            let mean = means[c];
+            let sums = reduce::sums(&dy[own()], &x[own()], |d, x| [d, d * (x - mean)]);
+            totals[c] = [totals[c][0] + f64::from(sums[0]), totals[c][1] + f64::from(sums[1])];
+        });
     }
 
-    /// dx = a dy + b (x - mean) + c.
-    pub fn combine(dy: &[f32], x: &[f32], dx: &mut [f32], planes: Planes, mean: f32, factors: [f32; 3]) {
-        let [a, b, c] = factors;
-        for ((dy, x), dx) in planes.of(dy).zip(planes.of(x)).zip(planes.of_mut(dx)) {
-            for ((dx, dy), x) in dx.iter_mut().zip(dy).zip(x) {
+    /// dx = a dy + b (x - mean) + c, with the factors a, b, c of each channel of `[channels, pixels]`.
+    pub fn combine(dy: &[f32], x: &[f32], dx: &mut [f32], pixels: usize, means: &[f32], factors: &[[f32; 3]]) {
+        for_channels!(channel, own in factors.len(), pixels => {
+            let ([a, b, c], mean) = (factors[channel], means[channel]);
+            for ((dx, dy), x) in dx[own()].iter_mut().zip(&dy[own()]).zip(&x[own()]) {
                 *dx = a.mul_add(*dy, b.mul_add(x - mean, c));
             }
-        }
+        });
     }
 
     /// Each row of x normalised, times `scale` plus `shift`; `kept` gets each row's mean and variance.
@@ -196,29 +173,30 @@ mod tests {
     use crate::{Isa, bits};
 
     #[test]
-    fn moments_of_a_channel_by_hand_and_far_from_zero() {
-        // Two rows of two channels of three pixels.
-        let x = [1.0, 2.0, 3.0, 9.0, 9.0, 9.0, 4.0, 5.0, 6.0, 9.0, 9.0, 9.0];
-        let planes = Planes { start: 0, stride: 6, len: 3 };
-        let isa = Isa::best();
-        assert_eq!(moments(isa, &x, planes), Moments { mean: 3.5, variance: 17.5 / 6.0 });
-        assert_eq!(moments(isa, &x, Planes { start: 3, ..planes }), Moments { mean: 9.0, variance: 0.0 });
+    fn sums_of_channels_by_hand_and_far_from_zero() {
+        let (isa, mut sums, mut squares) = (Isa::best(), [0.0; 2], [0.0; 2]);
+        for row in [[1.0, 2.0, 3.0, 9.0, 9.0, 9.0], [4.0, 5.0, 6.0, 9.0, 9.0, 9.0]] {
+            add_sums(isa, &row, 3, &mut sums);
+            add_squares(isa, &row, 3, &[3.5, 9.0], &mut squares);
+        }
+        assert_eq!((sums, squares), ([21.0, 54.0], [17.5, 0.0]));
         let far: Vec<f32> = (0..1000).map(|i| 10_000.0 + (i % 2) as f32).collect();
-        let Moments { mean, variance } = moments(isa, &far, Planes::whole(1000));
-        assert!((mean - 10_000.5).abs() < 1e-2 && (variance - 0.25).abs() < 1e-4, "{mean} {variance}");
+        add_squares(isa, &far, 1000, &[10_000.5], &mut squares[1..]);
+        assert_eq!(squares[1], 250.0);
     }
 
     #[test]
     fn every_instruction_set_gives_the_same_bits() {
-        for len in [1usize, 3, 15, 16, 17, 50] {
+        for len in [1usize, 3, 4, 15, 16, 17, 50] {
             let x: Vec<f32> = (0..6 * len).map(|i| (i * i % 101) as f32 * 0.37 - 9.0).collect();
             let run = |isa: &Isa| {
-                let planes = Planes { start: len, stride: 2 * len, len };
                 let (mut y, mut dx, mut kept) = (x.clone(), x.clone(), vec![0.0; 12]);
-                let Moments { mean, variance } = moments(*isa, &x, planes);
-                shift_and_scale(*isa, &x, &mut y, planes, mean, variance, 0.3);
-                let sums = gradient_sums(*isa, &y, &x, planes, mean).map(|s| s as f32);
-                combine(*isa, &y, &x, &mut dx, planes, mean, [sums[0], sums[1], variance]);
+                let (means, mut totals, mut sums) = ([0.7; 6], [0.0; 6], [[0.0; 2]; 6]);
+                add_sums(*isa, &x, len, &mut totals);
+                add_squares(*isa, &x, len, &means, &mut totals);
+                shift_and_scale(*isa, &x, &mut y, len, &totals.map(|total| [0.7, 1.0 / total as f32, 0.3]));
+                add_gradient_sums(*isa, &y, &x, len, &means, &mut sums);
+                combine(*isa, &y, &x, &mut dx, len, &means, &sums.map(|[a, b]| [a as f32, b as f32, 0.1]));
                 let (scale, shift) = (&x[..len], &x[len..2 * len]);
                 layer_norm(*isa, &dx.clone(), &mut dx, scale, shift, &mut kept);
                 layer_norm_backward(*isa, &x, &dx, &mut y, scale, &kept);

@@ -33,7 +33,20 @@ impl Lanes for [f32; LANES] {
     }
     #[inline(always)]
     unsafe fn fma(self, b: Self, c: Self) -> Self {
+        #[cfg(all(target_arch = "arm", target_os = "linux", target_abi = "eabihf"))]
+        if super::vfp::is_available() {
+            return std::array::from_fn(|l| unsafe { super::vfp::fma(self[l], b[l], c[l]) });
+        }
         fused::fma(self, b, c)
+    }
+    #[cfg(all(target_arch = "arm", target_os = "linux", target_abi = "eabihf"))]
+    #[inline(always)]
+    unsafe fn chains<const R: usize, const V: usize>(
+        terms: impl Iterator<Item = (*const f32, *const f32)> + Clone,
+        stride: usize,
+    ) -> [[Self; V]; R] {
+        use super::{lanes, vfp};
+        unsafe { if vfp::is_available() { vfp::chains(terms, stride) } else { lanes::chains(terms, stride) } }
     }
     #[inline(always)]
     unsafe fn add(mut self, other: Self) -> Self {

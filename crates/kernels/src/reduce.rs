@@ -32,7 +32,12 @@ pub(super) fn sums<const N: usize>(a: &[f32], b: &[f32], f: impl Fn(f32, f32) ->
             lanes[n][l] += terms[n];
         }
     }
-    lanes.map(tree)
+    // Not `map`, which stays a call without the caller's instruction set.
+    let mut sums = [0.0; N];
+    for n in 0..N {
+        sums[n] = tree(lanes[n]);
+    }
+    sums
 }
 
 #[inline(always)]

@@ -1,6 +1,8 @@
 //! Sixteen f32 in four SSE2 registers, which every x86-64 has. There is no fused multiply-add among its instructions: see
 //! [`super::fused`].
 
+mod chain;
+
 use super::fused;
 use super::lanes::{LANES, Lanes};
 use std::arch::x86_64::*;
@@ -78,6 +80,23 @@ impl Lanes for Four {
                 _mm_movelh_ps(_mm_cvtpd_ps(sums[0]), _mm_cvtpd_ps(sums[1]))
             });
             if _mm_movemask_epi8(doubt) == 0 { Self(results) } else { self.carefully(b, c) }
+        }
+    }
+    #[inline(always)]
+    unsafe fn chains<const R: usize, const V: usize>(
+        terms: impl Iterator<Item = (*const f32, *const f32)> + Clone,
+        stride: usize,
+    ) -> [[Self; V]; R] {
+        unsafe {
+            let mut sums = [[Self::splat(0.0); V]; R];
+            for v in 0..V {
+                let terms = terms.clone().map(|(a, b)| (a, b.add(v * LANES)));
+                let safe = chain::safe_factors(terms.clone().map(|(_, b)| b));
+                for (r, sums) in sums.iter_mut().enumerate() {
+                    sums[v] = chain::sum(terms.clone().map(|(a, b)| (*a.add(r * stride), b)), safe.as_ref());
+                }
+            }
+            sums
         }
     }
     #[inline(always)]

@@ -253,25 +253,19 @@ fn compute(
         (mean, job.opt.clone())
     } else {
         let opt = descend(site, job, rule, start, steps, buffers, gradient)?;
-        let tensor = match job.output {
-            UpdateKind::Delta => way(site, start, &buffers.x),
-            UpdateKind::Model | UpdateKind::Gradient => std::mem::take(&mut buffers.x),
-        };
+        let mut tensor = std::mem::take(&mut buffers.x);
+        if job.output == UpdateKind::Delta {
+            // Statistics stay values: a server averages them, it does not add up their changes.
+            for range in trained(site) {
+                elementwise::subtract(site.isa, &mut tensor[range.clone()], &start[range]);
+            }
+        }
         (tensor, opt)
     };
     if elementwise::all_finite(site.isa, &tensor) {
         return Ok((tensor, opt));
     }
     Err(Fault::NotFinite { what: "the update is not finite".to_owned(), step: steps.asked })
-}
-
-/// How far the parameters have moved. Statistics stay values: a server averages them, it does not add up their changes.
-fn way(site: Site<'_>, start: &[f32], x: &[f32]) -> Vec<f32> {
-    let mut way: Vec<f32> = x.iter().zip(start).map(|(x, start)| x - start).collect();
-    for Statistic { range, .. } in site.statistics {
-        way[range.clone()].copy_from_slice(&x[range.clone()]);
-    }
-    way
 }
 
 /// A batch's gradient at a place, as [`run`] counts it; returns the number of samples.

@@ -28,7 +28,10 @@ impl Product<'_> {
             let width = (self.n - j0).min(V * LANES);
             let mut panels = self.in_place(block, j0, ((self.n - j0) / (V * LANES)).clamp(1, most), width);
             unsafe {
-                if self.copy::<L, M, V, WAY>(&panels, j0) {
+                if WAY == super::PANELS && self.b.is_packed {
+                    panels.b = self.b.at(block.k0, j0 * self.k);
+                    panels.b_step = V * LANES * self.k;
+                } else if self.copy::<L, M, V, WAY>(&panels, j0) {
                     panels.b = block.packed.add(M_BLOCK * K_BLOCK);
                     (panels.b_stride, panels.b_step) = (width.next_multiple_of(LANES), width * block.depth);
                     panels.offsets = &[];

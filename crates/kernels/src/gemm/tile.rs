@@ -64,33 +64,13 @@ pub(super) unsafe fn tiles<L: Lanes, const R: usize, const V: usize, const SCATT
 #[inline(always)]
 unsafe fn sums<L: Lanes, const R: usize, const V: usize, const SCATTERED: bool>(
     panels: &Panels,
-    (mut a, a_stride, a_step): (*const f32, usize, usize),
-    first: *const f32,
+    (a, a_stride, a_step): (*const f32, usize, usize),
+    b: *const f32,
 ) -> [[L; V]; R] {
+    let (offsets, b_stride) = (panels.offsets.as_ptr(), panels.b_stride);
     unsafe {
-        let mut sums = [[L::splat(0.0); V]; R];
-        let (mut b, mut offsets) = (first, panels.offsets.as_ptr());
-        for _ in 0..panels.block.depth {
-            if SCATTERED {
-                b = first.add(*offsets as usize);
-                offsets = offsets.add(1);
-            }
-            let mut row = [L::splat(0.0); V];
-            for v in 0..V {
-                row[v] = L::load(b.add(v * LANES));
-            }
-            for r in 0..R {
-                let left = L::splat(*a.add(r * a_stride));
-                for v in 0..V {
-                    sums[r][v] = left.fma(row[v], sums[r][v]);
-                }
-            }
-            a = a.wrapping_add(a_step);
-            if !SCATTERED {
-                b = b.wrapping_add(panels.b_stride);
-            }
-        }
-        sums
+        let row = move |p: usize| if SCATTERED { *offsets.add(p) as usize } else { p * b_stride };
+        L::chains((0..panels.block.depth).map(move |p| (a.add(p * a_step), b.add(row(p)))), a_stride)
     }
 }
 

@@ -5,7 +5,8 @@ use super::share::{self, cut};
 use super::{Activation, Backward, Forward, Layer, Pass, Role, Tensor};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_kernels::Isa;
-use hcddl_kernels::norm::{self, Moments, Planes};
+use hcddl_kernels::norm::{self, Moments};
+use std::ops::Range;
 
 /// What normalises when evaluating.
 #[derive(
@@ -36,46 +37,50 @@ pub struct BatchNorm {
     pub activation: Activation,
 }
 
-/// Pixels of a channel below which activations go over all channels at once, not over each: a call for a few values costs
-/// more than reading them again.
-const SHORT: usize = 16;
+/// Values of a row that are read before the next row: a page. The pixels of one channel may be less than a line of the cache.
+const RUN: usize = 1024;
+/// Channels of such a run at most. Tests take everything apart.
+const RUN_CHANNELS: usize = if cfg!(test) { 2 } else { 256 };
 
 /// Share of the newest batch in the running statistics, as PyTorch's default.
 const MOMENTUM: f32 = 0.1;
 
 impl BatchNorm {
-    fn planes(&self, channel: usize) -> Planes {
-        Planes { start: channel * self.pixels, stride: self.input_len(), len: self.pixels }
-    }
-
     /// Whether the batch is normalised by its own moments.
     fn by_itself(&self, pass: Pass) -> bool {
         pass.training.is_some() || self.statistics == Statistics::Batch
     }
 
-    /// The forward pass channel by channel, each while the cache still has it from taking its moments.
-    fn by_channels(&self, isa: Isa, params: &[f32], Forward { x, y, kept, .. }: Forward<'_>) {
-        let (scale, shift) = params.split_at(self.channels);
-        for c in 0..self.channels {
-            let planes = self.planes(c);
-            let moments = norm::moments(isa, x, planes);
-            (kept[c], kept[self.channels + c]) = (moments.mean, moments.variance);
-            norm::shift_and_scale(isa, x, y, planes, moments.mean, moments.precision() * scale[c], shift[c]);
-            if self.pixels >= SHORT {
-                planes.of_mut(y).for_each(|plane| self.activation.forward(isa, plane));
-            }
-        }
-        if self.pixels < SHORT {
-            self.activation.forward(isa, y);
-        }
+    fn is_shared(&self, pass: Pass) -> bool {
+        share::pays(pass, self.forward_flops() * pass.rows() as f64)
     }
 
-    /// The outputs of some rows in the order of memory, where each channel's mean, factor and shift are known.
-    fn by_rows(&self, isa: Isa, channels: &[[f32; 3]], x: &[f32], y: &mut [f32]) {
-        for (x, y) in x.chunks_exact(self.input_len()).zip(y.chunks_exact_mut(self.input_len())) {
-            norm::shift_and_scale_channels(isa, x, y, self.pixels, channels);
-            self.activation.forward(isa, y);
-        }
+    fn run_channels(&self) -> usize {
+        (RUN / self.pixels).clamp(1, RUN_CHANNELS)
+    }
+
+    /// These channels, a run at a time.
+    fn runs(&self, channels: Range<usize>) -> impl Iterator<Item = Range<usize>> {
+        let (len, end) = (self.run_channels(), channels.end);
+        channels.step_by(len).map(move |first| first..end.min(first + len))
+    }
+
+    /// Where the values of these channels lie in each row of `x`.
+    fn in_rows(&self, x: &[f32], channels: &Range<usize>) -> impl Iterator<Item = Range<usize>> + use<> {
+        let (start, end) = (channels.start * self.pixels, channels.end * self.pixels);
+        (0..x.len()).step_by(self.input_len()).map(move |row| row + start..row + end)
+    }
+
+    /// The moments of a run of channels, in two passes.
+    fn measure(&self, isa: Isa, x: &[f32], run: &Range<usize>, means: &mut [f32], variances: &mut [f32]) {
+        let (count, totals) = ((x.len() / self.channels) as f64, &mut [0.0; RUN_CHANNELS][..run.len()]);
+        let take_means = |totals: &mut [f64], to: &mut [f32]| {
+            to.iter_mut().zip(totals).for_each(|(to, total)| *to = (std::mem::take(total) / count) as f32);
+        };
+        self.in_rows(x, run).for_each(|own| norm::add_sums(isa, &x[own], self.pixels, totals));
+        take_means(totals, means);
+        self.in_rows(x, run).for_each(|own| norm::add_squares(isa, &x[own], self.pixels, means, totals));
+        take_means(totals, variances);
     }
 
     /// Keeps the moments of all channels; a thread takes some channels over all rows.
@@ -84,74 +89,118 @@ impl BatchNorm {
         let parts = share::ranges(self.channels, pass).map(|channels| {
             (channels.clone(), cut(&mut means, channels.len()), cut(&mut variances, channels.len()))
         });
-        share::each(parts, |(channels, means, variances)| {
-            for ((c, to_mean), to_variance) in channels.zip(means).zip(variances) {
-                Moments { mean: *to_mean, variance: *to_variance } =
-                    norm::moments(pass.isa, x, self.planes(c));
+        share::each(parts, |(channels, mut means, mut variances)| {
+            for run in self.runs(channels) {
+                self.measure(pass.isa, x, &run, cut(&mut means, run.len()), cut(&mut variances, run.len()));
             }
         });
     }
 
-    /// The gradients of a channel's scale and shift, and the factors that its dx is combined with.
+    /// A channel's mean, factor and shift.
+    fn affine(&self, params: &[f32], kept: &[f32], c: usize) -> [f32; 3] {
+        [kept[c], self.precision(kept, c) * params[c], params[self.channels + c]]
+    }
+
+    /// The outputs of these channels in all rows of `x`, by the [`Self::affine`] of each channel.
+    fn normalise(&self, isa: Isa, channels: Range<usize>, affine: &[[f32; 3]], x: &[f32], y: &mut [f32]) {
+        for own in self.in_rows(x, &channels) {
+            let y = &mut y[own.clone()];
+            norm::shift_and_scale(isa, &x[own], y, self.pixels, &affine[channels.clone()]);
+            self.activation.forward(isa, y);
+        }
+    }
+
+    /// The gradients of a run of channels, from their sums of dy and of dy (x - mean).
     fn gradients(
         &self,
         pass: Pass,
-        scale: f32,
-        planes: Planes,
-        moments: Moments,
-        (dy, x): (&[f32], &[f32]),
-    ) -> ([f32; 2], [f32; 3]) {
-        let precision = moments.precision();
-        let sums = norm::gradient_sums(pass.isa, dy, x, planes, moments.mean);
-        let factors = if self.by_itself(pass) {
-            let count = pass.rows() * self.pixels;
-            norm::input_factors(sums, count, precision).map(|factor| factor * scale)
-        } else {
-            [precision * scale, 0.0, 0.0]
-        };
-        ([(sums[1] * f64::from(precision)) as f32, sums[0] as f32], factors)
+        [params, kept]: [&[f32]; 2],
+        run: Range<usize>,
+        sums: &[[f64; 2]],
+        to: &mut Gradients<'_>,
+    ) {
+        for (i, (c, sums)) in run.zip(sums).enumerate() {
+            let precision = self.precision(kept, c);
+            (to.scale[i], to.shift[i]) = ((sums[1] * f64::from(precision)) as f32, sums[0] as f32);
+            to.factors.as_chunks_mut().0[i] = if self.by_itself(pass) {
+                norm::input_factors(*sums, pass.rows() * self.pixels, precision)
+                    .map(|factor| factor * params[c])
+            } else {
+                [precision * params[c], 0.0, 0.0]
+            };
+        }
+    }
+
+    /// The backward pass run by run, each while the cache still has it from taking its sums.
+    fn backward_alone(
+        &self,
+        pass: Pass,
+        [params, kept]: [&[f32]; 2],
+        io: Slopes<'_>,
+        mut all: Gradients<'_>,
+    ) {
+        let (Slopes { x, y, dy, mut dx }, isa) = (io, pass.isa);
+        for run in self.runs(0..self.channels) {
+            let (means, sums) = (&kept[run.clone()], &mut [[0.0; 2]; RUN_CHANNELS][..run.len()]);
+            for own in self.in_rows(x, &run) {
+                self.activation.backward(isa, &mut dy[own.clone()], &y[own.clone()]);
+                norm::add_gradient_sums(isa, &dy[own.clone()], &x[own], self.pixels, means, sums);
+            }
+            let mut to = all.cut(run.len());
+            self.gradients(pass, [params, kept], run.clone(), sums, &mut to);
+            let (Some(dx), (factors, _)) = (&mut dx, to.factors.as_chunks()) else { continue };
+            for own in self.in_rows(x, &run) {
+                norm::combine(
+                    isa,
+                    &dy[own.clone()],
+                    &x[own.clone()],
+                    &mut dx[own],
+                    self.pixels,
+                    means,
+                    factors,
+                );
+            }
+        }
     }
 
     /// The backward pass on several threads: each takes some channels' gradients over all rows, then dx of some rows.
-    fn backward_shared(
-        &self,
-        pass: Pass,
-        params: &[f32],
-        Slopes { x, y, dy, dx }: Slopes<'_>,
-        kept: &[f32],
-        [mut scale, mut shift]: [&mut [f32]; 2],
-        factors: &mut [f32],
-    ) {
+    fn backward_shared(&self, pass: Pass, [params, kept]: [&[f32]; 2], io: Slopes<'_>, all: Gradients<'_>) {
+        let (Slopes { x, y, dy, dx }, isa) = (io, pass.isa);
         share::activation_backward(pass, self.activation, dy, y);
-        let (dy, mut rest) = (&*dy, &mut *factors);
-        let parts = share::ranges(self.channels, pass).map(|channels| {
-            let own = [cut(&mut scale, channels.len()), cut(&mut shift, channels.len())];
-            (channels.clone(), own, cut(&mut rest, 3 * channels.len()))
-        });
-        share::each(parts, |(channels, [scale, shift], factors)| {
-            for (i, c) in channels.enumerate() {
-                let moments = self.kept_moments(kept, c);
-                let (own, combined) = self.gradients(pass, params[c], self.planes(c), moments, (dy, x));
-                [scale[i], shift[i]] = own;
-                factors[3 * i..][..3].copy_from_slice(&combined);
+        let (dy, mut rest) = (&*dy, Gradients { factors: &mut *all.factors, ..all });
+        let parts = share::ranges(self.channels, pass).map(|channels| (rest.cut(channels.len()), channels));
+        share::each(parts, |(mut to, channels)| {
+            for run in self.runs(channels) {
+                let (means, sums) = (&kept[run.clone()], &mut [[0.0; 2]; RUN_CHANNELS][..run.len()]);
+                for own in self.in_rows(x, &run) {
+                    norm::add_gradient_sums(isa, &dy[own.clone()], &x[own], self.pixels, means, sums);
+                }
+                self.gradients(pass, [params, kept], run.clone(), sums, &mut to.cut(run.len()));
             }
         });
-        let (Some(mut dx), factors) = (dx, &*factors) else { return };
+        let (Some(mut dx), (factors, _)) = (dx, all.factors.as_chunks()) else { return };
         let parts = share::ranges(pass.rows(), pass).map(|rows| {
             let own = rows.start * self.input_len()..rows.end * self.input_len();
             (&x[own.clone()], &dy[own.clone()], cut(&mut dx, own.len()))
         });
         share::each(parts, |(x, dy, dx)| {
-            for (c, factors) in factors.as_chunks::<3>().0.iter().enumerate() {
-                let mean = self.kept_moments(kept, c).mean;
-                norm::combine(pass.isa, dy, x, dx, self.planes(c), mean, *factors);
+            for own in self.in_rows(x, &(0..self.channels)) {
+                norm::combine(
+                    isa,
+                    &dy[own.clone()],
+                    &x[own.clone()],
+                    &mut dx[own],
+                    self.pixels,
+                    kept,
+                    factors,
+                );
             }
         });
     }
 
     /// Kept are all means, then all variances.
-    fn kept_moments(&self, kept: &[f32], channel: usize) -> Moments {
-        Moments { mean: kept[channel], variance: kept[self.channels + channel] }
+    fn precision(&self, kept: &[f32], channel: usize) -> f32 {
+        Moments { mean: kept[channel], variance: kept[self.channels + channel] }.precision()
     }
 }
 
@@ -161,6 +210,21 @@ struct Slopes<'a> {
     y: &'a [f32],
     dy: &'a mut [f32],
     dx: Option<&'a mut [f32]>,
+}
+
+/// The gradients of some channels' parameters, and the three factors that each one's dx is combined with.
+struct Gradients<'a> {
+    scale: &'a mut [f32],
+    shift: &'a mut [f32],
+    factors: &'a mut [f32],
+}
+
+impl Gradients<'_> {
+    /// Those of the first channels, which it loses.
+    fn cut(&mut self, channels: usize) -> Self {
+        let (scale, shift) = (cut(&mut self.scale, channels), cut(&mut self.shift, channels));
+        Self { scale, shift, factors: cut(&mut self.factors, 3 * channels) }
+    }
 }
 
 impl Layer for BatchNorm {
@@ -204,6 +268,10 @@ impl Layer for BatchNorm {
         self.statistics == Statistics::Aggregated
     }
 
+    fn spares_outputs(&self) -> bool {
+        self.activation == Activation::Identity
+    }
+
     fn forward_flops(&self) -> f64 {
         self.input_len() as f64 * (7.0 + self.activation.flops())
     }
@@ -211,7 +279,8 @@ impl Layer for BatchNorm {
     fn operations(&self, pass: Pass, _first: bool, all: &mut Vec<Operation>) {
         let (size, values) = ([self.pixels, pass.rows(), self.channels], pass.rows() * self.input_len());
         all.push(count::rows(Operation::new(Kind::BatchNorm, size, 1).near(2 * values)));
-        count::activation(self.activation, self.pixels, pass.rows() * self.channels, all);
+        let runs = self.runs(0..self.channels).count();
+        count::activation(self.activation, self.input_len() / runs, pass.rows() * runs, all);
         count::activation_backward(self.activation, values, all);
         all.push(count::rows(Operation::new(Kind::BatchNormBackward, size, 1).far(values).near(2 * values)));
     }
@@ -222,55 +291,39 @@ impl Layer for BatchNorm {
     }
 
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
-        let is_shared = share::pays(pass, self.forward_flops() * pass.rows() as f64);
-        match (self.by_itself(pass), is_shared) {
-            (true, false) => return self.by_channels(pass.isa, params, io),
-            (true, true) => self.measure_shared(pass, io.x, io.kept),
-            (false, _) => io.kept[..2 * self.channels].copy_from_slice(&params[2 * self.channels..]),
-        }
         let Forward { x, mut y, kept, scratch } = io;
-        let channels = &mut scratch.as_chunks_mut().0[..self.channels];
-        for (c, channel) in channels.iter_mut().enumerate() {
-            let moments = self.kept_moments(kept, c);
-            *channel = [moments.mean, moments.precision() * params[c], params[self.channels + c]];
+        let affine = scratch.as_chunks_mut().0;
+        match (self.by_itself(pass), self.is_shared(pass)) {
+            // Each run while the cache still has it from taking its moments.
+            (true, false) => {
+                return self.runs(0..self.channels).for_each(|run| {
+                    let (means, variances) = kept[run.start..].split_at_mut(self.channels);
+                    self.measure(pass.isa, x, &run, means, variances);
+                    run.clone().for_each(|c| affine[c] = self.affine(params, kept, c));
+                    self.normalise(pass.isa, run, affine, x, y);
+                });
+            }
+            (true, true) => self.measure_shared(pass, x, kept),
+            (false, _) => kept[..2 * self.channels].copy_from_slice(&params[2 * self.channels..]),
         }
-        if !is_shared {
-            return self.by_rows(pass.isa, channels, x, y);
+        (0..self.channels).for_each(|c| affine[c] = self.affine(params, kept, c));
+        if !self.is_shared(pass) {
+            return self.normalise(pass.isa, 0..self.channels, affine, x, y);
         }
         let parts = share::ranges(pass.rows(), pass).map(|rows| {
             let own = rows.start * self.input_len()..rows.end * self.input_len();
             (&x[own.clone()], cut(&mut y, own.len()))
         });
-        share::each(parts, |(x, y)| self.by_rows(pass.isa, channels, x, y));
+        share::each(parts, |(x, y)| self.normalise(pass.isa, 0..self.channels, affine, x, y));
     }
 
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>) {
-        let Backward { x, y, dy, mut dx, kept, gradient, scratch } = io;
+        let Backward { x, y, dy, dx, kept, gradient, scratch } = io;
         let (scale, rest) = gradient.split_at_mut(self.channels);
         let (shift, statistics) = rest.split_at_mut(self.channels);
-        if share::pays(pass, self.forward_flops() * pass.rows() as f64) {
-            let factors = &mut scratch[..3 * self.channels];
-            let slopes = Slopes { x, y, dy, dx };
-            self.backward_shared(pass, params, slopes, kept, [scale, shift], factors);
-        } else {
-            let apart = self.pixels >= SHORT;
-            if !apart {
-                self.activation.backward(pass.isa, dy, y);
-            }
-            for c in 0..self.channels {
-                let planes = self.planes(c);
-                if apart {
-                    let planes = planes.of_mut(dy).zip(planes.of(y));
-                    planes.for_each(|(dy, y)| self.activation.backward(pass.isa, dy, y));
-                }
-                let moments = self.kept_moments(kept, c);
-                let (own, factors) = self.gradients(pass, params[c], planes, moments, (dy, x));
-                [scale[c], shift[c]] = own;
-                if let Some(dx) = dx.as_mut() {
-                    norm::combine(pass.isa, dy, x, dx, planes, moments.mean, factors);
-                }
-            }
-        }
+        let all = Gradients { scale, shift, factors: &mut scratch[..3 * self.channels] };
+        let backward = if self.is_shared(pass) { Self::backward_shared } else { Self::backward_alone };
+        backward(self, pass, [params, kept], Slopes { x, y, dy, dx }, all);
         // In the place of the gradient of running statistics: those of this batch.
         if self.statistics == Statistics::Aggregated {
             statistics.copy_from_slice(&kept[..2 * self.channels]);

@@ -212,6 +212,10 @@ impl Layer for Chain {
         2 * self.widest(pass) + inner
     }
 
+    fn spares_outputs(&self) -> bool {
+        self.layers().last().is_some_and(Layer::spares_outputs)
+    }
+
     fn forward_flops(&self) -> f64 {
         self.layers().map(Layer::forward_flops).sum()
     }

@@ -1,6 +1,9 @@
 //! Two-dimensional convolution (cross-correlation), as PyTorch's `Conv2d` with zero padding.
 
+mod direct;
 mod operations;
+#[cfg(test)]
+mod tests;
 
 use super::depthwise::Depthwise;
 use super::share::{self, cut};
@@ -31,7 +34,8 @@ const COLUMN_VALUES: usize = 1 << 20;
 /// them); their output is then one matrix product whose long side is the pixels. The backward pass
 /// unfolds again instead of keeping the columns of the batch. Where images are small and weights are large, samples are
 /// unfolded side by side (the sample is the fastest index), so that weights are not read for each of them;
-/// how many is a function of the shape and the batch alone, as are the orders of all sums.
+/// how many is a function of the shape and the batch alone, as are the orders of all sums. Layers whose channels
+/// fill vectors get the same sums without unfolding, where that is faster (`direct`).
 #[derive(Clone, Debug)]
 pub struct Conv2d {
     /// Channels that go in.
@@ -236,10 +240,21 @@ impl Conv2d {
         if self.is_depthwise() {
             return self.depthwise().backward(isa, params, io);
         }
-        let Part { x, dy, dx, mut filters, scratch } = io;
-        if dx.is_none() && filters.as_ref().is_none_or(|filters| filters.range.is_empty()) {
-            return;
+        let Part { x, dy, mut dx, filters, scratch } = io;
+        let (rows, mut filters) = (x.len() / self.input_len(), filters.filter(|own| !own.range.is_empty()));
+        if let Some(filters) = filters.take_if(|_| self.has_direct_weights(rows)) {
+            self.direct_weights(isa, x, dy, filters, scratch);
         }
+        if let Some(dx) = dx.take_if(|_| self.is_direct(rows)) {
+            self.direct_images(isa, params, dy, dx, scratch);
+        }
+        if dx.is_some() || filters.is_some() {
+            self.unfolded_backward(isa, params, Part { x, dy, dx, filters, scratch });
+        }
+    }
+
+    fn unfolded_backward(&self, isa: Isa, params: &[f32], io: Part<'_>) {
+        let Part { x, dy, dx, mut filters, scratch } = io;
         let (samples, offsets) = (self.together(x.len() / self.input_len()), self.offsets());
         let mut dx = dx.map(|dx| dx.chunks_mut(samples * self.input_len()));
         let batches = x.chunks(samples * self.input_len()).zip(dy.chunks(samples * self.output_len()));
@@ -355,7 +370,12 @@ impl Layer for Conv2d {
         let samples = self.together(pass.rows());
         let side = if samples > 1 { self.input_len() + self.output_len() } else { 0 };
         // A last sample alone may need more for its strips than it saves.
-        pass.threads * (samples * side + self.columns_len(samples).max(self.columns_len(1)))
+        let unfolded = samples * side + self.columns_len(samples).max(self.columns_len(1));
+        pass.threads * unfolded.max(self.direct_len(pass.rows()))
+    }
+
+    fn spares_outputs(&self) -> bool {
+        self.activation == Activation::Identity
     }
 
     fn forward_flops(&self) -> f64 {
@@ -375,6 +395,10 @@ impl Layer for Conv2d {
         let Forward { x, y, scratch, .. } = io;
         if self.is_depthwise() {
             self.depthwise().forward(pass.isa, params, x, y, scratch);
+            return self.activation.forward(pass.isa, y);
+        }
+        if self.is_direct(pass.rows()) {
+            self.direct_forward(pass.isa, params, x, y, scratch);
             return self.activation.forward(pass.isa, y);
         }
         let (samples, offsets) = (self.forward_at_a_time(pass), self.offsets());

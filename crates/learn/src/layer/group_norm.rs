@@ -5,7 +5,7 @@ use super::share::{self, cut};
 use super::{Activation, Backward, Forward, Layer, Pass, Role, Tensor};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_kernels::Isa;
-use hcddl_kernels::norm::{self, Moments, Planes};
+use hcddl_kernels::norm::{self, Moments};
 use std::ops::Range;
 
 /// y = activation((x - mean) / sqrt(variance + 1e-5) weight + bias), with the mean and biased variance of each row's
@@ -33,16 +33,20 @@ impl GroupNorm {
         let Part { x, dy, kept, mut dx, mut gradients } = io;
         let (len, pixels, count) = (self.group_len(), self.pixels, self.channels / self.groups);
         let start = groups.start * count;
-        let all = x.chunks_exact(len).zip(dy.chunks_exact(len)).zip(kept.chunks_exact(2)).enumerate();
-        for (index, ((x, dy), kept)) in all.filter(|(index, _)| groups.contains(&(index % self.groups))) {
-            let moments = Moments { mean: kept[0], variance: kept[1] };
+        let rows = 0..x.len() / self.input_len();
+        for (row, group) in rows.flat_map(|row| groups.clone().map(move |group| (row, group))) {
+            let index = row * self.groups + group;
+            let (x, dy) = (&x[index * len..][..len], &dy[index * len..][..len]);
+            let moments = Moments { mean: kept[2 * index], variance: kept[2 * index + 1] };
             let precision = moments.precision();
-            let first = index % self.groups * count;
+            let first = group * count;
             let scale = &scale[first..first + count];
             let mut sums = [0f64; 2];
             let planes = x.chunks_exact(pixels).zip(dy.chunks_exact(pixels)).zip(scale);
             for (c, ((x, dy), scale)) in (first - start..).zip(planes) {
-                let [plain, product] = norm::gradient_sums(isa, dy, x, Planes::whole(pixels), moments.mean);
+                let mut totals = [[0.0; 2]];
+                norm::add_gradient_sums(isa, dy, x, pixels, &[moments.mean], &mut totals);
+                let [[plain, product]] = totals;
                 if let Some([scale_gradient, shift_gradient]) = &mut gradients {
                     shift_gradient[c] += plain as f32;
                     scale_gradient[c] += (product * f64::from(precision)) as f32;
@@ -55,8 +59,7 @@ impl GroupNorm {
             let dx = dx[index * len..][..len].chunks_exact_mut(pixels);
             let planes = x.chunks_exact(pixels).zip(dy.chunks_exact(pixels)).zip(dx).zip(scale);
             for (((x, dy), dx), scale) in planes {
-                let whole = Planes::whole(pixels);
-                norm::combine(isa, dy, x, dx, whole, moments.mean, [a * scale, b, c]);
+                norm::combine(isa, dy, x, dx, pixels, &[moments.mean], &[[a * scale, b, c]]);
             }
         }
     }
@@ -92,6 +95,10 @@ impl Layer for GroupNorm {
     /// Mean and variance of each group of each row.
     fn kept_len(&self, pass: Pass) -> usize {
         2 * pass.rows() * self.groups
+    }
+
+    fn spares_outputs(&self) -> bool {
+        self.activation == Activation::Identity
     }
 
     fn forward_flops(&self) -> f64 {

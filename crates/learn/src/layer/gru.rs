@@ -2,7 +2,7 @@
 
 use super::recurrent::{Recurrent, Run, Sizes, Steps};
 use hcddl_core::domain::operation::Kind;
-use hcddl_kernels::{elementwise, gates};
+use hcddl_kernels::{View, elementwise, gates};
 
 /// Layers of gated recurrent units over time-major rows, one direction, from a state of 0; with W for the input and
 /// U for the hidden state:
@@ -36,7 +36,7 @@ impl Recurrent for Gru {
         sum.copy_from_slice(input);
     }
 
-    fn forward(run: Run, weight: &[f32], bias: &[f32], io: Steps<'_>, h: &mut [f32]) {
+    fn forward(run: Run, weight: View, bias: &[f32], io: Steps<'_>, h: &mut [f32]) {
         let (len, sums) = (run.hidden, 3 * run.hidden);
         elementwise::fill_rows(run.pass.isa, io.state, bias);
         for step in 0..run.pass.steps {
@@ -61,7 +61,7 @@ impl Recurrent for Gru {
         }
     }
 
-    fn backward(run: Run, weight: &[f32], io: Steps<'_>, h: &[f32], dh: &mut [f32], carry: &mut [f32]) {
+    fn backward(run: Run, weight: View, io: Steps<'_>, h: &[f32], dh: &mut [f32], carry: &mut [f32]) {
         let (len, sums) = (run.hidden, 3 * run.hidden);
         for step in (0..run.pass.steps).rev() {
             let (before, dh) = dh.split_at_mut(step * run.state());

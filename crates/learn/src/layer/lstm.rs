@@ -3,7 +3,7 @@
 
 use super::recurrent::{Recurrent, Run, Sizes, Steps};
 use hcddl_core::domain::operation::Kind;
-use hcddl_kernels::gates;
+use hcddl_kernels::{View, gates};
 
 /// Layers of long short-term memory over time-major rows, one direction, from states of 0; with W for the input and
 /// U for the hidden state: i, f, o = sigmoid and g = tanh of W x + b + U h + c (each with its own part),
@@ -38,7 +38,7 @@ impl Recurrent for Lstm {
         }
     }
 
-    fn forward(run: Run, weight: &[f32], _bias: &[f32], io: Steps<'_>, h: &mut [f32]) {
+    fn forward(run: Run, weight: View, _bias: &[f32], io: Steps<'_>, h: &mut [f32]) {
         let (len, sums) = (run.hidden, 4 * run.hidden);
         let (c, tanh_c) = io.state.split_at_mut(run.pass.steps * run.state());
         for step in 0..run.pass.steps {
@@ -61,7 +61,7 @@ impl Recurrent for Lstm {
         }
     }
 
-    fn backward(run: Run, weight: &[f32], io: Steps<'_>, _h: &[f32], dh: &mut [f32], carry: &mut [f32]) {
+    fn backward(run: Run, weight: View, io: Steps<'_>, _h: &[f32], dh: &mut [f32], carry: &mut [f32]) {
         let (len, sums) = (run.hidden, 4 * run.hidden);
         let (c, tanh_c) = io.state.split_at(run.pass.steps * run.state());
         for step in (0..run.pass.steps).rev() {

@@ -192,6 +192,10 @@ pub trait Layer: Any + Send + Sync + Debug {
     fn evaluates_rows_apart(&self) -> bool {
         self.as_composite().map_or(self.rows_apart(), |layer| layer.rows_at_a_time().is_some())
     }
+    /// Whether the backward pass neither reads `y` nor changes `dy`: a residual block then keeps no copy of either.
+    fn spares_outputs(&self) -> bool {
+        false
+    }
     /// Itself, if it is made of layers.
     fn as_composite(&self) -> Option<&dyn Composite> {
         None

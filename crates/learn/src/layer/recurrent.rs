@@ -7,7 +7,7 @@ use super::{Backward, Forward, Layer, Pass, Role, TRANSCENDENTAL_FLOPS, Tensor};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use hcddl_kernels::dropout::{drop_out, drop_out_in_place};
-use hcddl_kernels::{View, elementwise};
+use hcddl_kernels::{View, elementwise, transpose};
 use std::any::Any;
 use std::borrow::Cow;
 use std::fmt::Debug;
@@ -40,9 +40,14 @@ impl Run {
         self.pass.batch * self.hidden
     }
 
+    /// Whether the weights of the steps are packed, once for all of them. A single row is faster along the rows of a plain matrix.
+    fn packs(&self) -> bool {
+        self.pass.batch > 1
+    }
+
     /// Adds a product `[batch, k] x [k, n]` to `c`, shared out if it is large.
-    pub fn add_product(&self, [n, k]: [usize; 2], a: &[f32], b: &[f32], c: &mut [f32]) {
-        product(self.pass, self.pass.batch, n, k, View::rows(a, k), View::rows(b, n), c, true);
+    pub fn add_product(&self, [n, k]: [usize; 2], a: &[f32], b: View, c: &mut [f32]) {
+        product(self.pass, self.pass.batch, n, k, View::rows(a, k), b, c, true);
     }
 }
 
@@ -62,10 +67,10 @@ pub trait Recurrent: Any + Send + Sync + Debug {
     /// The part of the biases that belongs to the input's side.
     fn input_bias(input: &[f32], hidden: &[f32], sum: &mut [f32]);
     /// From the input's side of the gates to the gates, the state and the outputs `h`. `zeros` is one state.
-    fn forward(run: Run, weight: &[f32], bias: &[f32], io: Steps<'_>, h: &mut [f32]);
+    fn forward(run: Run, weight: View, bias: &[f32], io: Steps<'_>, h: &mut [f32]);
     /// From the gradient `dh` with respect to the outputs `h` to that with respect to the sums of the gates; `dh` is
     /// overwritten. `weight` is transposed, `carry` is a state that starts as zeros.
-    fn backward(run: Run, weight: &[f32], io: Steps<'_>, h: &[f32], dh: &mut [f32], carry: &mut [f32]);
+    fn backward(run: Run, weight: View, io: Steps<'_>, h: &[f32], dh: &mut [f32], carry: &mut [f32]);
     /// After the backward pass: the gradient with respect to the hidden side `[rows, GATES * hidden]`.
     fn hidden_side<'a>(gates: &'a [f32], state: &'a [f32]) -> &'a [f32];
 }
@@ -90,6 +95,12 @@ impl Sizes {
     fn lengths(&self, gates: usize, layer: usize) -> [usize; 4] {
         let sums = gates * self.hidden;
         [self.inputs_of(layer) * sums, self.hidden * sums, sums, sums]
+    }
+
+    /// Values of working memory for the weights of the steps, packed as they are or transposed.
+    fn packed_len(&self, gates: usize) -> usize {
+        let sums = gates * self.hidden;
+        View::packed_len(self.hidden, sums).max(View::packed_len(sums, self.hidden))
     }
 
     /// Where a layer's parameters start.
@@ -177,10 +188,10 @@ impl<R: Recurrent> Layer for R {
         pass.rows() * sizes.hidden * (sizes.layers * (R::GATES + R::STATE + 1) - 1)
     }
 
-    /// The dropped inputs of a layer; a bias or a transposed matrix; two states.
+    /// The dropped inputs of a layer; a bias or a copy of a matrix; two states.
     fn scratch_len(&self, pass: Pass) -> usize {
         let sizes = self.sizes();
-        sizes.dropped(pass) + R::GATES * sizes.hidden * sizes.hidden + 2 * pass.batch * sizes.hidden
+        sizes.dropped(pass) + sizes.packed_len(R::GATES) + 2 * pass.batch * sizes.hidden
     }
 
     fn forward_flops(&self) -> f64 {
@@ -195,7 +206,9 @@ impl<R: Recurrent> Layer for R {
         let sizes = self.sizes();
         let (rows, batch, hidden, sums) = (pass.rows(), pass.batch, sizes.hidden, R::GATES * sizes.hidden);
         let later = pass.steps - 1;
-        let step = |n, k| count::product(Kind::Product, [batch, n, k], later);
+        // Packed weights are read where they lie, as strips are.
+        let kind = if (Run { pass, hidden }).packs() { Kind::ProductStrips } else { Kind::Product };
+        let step = |n, k| count::product(kind, [batch, n, k], later);
         for layer in 0..sizes.layers {
             let inputs = sizes.inputs_of(layer);
             let product = |kind, size| count::product(kind, size, 1);
@@ -235,8 +248,8 @@ impl<R: Recurrent> Layer for R {
         let run = Run { pass, hidden };
         let layer_len = rows * hidden * (R::GATES + R::STATE + 1);
         let (dropped, scratch) = io.scratch.split_at_mut(sizes.dropped(pass));
-        let (input_bias, scratch) = scratch.split_at_mut(sums * hidden);
-        let (zeros, input_bias) = (&mut scratch[..run.state()], &mut input_bias[..sums]);
+        let (copy, scratch) = scratch.split_at_mut(sizes.packed_len(R::GATES));
+        let zeros = &mut scratch[..run.state()];
         zeros.fill(0.0);
         for layer in 0..sizes.layers {
             let (weight_ih, weight_hh, bias_ih, bias_hh) = tensors!(params, sizes, layer, split_at);
@@ -247,10 +260,12 @@ impl<R: Recurrent> Layer for R {
             let h = if layer + 1 == sizes.layers { &mut *io.y } else { &mut outputs[..rows * hidden] };
             let inputs = sizes.inputs_of(layer);
             let x = View::rows(layer_input(&sizes, pass, layer, x, dropped), inputs);
-            R::input_bias(bias_ih, bias_hh, input_bias);
-            elementwise::fill_rows(pass.isa, gates, input_bias);
+            R::input_bias(bias_ih, bias_hh, &mut copy[..sums]);
+            elementwise::fill_rows(pass.isa, gates, &copy[..sums]);
             product(pass, rows, sums, inputs, x, View::rows(weight_ih, sums), gates, true);
-            R::forward(run, weight_hh, bias_hh, Steps { gates, state, zeros }, h);
+            let plain = View::rows(weight_hh, sums);
+            let weight = if run.packs() { plain.packed(pass.isa, hidden, sums, copy) } else { plain };
+            R::forward(run, weight, bias_hh, Steps { gates, state, zeros }, h);
         }
     }
 
@@ -260,7 +275,7 @@ impl<R: Recurrent> Layer for R {
         let run = Run { pass, hidden };
         let layer_len = rows * hidden * (R::GATES + R::STATE + 1);
         let (dropped, scratch) = io.scratch.split_at_mut(sizes.dropped(pass));
-        let (transposed, scratch) = scratch.split_at_mut(sums * hidden);
+        let (copy, scratch) = scratch.split_at_mut(sizes.packed_len(R::GATES));
         let (zeros, scratch) = scratch.split_at_mut(run.state());
         let carry = &mut scratch[..run.state()];
         zeros.fill(0.0);
@@ -271,7 +286,12 @@ impl<R: Recurrent> Layer for R {
             let (gates, own) = own.split_at_mut(rows * sums);
             let (state, outputs) = own.split_at_mut(rows * hidden * R::STATE);
             let h = if layer + 1 == sizes.layers { io.y } else { &outputs[..rows * hidden] };
-            elementwise::transpose(isa, weight_hh, sums, transposed);
+            let transposed = if run.packs() {
+                View::transposed(weight_hh, sums).packed(isa, sums, hidden, copy)
+            } else {
+                transpose(isa, hidden, sums, weight_hh, copy);
+                View::rows(copy, hidden)
+            };
             carry.fill(0.0);
             R::backward(run, transposed, Steps { gates, state, zeros }, h, io.dy, carry);
             let inputs = sizes.inputs_of(layer);

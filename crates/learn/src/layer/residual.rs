@@ -49,6 +49,11 @@ impl Residual {
         self.output_len() * self.body.after(pass).rows()
     }
 
+    /// Values of the body's outputs and of their gradient, where it cannot use those of the block.
+    fn copied(&self, pass: Pass) -> usize {
+        if self.body.spares_outputs() { 0 } else { self.outputs(pass) }
+    }
+
     fn inputs(&self, pass: Pass) -> usize {
         self.input_len() * pass.rows()
     }
@@ -109,7 +114,7 @@ impl Layer for Residual {
 
     fn kept_len(&self, pass: Pass) -> usize {
         let of = |chain: &Chain| self.outputs(pass) + chain.kept_len(pass);
-        of(&self.body) + self.shortcut.as_ref().map_or(0, of)
+        self.copied(pass) + self.body.kept_len(pass) + self.shortcut.as_ref().map_or(0, of)
     }
 
     fn scratch_len(&self, pass: Pass) -> usize {
@@ -118,7 +123,7 @@ impl Layer for Residual {
             Some(shortcut) => body.max(self.inputs(pass) + shortcut.scratch_len(pass)),
             None => body,
         };
-        self.outputs(pass) + inner
+        self.copied(pass) + inner
     }
 
     fn forward_flops(&self) -> f64 {
@@ -134,7 +139,9 @@ impl Layer for Residual {
             shortcut.operations(pass, first, all);
         }
         // The sum, and a second gradient; then the gradients with respect to the input.
-        all.push(Operation::new(Kind::Copy, [outputs], 2));
+        if !self.body.spares_outputs() {
+            all.push(Operation::new(Kind::Copy, [outputs], 2));
+        }
         all.push(Operation::new(Kind::Add, [outputs], 1));
         count::activation(self.activation, outputs, 1, all);
         count::activation_backward(self.activation, outputs, all);
@@ -151,9 +158,10 @@ impl Layer for Residual {
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
         let Forward { x, y, kept, scratch } = io;
         let (own, others) = params.split_at(self.body.params_len());
-        let (body_y, kept) = kept.split_at_mut(self.outputs(pass));
+        let (body_y, kept) = kept.split_at_mut(self.copied(pass));
         let (body_kept, kept) = kept.split_at_mut(self.body.kept_len(pass));
-        self.body.forward(own_pass(pass, 0), own, Forward { x, y: body_y, kept: body_kept, scratch });
+        self.body.forward(own_pass(pass, 0), own, Forward { x, y, kept: body_kept, scratch });
+        body_y.copy_from_slice(&y[..body_y.len()]);
         let other = match &self.shortcut {
             Some(shortcut) => {
                 let (shortcut_y, kept) = kept.split_at_mut(self.outputs(pass));
@@ -164,8 +172,7 @@ impl Layer for Residual {
             None => x,
         };
         share::elements(pass, [y], |part, [y]| {
-            y.copy_from_slice(&other[part.clone()]);
-            elementwise::add_scaled(pass.isa, y, 1.0, &body_y[part]);
+            elementwise::add_scaled(pass.isa, y, 1.0, &other[part]);
             self.activation.forward(pass.isa, y);
         });
     }
@@ -174,13 +181,12 @@ impl Layer for Residual {
         let Backward { x, y, dy, mut dx, kept, gradient, scratch } = io;
         let (own, others) = params.split_at(self.body.params_len());
         let (own_gradient, other_gradient) = gradient.split_at_mut(own.len());
-        let (body_y, kept) = kept.split_at_mut(self.outputs(pass));
+        let (body_y, kept) = kept.split_at_mut(self.copied(pass));
         let (body_kept, kept) = kept.split_at_mut(self.body.kept_len(pass));
-        let (body_dy, scratch) = scratch.split_at_mut(dy.len());
-        share::elements(pass, [&mut *dy, &mut *body_dy], |part, [dy, body_dy]| {
-            self.activation.backward(pass.isa, dy, &y[part]);
-            body_dy.copy_from_slice(dy);
-        });
+        let (body_dy, scratch) = scratch.split_at_mut(self.copied(pass));
+        share::activation_backward(pass, self.activation, dy, y);
+        body_dy.copy_from_slice(&dy[..body_dy.len()]);
+        let (body_y, body_dy) = if self.body.spares_outputs() { (y, &mut *dy) } else { (&*body_y, body_dy) };
         let io = Backward {
             x,
             y: body_y,

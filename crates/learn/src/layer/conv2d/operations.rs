@@ -1,8 +1,13 @@
 //! What a convolution counts of a gradient step.
 
+use super::direct::{PANEL, SAMPLES};
 use super::{Conv2d, K_BLOCK, Strips};
-use crate::layer::{Layer, count, share};
+use crate::layer::{Layer, count};
 use hcddl_core::domain::operation::{Kind, Operation};
+
+fn transposes(rows: usize, columns: usize, times: usize) -> Operation {
+    Operation::new(Kind::Transpose, [rows, columns], times)
+}
 
 impl Conv2d {
     /// The operation that makes the columns of samples side by side, or that adds them back.
@@ -25,57 +30,96 @@ impl Conv2d {
         count::rows(Operation::new(kind, [run, runs], times))
     }
 
-    /// What a step does with so many samples side by side, `times` times.
-    fn together_operations(&self, samples: usize, times: usize, first: bool, all: &mut Vec<Operation>) {
+    /// What makes the columns of so many samples side by side, `times` times; `again`: of images from a step ago.
+    fn count_columns(&self, [samples, times]: [usize; 2], again: bool, all: &mut Vec<Operation>) {
+        let values = times * samples * self.input_len();
+        let from = |op: Operation| if again { op.far(values) } else { op.near(values) };
+        if samples > 1 {
+            all.push(from(transposes(samples, self.input_len(), times)));
+        }
+        if !self.is_pointwise() {
+            let operation = self.columns_operation(samples, false, times);
+            all.push(if samples > 1 { operation } else { from(operation) });
+        }
+    }
+
+    /// What a step over `rows` does by unfolding so many samples side by side, `times` times.
+    fn count_unfolded(
+        &self,
+        rows: usize,
+        [samples, times]: [usize; 2],
+        first: bool,
+        all: &mut Vec<Operation>,
+    ) {
         let (depth, per_group, n) = (self.depth(), self.filters / self.groups, samples * self.pixels());
-        let (calls, weights) = (self.groups * times, self.filters * depth);
-        let transpose = |rows, columns| Operation::new(Kind::Transpose, [rows, columns], times);
-        let side_by_side = samples > 1;
-        let (values_in, values_out) =
-            (times * samples * self.input_len(), times * samples * self.output_len());
-        let columns = |all: &mut Vec<Operation>, again: bool| {
-            // The image comes from the layer before, or from a step ago.
-            let from = |op: Operation| if again { op.far(values_in) } else { op.near(values_in) };
-            if side_by_side {
-                all.push(from(transpose(samples, self.input_len())));
-            }
-            if !self.is_pointwise() {
-                let operation = self.columns_operation(samples, false, times);
-                all.push(if side_by_side { operation } else { from(operation) });
-            }
+        let product = |kind, size| {
+            count::rows(count::product(kind, size, self.groups * times)).far(self.filters * depth)
         };
-        columns(all, false);
-        if self.bias {
-            all.push(Operation::new(Kind::Fill, [n], self.filters * times));
+        let turned = |rows, columns| (samples > 1).then(|| transposes(rows, columns, times));
+        let (strips, values_out) = (self.has_strips(samples), times * samples * self.output_len());
+        if !self.is_direct(rows) {
+            self.count_columns([samples, times], false, all);
+            if self.bias {
+                all.push(Operation::new(Kind::Fill, [n], self.filters * times));
+            }
+            let kind = if strips { Kind::ProductStrips } else { Kind::Product };
+            all.push(product(kind, [per_group, n, depth]).near(values_out));
+            count::activation(self.activation, self.filters * n, times, all);
+            all.extend(turned(self.output_len(), samples));
         }
-        let strips = self.has_strips(samples);
-        let rows = |product: Operation| Operation { shared: product.flops() >= share::WORTH, ..product };
-        let kind = if strips { Kind::ProductStrips } else { Kind::Product };
-        all.push(rows(count::product(kind, [per_group, n, depth], calls)).far(weights).near(values_out));
-        count::activation(self.activation, self.filters * n, times, all);
-        if side_by_side {
-            all.push(transpose(self.output_len(), samples));
-            all.push(transpose(samples, self.output_len()));
+        all.extend(turned(samples, self.output_len()));
+        if !self.has_direct_weights(rows) {
+            self.count_columns([samples, times], true, all);
+            let kind = match (self.is_small(samples), strips) {
+                (true, true) => Kind::ProductDotStrips,
+                (true, false) => Kind::ProductDot,
+                (false, _) => Kind::ProductRight,
+            };
+            all.push(product(kind, [per_group, depth, n]).near(values_out));
         }
-        columns(all, true);
-        let kind = match (self.is_small(samples), strips) {
-            (true, true) => Kind::ProductDotStrips,
-            (true, false) => Kind::ProductDot,
-            (false, _) => Kind::ProductRight,
-        };
-        all.push(rows(count::product(kind, [per_group, depth, n], calls)).far(weights).near(values_out));
         if self.bias {
             all.push(Operation::new(Kind::Sum, [n], self.filters * times));
         }
-        if first {
+        if first || self.is_direct(rows) {
             return;
         }
-        all.push(rows(count::product(Kind::ProductLeft, [depth, n, per_group], calls)).far(weights));
+        all.push(product(Kind::ProductLeft, [depth, n, per_group]));
         if !self.is_pointwise() {
-            all.push(self.columns_operation(samples, true, times).near(values_in));
+            all.push(self.columns_operation(samples, true, times).near(times * samples * self.input_len()));
         }
-        if side_by_side {
-            all.push(transpose(self.input_len(), samples));
+        all.extend(turned(self.input_len(), samples));
+    }
+
+    /// What a step does without unfolding. Products of listed terms count as those of strips, whose rows are listed too.
+    fn count_direct(&self, rows: usize, first: bool, all: &mut Vec<Operation>) {
+        let (channels, filters, depth, weights) = (self.channels, self.filters, self.depth(), self.weights());
+        let inside: usize = (0..self.taps()).map(|tap| self.seen_by(tap).count()).sum();
+        // Each of the three products has as many multiply-adds, in chains of about k.
+        let product = |m: usize, n: usize, k: usize| {
+            let k = k.clamp(1, K_BLOCK);
+            let times = ((rows * inside) as f64 * (channels * filters) as f64 / (m * n * k) as f64).round();
+            count::rows(count::product(Kind::ProductStrips, [m, n, k], times as usize))
+        };
+        let (values_in, values_out) = (rows * self.input_len(), rows * self.output_len());
+        if self.is_direct(rows) {
+            let (parts, unused) = (rows.div_ceil(SAMPLES), self.only_tap().map_or(1, |_| self.taps()));
+            all.push(transposes(PANEL, depth / unused, parts * filters.div_ceil(PANEL)).far(weights));
+            let terms = channels * inside / self.pixels() / depth.div_ceil(K_BLOCK);
+            all.push(product(rows.div_ceil(parts), PANEL, terms).near(values_in));
+            all.push(count::rows(transposes(self.pixels(), filters, rows)).near(values_out));
+            count::activation(self.activation, values_out, 1, all);
+            if !first {
+                all.push(transposes(channels, self.taps() / unused, filters).far(weights));
+                all.push(product(rows.div_ceil(parts), PANEL, filters));
+                all.push(count::rows(transposes(self.plane(), channels, rows)).near(values_in));
+            }
+        }
+        if self.has_direct_weights(rows) {
+            all.push(Operation::new(Kind::Fill, [depth], filters).far(weights));
+            all.push(transposes(channels, self.plane(), rows).far(values_in));
+            let taps = self.only_tap().map_or(self.taps(), |_| 1);
+            all.push(product(filters, channels, self.together(rows) * inside / taps).near(values_out));
+            all.push(count::rows(transposes(self.taps(), channels, filters)).near(weights));
         }
     }
 
@@ -98,8 +142,9 @@ impl Conv2d {
         let samples = self.together(rows);
         for (samples, times) in [(samples, rows / samples), (rows % samples, 1)] {
             if samples * times > 0 {
-                self.together_operations(samples, times, first, all);
+                self.count_unfolded(rows, [samples, times], first, all);
             }
         }
+        self.count_direct(rows, first, all);
     }
 }
