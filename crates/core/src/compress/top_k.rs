@@ -62,8 +62,14 @@ pub(super) fn share_of(fraction: f64, len: usize) -> usize {
 /// Values that are looked at together.
 const BLOCK: usize = 32;
 
-/// The bound is guessed from one value in so many. No width of a layer is a multiple of it.
-const STEP: usize = 17;
+/// Values that stay in the first cache between being added and being looked at.
+const PART: usize = 64 * BLOCK;
+
+/// The bound is guessed from one value in so many: the first that leaves [`WITNESSES`], or the last. They are primes, so that no
+/// width of a layer is a multiple.
+const STEPS: [usize; 5] = [1021, 251, 101, 43, 17];
+/// Values to be sent among those of a guess. Half more than these, for which it leaves room, are over three standard deviations.
+const WITNESSES: usize = 64;
 
 /// The bits of a magnitude, which have the order of the magnitude.
 #[inline(always)]
@@ -71,27 +77,18 @@ fn magnitude(value: f32) -> u32 {
     value.to_bits() & 0x7fff_ffff
 }
 
-/// A magnitude that at least `count` values reach, and few more: they are counted by exponent and three bits of the fraction.
-fn coarse_bound(values: impl Iterator<Item = f32>, count: usize) -> u32 {
-    const DROPPED: u32 = 20;
-    let mut counts = [0u32; 1 << (31 - DROPPED)];
-    for value in values {
-        counts[(magnitude(value) >> DROPPED) as usize] += 1;
-    }
-    let (mut class, mut reached) = (counts.len(), 0);
-    while reached < count && class > 0 {
-        class -= 1;
-        reached += counts[class] as usize;
-    }
-    (class as u32) << DROPPED
+/// The largest magnitude that `count` of the values reach; 0 if they are fewer.
+fn bound(values: impl Iterator<Item = f32>, count: usize) -> u32 {
+    let mut all: Vec<u32> = values.map(magnitude).collect();
+    all.len().checked_sub(count.max(1)).map_or(0, |smaller| *all.select_nth_unstable(smaller).1)
 }
 
-/// A bit for each of at most 32 values: whether its magnitude is `least` or more.
+/// Of the bits that stand for at most 32 values, those whose magnitude is `least` or more.
 #[inline(always)]
-fn reached(values: &[f32], least: u32) -> u32 {
+fn reached(values: &[f32], least: u32, bits: &[u32; BLOCK]) -> u32 {
     // Signed, which both fit: AVX2 compares no others.
-    let reaches = |value: f32| u32::from(magnitude(value) as i32 >= least as i32);
-    values.iter().enumerate().fold(0, |bits, (i, value)| bits | reaches(*value) << i)
+    let reaches = |value: f32| u32::from(magnitude(value) as i32 >= least as i32).wrapping_neg();
+    values.iter().zip(bits).fold(0, |all, (value, bit)| all | reaches(*value) & bit)
 }
 
 /// Appends the places of the bits that are set, counted from `first`.
@@ -104,21 +101,20 @@ fn push_ones(first: u32, mut bits: u32, indices: &mut Vec<u32>) {
 }
 
 multiversion! {
-    /// Appends the indices of the values whose magnitude is `least` or more, ascending.
-    fn reaching(values: &[f32], least: u32, indices: &mut Vec<u32>) {
+    /// Appends the indices, counted from `first`, of those of a part's values whose magnitude is `least` or more, ascending.
+    fn reaching(first: usize, values: &[f32], least: u32, indices: &mut Vec<u32>) {
         let (blocks, rest) = values.as_chunks::<BLOCK>();
+        // Hidden from the compiler, which of constants makes scalar shifts.
+        let ones = std::hint::black_box(std::array::from_fn(|i| 1 << i));
         // In two passes, of which the first has no branch: which blocks have such a value cannot be predicted.
-        let mut found = [(0u32, 0u32); 256];
-        for (part, blocks) in blocks.chunks(found.len()).enumerate() {
-            let mut many = 0;
-            for (block, values) in blocks.iter().enumerate() {
-                let bits = reached(values, least);
-                found[many] = (((part * found.len() + block) * BLOCK) as u32, bits);
-                many += usize::from(bits != 0);
-            }
-            found[..many].iter().for_each(|(first, bits)| push_ones(*first, *bits, indices));
+        let (mut found, mut many) = ([(0u32, 0u32); PART / BLOCK], 0);
+        for (block, values) in blocks.iter().enumerate() {
+            let bits = reached(values, least, &ones);
+            found[many] = ((first + block * BLOCK) as u32, bits);
+            many += usize::from(bits != 0);
         }
-        push_ones((blocks.len() * BLOCK) as u32, reached(rest, least), indices);
+        found[..many].iter().for_each(|(first, bits)| push_ones(*first, *bits, indices));
+        push_ones((first + blocks.len() * BLOCK) as u32, reached(rest, least, &ones), indices);
     }
 
     fn add(values: &[f32], to: &mut [f32]) {
@@ -126,15 +122,38 @@ multiversion! {
     }
 }
 
-/// Indices of at least `count` values, ascending, those of the largest magnitudes among them.
-fn candidates(values: &[f32], count: usize) -> Vec<u32> {
-    let mut indices = Vec::with_capacity(2 * count);
-    // One value in `STEP` tells where the bound is, but for chance: half more than are needed leave room for it.
-    let guess = coarse_bound(values.iter().step_by(STEP).copied(), 3 * count / (2 * STEP) + 8);
-    reaching(Isa::best(), values, guess, &mut indices);
+/// A magnitude that `count` of `len` values reach, but for chance.
+fn guess(len: usize, count: usize, value: impl Fn(usize) -> f32) -> u32 {
+    let step = STEPS.into_iter().find(|step| count / step >= WITNESSES).unwrap_or(STEPS[STEPS.len() - 1]);
+    bound((0..len).step_by(step).map(value), 3 * count / (2 * step) + 8)
+}
+
+/// The indices of all values whose magnitude is `least` or more, ascending.
+fn all_reaching(values: &[f32], least: u32) -> Vec<u32> {
+    let mut indices = Vec::new();
+    for (part, values) in values.chunks(PART).enumerate() {
+        reaching(Isa::best(), part * PART, values, least, &mut indices);
+    }
+    indices
+}
+
+/// The indices of the `count` largest magnitudes, ascending, from those that reach a [`guess`].
+fn largest(values: &[f32], count: usize, mut indices: Vec<u32>) -> Vec<u32> {
+    assert!(u32::try_from(values.len()).is_ok(), "a vector has at most 2^32 - 1 values");
     if indices.len() < count {
-        indices.clear();
-        reaching(Isa::best(), values, coarse_bound(values.iter().copied(), count), &mut indices);
+        indices = all_reaching(values, bound(values.iter().copied(), count));
+    }
+    if count < indices.len() {
+        // The index makes the order total.
+        let key = |i: &u32| u64::from(u32::MAX - magnitude(values[*i as usize])) << 32 | u64::from(*i);
+        let keys: Vec<u64> = indices.iter().map(key).collect();
+        let last = *keys.clone().select_nth_unstable(count - 1).1;
+        let mut kept = 0;
+        for key in keys {
+            indices[kept] = key as u32;
+            kept += usize::from(key <= last);
+        }
+        indices.truncate(count);
     }
     indices
 }
@@ -154,20 +173,20 @@ impl TopK {
 
     /// Indices of the values that are sent, ascending.
     pub(super) fn select(&self, values: &[f32]) -> Vec<u32> {
-        let last = u32::try_from(values.len()).expect("a vector has at most 2^32 - 1 values");
         let count = self.count(values.len());
-        if count == values.len() {
-            return (0..last).collect();
+        largest(values, count, all_reaching(values, guess(values.len(), count, |i| values[i])))
+    }
+
+    /// Adds values to the residual and selects of the sum, in one pass over the memory of both.
+    fn select_of_sum(&self, values: &[f32], residual: &mut [f32]) -> Vec<u32> {
+        let count = self.count(values.len());
+        let least = guess(values.len(), count, |i| residual[i] + values[i]);
+        let mut indices = Vec::with_capacity(2 * count);
+        for (part, (values, sums)) in values.chunks(PART).zip(residual.chunks_mut(PART)).enumerate() {
+            add(Isa::best(), values, sums);
+            reaching(Isa::best(), part * PART, sums, least, &mut indices);
         }
-        let mut indices = candidates(values, count);
-        // The index makes the order total.
-        let key = |i: &u32| u64::from(u32::MAX - magnitude(values[*i as usize])) << 32 | u64::from(*i);
-        if count < indices.len() {
-            let mut keys: Vec<u64> = indices.iter().map(key).collect();
-            let last = *keys.select_nth_unstable(count - 1).1;
-            indices.retain(|i| key(i) <= last);
-        }
-        indices
+        largest(residual, count, indices)
     }
 
     /// The encoding of the values at these indices.
@@ -221,8 +240,7 @@ impl Codec for TopK {
 
     fn encode(&self, values: &[f32], residual: Option<&mut [f32]>, _: &mut Stream) -> Vec<u8> {
         let Some(residual) = residual else { return self.write(&self.select(values), values) };
-        add(Isa::best(), values, residual);
-        let indices = self.select(residual);
+        let indices = self.select_of_sum(values, residual);
         let bytes = self.write(&indices, residual);
         indices.iter().for_each(|i| residual[*i as usize] = 0.0);
         bytes
@@ -266,7 +284,7 @@ mod tests {
     #[test]
     fn the_selection_is_that_of_sorting_all() {
         let mut stream = Stream::new(7, "top_k", 0, 0);
-        for len in [1, 2, 31, 32, 33, 100, 1000, 5000] {
+        for len in [1, 2, 31, 32, 33, 100, 1000, 5000, 20_000] {
             // Of a few magnitudes each, and of many; zeros, infinities and NaN among them.
             for levels in [1.0, 3.0, 1e6] {
                 let mut value = |_| ((stream.uniform() as f32 - 0.5) * levels).round() / levels.sqrt();
@@ -280,6 +298,13 @@ mod tests {
                     sorted.truncate(codec.count(len));
                     sorted.sort_unstable();
                     assert_eq!(codec.select(&values), sorted, "{len} values, {levels} levels, {fraction}");
+                    let halves: Vec<f32> = values.iter().map(|value| value / 2.0).collect();
+                    assert_eq!(
+                        codec.select_of_sum(&halves, &mut halves.clone()),
+                        sorted,
+                        "{len}, {fraction}"
+                    );
+                    assert_eq!(largest(&values, sorted.len(), Vec::new()), sorted, "after too high a guess");
                 }
             }
         }
