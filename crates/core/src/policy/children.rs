@@ -95,6 +95,15 @@ impl Children {
         self.living_count() - self.free_count()
     }
 
+    /// Those that are alive and at work, ascending.
+    pub fn busy(&self) -> impl Iterator<Item = NodeId> {
+        let blocks = self.blocks.iter().zip(self.all.as_slice().chunks(BLOCK));
+        blocks.flat_map(|(counts, block)| {
+            let busy = block.iter().filter(|(_, child)| child.alive && child.busy);
+            busy.take((counts.living - counts.free) as usize).map(|(id, _)| *id)
+        })
+    }
+
     /// The nth of those that are alive, from 0.
     #[must_use]
     pub fn nth_living(&self, n: usize) -> Option<NodeId> {
@@ -220,6 +229,7 @@ mod tests {
                 let free = || living().filter(|id| !children[id].busy);
                 let at = format!("{count} children, step {step}");
                 assert_eq!(children.busy_count(), living().count() - free().count(), "{at}");
+                assert!(children.busy().eq(living().filter(|id| children[id].busy)), "{at}");
                 for n in 0..=count as usize {
                     assert_eq!(
                         (children.nth_living(n), children.nth_free(n)),

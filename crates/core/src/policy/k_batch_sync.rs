@@ -7,7 +7,7 @@ use super::{
     state_is_self,
 };
 use crate::domain::work::UpdateKind;
-use crate::domain::{Choice, NodeId, OptionError, Row, Tables, UpdateId, options};
+use crate::domain::{Choice, OptionError, Row, Tables, UpdateId, options};
 use serde::{Deserialize, Serialize};
 
 pub(super) const ROW: PolicyRow = PolicyRow {
@@ -78,9 +78,7 @@ impl Policy for Fresh {
                     let asks = (!view.children[&from].busy).then_some(from);
                     return Verdict { dropped, ..Verdict::nothing() }.reply(asks);
                 }
-                let busy = |child: &NodeId| view.children[child].busy;
-                let cancel =
-                    if self.cancel { view.living().filter(busy).collect() } else { Default::default() };
+                let cancel = if self.cancel { view.children.busy().collect() } else { Default::default() };
                 let fold = fresh.into_iter().map(|id| (id, 1.0)).collect();
                 Verdict { fold, dropped, cancel, ..Verdict::nothing() }
             }

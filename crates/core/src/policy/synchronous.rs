@@ -270,7 +270,7 @@ impl Sync {
             Verdict { fold: state.accepted.iter().map(|id| (*id, 1.0)).collect(), ..Verdict::nothing() };
         verdict.timer = state.until.take().map(|_| TimerRequest::Clear);
         if self.options.cancel {
-            verdict.cancel = view.living().filter(|child| view.children[child].busy).collect();
+            verdict.cancel = view.children.busy().collect();
             verdict.cancel.iter().for_each(|child| self.gives_up(*child, view));
         }
         verdict

@@ -7,6 +7,7 @@
 mod arrival;
 mod commit;
 mod hand_out;
+mod inbox;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -25,7 +26,7 @@ use crate::policy::optimizer::ServerOptimizer;
 use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
 use serde::{Deserialize, Serialize};
 use state::Input;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use time::PolicyTime;
@@ -119,7 +120,7 @@ impl Server {
             grants: config.children.iter().map(|id| (*id, None)).collect(),
             pending: BTreeMap::new(),
             held: BTreeMap::new(),
-            inbox: VecDeque::new(),
+            inbox: inbox::Inbox::default(),
             folding: None,
             decoding: BTreeMap::new(),
             encoded: None,
@@ -329,8 +330,7 @@ impl Server {
         let mut is_news = true;
         if !alive {
             // A child that is lost once more before the policy has heard of its return never came back to that.
-            let returned = Input::Event(PolicyEvent::Joined(child));
-            self.state.inbox.retain(|input| *input != returned);
+            self.state.inbox.forget_return(child);
             is_news = self.state.children.change(child, |known| {
                 (known.busy, known.era) = (false, known.era.next());
                 std::mem::take(&mut known.alive)

@@ -1,5 +1,6 @@
 //! Everything a server knows.
 
+use super::inbox::Inbox;
 use super::time::PolicyTime;
 use crate::domain::{ByNode, Data, Era, Head, JobId, NodeId, Params, UpdateId, Version};
 use crate::node::uplink::UplinkState;
@@ -7,7 +8,7 @@ use crate::node::work::OptState;
 use crate::node::{Contribution, Jobs};
 use crate::policy::{Assignment, Children, PolicyEvent, UpdateMeta};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use thin_vec::ThinVec;
 
 /// Everything a server knows.
@@ -25,7 +26,7 @@ pub struct ServerState {
     pub(super) grants: ByNode<Option<Grant>>,
     pub(super) pending: BTreeMap<UpdateId, UpdateMeta>,
     pub(super) held: BTreeMap<UpdateId, Held>,
-    pub(super) inbox: VecDeque<Input>,
+    pub(super) inbox: Inbox,
     pub(super) folding: Option<Folding>,
     pub(super) decoding: BTreeMap<JobId, (NodeId, Head, ThinVec<Params>)>,
     pub(super) encoded: Option<(Version, Data)>,
@@ -46,7 +47,7 @@ impl ServerState {
     /// Updates that wait at this server: neither folded nor dropped.
     #[must_use]
     pub fn waiting(&self) -> u64 {
-        let queued = self.inbox.iter().filter(|i| matches!(i, Input::Update { .. })).count();
+        let queued = self.inbox.updates();
         let folding = self.folding.as_ref().map_or(0, |f| f.contributions.len());
         (self.pending.len() + queued + folding + self.decoding.len()) as u64
     }
