@@ -68,7 +68,7 @@ pub struct HowArgs {
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
     /// Who carries the nodes
-    #[arg(long, value_enum, default_value_t = Runner::Actors)]
+    #[arg(long, value_enum, default_value_t = Runner::Auto)]
     runner: Runner,
     /// Modelled time, or real time with its real nondeterminism
     #[arg(long, value_enum, default_value_t = ClockArg::Virtual)]
@@ -77,6 +77,8 @@ pub struct HowArgs {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Runner {
+    /// Actors up to 10,000 nodes, plain calls for more
+    Auto,
     /// One actor for each node
     Actors,
     /// Plain calls: for sweeps and very many nodes
@@ -96,6 +98,7 @@ impl HowArgs {
         SimOptions {
             threads: usize::from(self.threads),
             runner: match self.runner {
+                Runner::Auto => RunnerKind::Auto,
                 Runner::Actors => RunnerKind::Actors,
                 Runner::Direct => RunnerKind::Direct,
             },
@@ -286,4 +289,23 @@ pub(super) fn finish(
         session::save_model(&dir.join(file::BEST), learner, values)?;
     }
     Ok(warnings)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn very_large_runs_have_no_actors_and_no_periodic_checkpoints_unless_asked() {
+        #[derive(clap::Parser)]
+        struct Line {
+            #[command(flatten)]
+            how: HowArgs,
+        }
+        let runner = |words: &[&str]| <Line as clap::Parser>::parse_from(words).how.options().runner;
+        assert!(runner(&["sim"]).has_actors(10_000) && !runner(&["sim"]).has_actors(10_001));
+        assert!(runner(&["sim", "--runner", "actors"]).has_actors(1_000_000));
+        assert!(!runner(&["sim", "--runner", "direct"]).has_actors(2));
+        assert_eq!([100_000, 100_001].map(checkpoint_interval), [Span::from_millis(30_000), Span(u64::MAX)]);
+    }
 }

@@ -6,6 +6,7 @@ use super::terminal::bytes;
 use hcddl_core::domain::{NodeId, OptionError};
 use hcddl_core::policy::local::Vectors;
 use hcddl_learn::Learner;
+use hcddl_plan::measure::outcome::RunnerKind;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
 
@@ -27,7 +28,7 @@ pub struct Memory {
     pub simulation: u64,
     /// What each further thread adds to that.
     pub thread: u64,
-    /// What actors add to that.
+    /// What actors add to that, where a run has them by default.
     pub actors: u64,
 }
 
@@ -71,7 +72,7 @@ impl Memory {
             server: vectors(server),
             simulation: tensors.saturating_add(nodes * NODE_BYTES + thread),
             thread,
-            actors: nodes * ACTOR_BYTES,
+            actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
         })
     }
 
@@ -88,13 +89,15 @@ impl Memory {
         } else {
             String::new()
         };
-        let (with, without) = (bytes(simulation.saturating_add(actors)), bytes(simulation));
+        let with = bytes(simulation.saturating_add(actors));
+        let without = if actors > 0 {
+            format!(" ({} with `--runner direct`)", bytes(simulation))
+        } else {
+            String::new()
+        };
         [
             ("memory, deployed".to_owned(), format!("about {deployed}, besides program and data")),
-            (
-                "memory, simulated".to_owned(),
-                format!("about {with} ({without} with `--runner direct`){threads}"),
-            ),
+            ("memory, simulated".to_owned(), format!("about {with}{without}{threads}")),
         ]
     }
 }

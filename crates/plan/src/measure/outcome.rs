@@ -304,7 +304,7 @@ impl Default for SimOptions {
     fn default() -> Self {
         Self {
             threads: 0,
-            runner: RunnerKind::Actors,
+            runner: RunnerKind::Auto,
             clock: Clock::Virtual,
             checkpoint_dir: None,
             checkpoint_every: Span::from_millis(30_000),
@@ -315,10 +315,24 @@ impl Default for SimOptions {
 /// Who carries the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunnerKind {
+    /// Actors up to 10,000 nodes, plain calls for more: an actor's mailboxes take five times the memory of a simulated node.
+    Auto,
     /// One ractor actor for each node.
     Actors,
     /// Plain calls.
     Direct,
+}
+
+impl RunnerKind {
+    /// Whether so many nodes get actors.
+    #[must_use]
+    pub fn has_actors(self, nodes: usize) -> bool {
+        match self {
+            Self::Auto => nodes <= 10_000,
+            Self::Actors => true,
+            Self::Direct => false,
+        }
+    }
 }
 
 /// Which clock.

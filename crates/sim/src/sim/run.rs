@@ -26,7 +26,7 @@ use hcddl_core::node::{NodeState, Reason};
 use hcddl_learn::Learner;
 use hcddl_learn::kernels::Isa;
 use hcddl_plan::factory::{Begin, Delivery, Factory};
-use hcddl_plan::measure::outcome::{Clock, Observer, RunnerKind, SimOptions, Summary};
+use hcddl_plan::measure::outcome::{Clock, Observer, SimOptions, Summary};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::{Fault, Plan};
 use hcddl_plan::registry::Registry;
@@ -112,9 +112,9 @@ fn to_the_end((ended, _): (Ended, Kept)) -> Result<RunResult, RunError> {
 fn carry(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(Ended, Kept), RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
     runtime.block_on(async {
-        match parts.options.runner {
-            RunnerKind::Actors => drive(parts, start, imposed, Actors::default()).await,
-            RunnerKind::Direct => drive(parts, start, imposed, Direct::default()).await,
+        match parts.options.runner.has_actors(parts.plan.nodes.len()) {
+            true => drive(parts, start, imposed, Actors::default()).await,
+            false => drive(parts, start, imposed, Direct::default()).await,
         }
     })
 }
