@@ -63,19 +63,26 @@ fn events(policy: &str, rounds: u64) -> Vec<Line> {
 
 /// By the number of workers: does an event cost more where there are more of them?
 pub fn growth() -> Vec<Line> {
-    let mut first = None;
-    let counts = [100, 10_000, 100_000].map(|workers| {
-        let scenario = flat(workers, "async", 200_000 + workers as u64, NETWORKS[0].1);
-        let costs = (0..RUNS).map(|_| timed(|| scenario.run(RunnerKind::Direct, 1)));
-        let each = median(costs.map(|(run, cost)| cost.cpu_s * 1e6 / run.summary.events as f64).collect());
-        let ratio = each / *first.get_or_insert(each);
+    let line = |(what, policy, network, runner, goal): (&str, &str, usize, RunnerKind, &str)| {
+        let [few, more, many] = [100, 10_000, 100_000].map(|workers| {
+            let rounds = if policy == "sync" { 200_000 / workers } else { 200_000 + workers };
+            let scenario = flat(workers, policy, rounds as u64, NETWORKS[network].1);
+            let costs = (0..RUNS).map(|_| timed(|| scenario.run(runner, 1)));
+            median(costs.map(|(run, cost)| cost.cpu_s * 1e6 / run.summary.events as f64).collect())
+        });
         Line::new(
-            format!("{workers} workers"),
-            format!("{each:.2} us an event, {ratio:.1} times"),
-            "goal 1.5",
+            what,
+            format!("{few:.2}, {more:.2} and {many:.2} us an event, {:.1} times", many / few),
+            goal,
         )
-    });
-    counts.into()
+    };
+    let rows = [
+        ("asynchronous, no contention", "async", 0, RunnerKind::Direct, "goal 1.5"),
+        ("asynchronous, fair share", "async", 2, RunnerKind::Direct, "goal 1.5; 1.67 times no contention"),
+        ("synchronous, fair share", "sync", 2, RunnerKind::Direct, "goal 1.5"),
+        ("asynchronous, no contention, actors", "async", 0, RunnerKind::Actors, "goal 2 us"),
+    ];
+    rows.map(line).into()
 }
 
 /// The same question of policies that choose among their children, count or rank them.

@@ -1,4 +1,4 @@
-//! FedAvg on the digits with 10, 100 and 1,000 clients, beside the same job in NumPy and in JAX.
+//! FedAvg on the digits with 10, 100 and 1,000 clients, beside the same job in NumPy, JAX and three frameworks of federated learning.
 
 use crate::Line;
 use crate::common::Ready;
@@ -12,6 +12,10 @@ const RUNS: usize = 5;
 /// Clients, those sampled in a round, rounds of the others.
 const JOBS: [(usize, usize, usize); 3] = [(10, 10, 60), (100, 100, 30), (1000, 100, 30)];
 
+/// Scripts of `bench/peers`, how often they run, and by what their rounds are divided: frameworks take long to start and to run.
+const PEERS: [(&str, usize, usize); 5] =
+    [("numpy", 3, 1), ("jax", 3, 1), ("pfl", 1, 2), ("appfl", 1, 3), ("flower", 1, 5)];
+
 pub fn fits() -> Vec<Line> {
     let mut lines = Vec::new();
     for (clients, sampled, rounds) in JOBS {
@@ -22,6 +26,7 @@ pub fn fits() -> Vec<Line> {
         for (name, runner, threads) in [
             ("actors", RunnerKind::Actors, 1),
             ("direct", RunnerKind::Direct, 1),
+            ("actors", RunnerKind::Actors, 2),
             ("direct", RunnerKind::Direct, 2),
         ] {
             let mut rates = Vec::new();
@@ -40,24 +45,26 @@ pub fn fits() -> Vec<Line> {
                 "twice as fast as the others",
             ));
         }
-        for peer in ["numpy", "jax"] {
-            lines.push(beside(peer, [clients, sampled, rounds], best[0].max(best[1])));
+        let ratios = format!("{:.2} on one thread, {:.2} on two", best[0] / best[1], best[2] / best[3]);
+        lines.push(Line::new(format!("{clients} clients, actors against direct"), ratios, "goal .9"));
+        for (peer, runs, fewer) in PEERS {
+            lines.push(beside(peer, runs, [clients, sampled, rounds / fewer], best[0].max(best[1])));
         }
     }
     lines
 }
 
 /// The same job by a script of `bench/peers`, if Python has what it needs.
-fn beside(peer: &str, job: [usize; 3], ours: f64) -> Line {
+fn beside(peer: &str, runs: usize, job: [usize; 3], ours: f64) -> Line {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let script = root.join(format!("bench/peers/fedavg_{peer}.py"));
     let seconds = |_| {
-        let mut command = Command::new(python());
+        let mut command = Command::new(python(peer));
         command.env("OPENBLAS_NUM_THREADS", "1").arg(&script).args(job.map(|number| number.to_string()));
         let text = String::from_utf8_lossy(&command.output().ok()?.stdout).into_owned();
         text.split_whitespace().next()?.parse::<f64>().ok()
     };
-    let times: Option<Vec<f64>> = (0..3).map(seconds).collect();
+    let times: Option<Vec<f64>> = (0..runs).map(seconds).collect();
     let [clients, sampled, rounds] = job;
     let what = format!("{clients} clients, {peer}");
     let Some(times) = times else {

@@ -37,7 +37,7 @@ type Section = (&'static str, fn() -> Vec<Line>);
 const SECTIONS: &[Section] = &[
     ("events, 10,000 workers under one asynchronous server", events::asynchronous),
     ("events, 10,000 workers under one synchronous server", events::synchronous),
-    ("events by the number of workers, asynchronous, no contention", events::growth),
+    ("events by the number of workers: 100, 10,000 and 100,000", events::growth),
     ("events by policy, 100 and 100,000 workers", events::growth_by_policy),
     ("events in a tree of 13 levels of two, fair share", events::deep_tree),
     ("peers, timing only", events::peers),
@@ -52,6 +52,7 @@ const SECTIONS: &[Section] = &[
     ("gradient steps beside PyTorch, one thread", torch::gradients),
     ("gradient steps beside PyTorch, two threads", torch::two_threads),
     ("evaluations beside PyTorch, one thread", torch::evaluations),
+    ("share of the peak of products, batch 32", torch::share_of_peak),
     ("a study", program::study),
     ("a report", program::report),
     ("without fused multiply-add", program::portable),

@@ -56,10 +56,11 @@ pub fn sim_child(file: &str) -> Vec<f64> {
     vec![cost.wall_s, peak_rss_mib()]
 }
 
-/// Python with what `bench/peers/setup.sh` installs; without it the system's.
-pub fn python() -> std::path::PathBuf {
-    let installed = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/peers/bin/python");
-    if installed.is_file() { installed } else { "python3".into() }
+/// Python with what `bench/peers/setup.sh` installs for a peer, some of which have an environment of their own; without it the system's.
+pub fn python(peer: &str) -> std::path::PathBuf {
+    let peers = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("target/peers");
+    let installed = [peers.join(peer), peers].map(|environment| environment.join("bin/python"));
+    installed.into_iter().find(|python| python.is_file()).unwrap_or_else(|| "python3".into())
 }
 
 /// Seconds of processor time and peak MiB of a command of the program, which must succeed.

@@ -4,6 +4,7 @@ use crate::Line;
 use crate::program::python;
 use crate::steps::{self, Case};
 use hcddl::learn::batch::Batch;
+use hcddl::learn::kernels::{Isa, View, gemm};
 use hcddl::learn::model::{Network, Workspace};
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -20,7 +21,11 @@ pub fn two_threads() -> Vec<Line> {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(2).build().expect("two threads");
     let time = |network: &Network, batch: &Batch| {
         let two = pool.install(|| steps::step(network, batch, TIME, 2));
-        (two, format!("{:.2} of one thread's time, ", two.div_duration_f64(one_thread(network, batch).0)))
+        // Two cores of a virtual machine may be the halves of one: two steps at once show what a second thread can give.
+        let alone = || one_thread(network, batch).0;
+        let (both, one) = (pool.join(alone, alone), alone());
+        let [own, limit] = [two, (both.0 + both.1) / 4].map(|time| time.div_duration_f64(one));
+        (two, format!("{own:.2} of one thread's time (two steps at once: {limit:.2}), "))
     };
     let batch = |case: &Case| if case.batches.contains(&32) { [32] } else { [case.batches[0]] };
     let all = steps::cases();
@@ -39,6 +44,23 @@ pub fn evaluations() -> Vec<Line> {
     };
     let all = steps::cases();
     all.iter().flat_map(|case| beside(case, &[1, 32, 64], &["--forward"], "goal .8", time)).collect()
+}
+
+/// How much of the speed of a large matrix product whole steps reach. A step counts as three forward passes, padding included.
+pub fn share_of_peak() -> Vec<Line> {
+    const SIDE: usize = 384;
+    let (factor, mut result) = (vec![0.5; SIDE * SIDE], vec![0.0; SIDE * SIDE]);
+    let factor = View::rows(&factor, SIDE);
+    let large = ["lenet", "alexnet", "depthwise", "mobilenet", "resnet18_gn", "resnet56", "char_lstm"];
+    let line = |case: &Case| {
+        let network = case.network().expect("the models of a bench are right");
+        let flops = 3.0 * 32.0 * network.cost(32, case.steps as f64).forward_flops;
+        let own = flops / one_thread(&network, &case.batch(32)).0.as_secs_f64();
+        let product = || gemm(Isa::best(), SIDE, SIDE, SIDE, factor, factor, &mut result, false);
+        let peak = 2.0 * SIDE.pow(3) as f64 / steps::median(TIME, product).as_secs_f64();
+        Line::new(case.name, format!("{:.0} % of {:.0} GFLOP/s", 100.0 * own / peak, peak / 1e9), "goal 75 %")
+    };
+    steps::cases().iter().filter(|case| large.contains(&case.name)).map(line).collect()
 }
 
 fn one_thread(network: &Network, batch: &Batch) -> (Duration, String) {
@@ -72,7 +94,7 @@ fn torch(model: &str, batches: &[usize], options: &[&str]) -> Option<BTreeMap<us
     let file = tempfile::NamedTempFile::new().ok()?;
     let batches = batches.iter().map(usize::to_string).collect::<Vec<_>>().join(",");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/bench/torch/bench.py");
-    let mut command = Command::new(python());
+    let mut command = Command::new(python("torch"));
     command.args([script, "--models", model, "--batch", &batches, "--seconds", "0.5"]).args(options);
     let output = command.arg("--json").arg(file.path()).output().ok()?;
     output.status.success().then_some(())?;
