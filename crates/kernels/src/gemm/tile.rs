@@ -64,14 +64,17 @@ pub(super) unsafe fn tiles<L: Lanes, const R: usize, const V: usize, const SCATT
 #[inline(always)]
 unsafe fn sums<L: Lanes, const R: usize, const V: usize, const SCATTERED: bool>(
     panels: &Panels,
-    (a, a_stride, a_step): (*const f32, usize, usize),
+    (mut a, a_stride, a_step): (*const f32, usize, usize),
     b: *const f32,
 ) -> [[L; V]; R] {
-    let (offsets, b_stride) = (panels.offsets.as_ptr(), panels.b_stride);
-    unsafe {
-        let row = move |p: usize| if SCATTERED { *offsets.add(p) as usize } else { p * b_stride };
-        L::chains((0..panels.block.depth).map(move |p| (a.add(p * a_step), b.add(row(p)))), a_stride)
-    }
+    let (mut offsets, b_stride, mut row) = (panels.offsets.as_ptr(), panels.b_stride, b);
+    // Pointers that move on: with products of an index the loop of a small tile is a twentieth slower.
+    let term = move |_| unsafe {
+        let term = (a, if SCATTERED { b.add(*offsets as usize) } else { row });
+        (a, row, offsets) = (a.wrapping_add(a_step), row.wrapping_add(b_stride), offsets.wrapping_add(1));
+        term
+    };
+    unsafe { L::chains((0..panels.block.depth).map(term), a_stride) }
 }
 
 /// Writes them to C, or adds them; `PART`: the last vector is not full.
