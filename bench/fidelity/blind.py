@@ -3,9 +3,11 @@
 
 Seven hosts of tests/lab/lab.sh (namespaces of this machine; needs root, openssh-server, iproute2, nftables and rustc). `hcddl profile`
 looks at one scenario; then each of the others is simulated with that profile and deployed. Prints a table (docs/fidelity.md).
+The accuracy whose time is compared comes from the simulations alone: nine tenths of what all of them reach in two thirds of the time.
 
-    bench/fidelity/blind.py [--hcddl FILE] [--rate MBIT] [--delay MS] [--loss PERCENT] [--runs 3] [--seconds 12] [--only REGEX]
+    bench/fidelity/blind.py [--hcddl FILE] [--rate MBIT] [--delay MS] [--loss PERCENT] [--runs 5] [--seconds 12] [--only REGEX]
     --rate 8/20        Mb/s from a host and to it; --delay 20~5: between 20 and 25 ms each way
+    --labs N           so many labs side by side; the processors should stay below 60 % busy, which is printed
     --out DIR          keeps the runs there, and deploys nothing again that is there
     LAB_CONGESTION=bbr in the environment: hosts whose TCP is BBR
     --contention NAME  predicts with this network.contention in the place of the profile's
@@ -14,16 +16,23 @@ looks at one scenario; then each of the others is simulated with that profile an
 import argparse
 import csv
 import itertools
+import json
+import math
 import os
 import pathlib
+import queue
 import re
 import statistics
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 LAB = HERE.parents[1] / "tests/lab/lab.sh"
 HOSTS = 7
+SEEDS = range(1, 6)
+PACED = "devices: {default: instant, workers: {name: fixed, step_time: 20ms}}"
+PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 
 # Hidden units of a perceptron over the digits, whose model then has so many bytes.
 SIZES = {"120 kB": 400, "400 kB": 1333, "1.2 MB": 4000}
@@ -59,11 +68,11 @@ def scenario(topology, who, size, seconds, devices):
     """A scenario; `devices` has its sections `devices` and `network`."""
     return f"""name: blind
 topology: {topology}
-data: digits
+data: {{name: digits, limit_test: 120}}
 model: {{name: mlp, hidden: [{SIZES[size]}]}}
 {who}
-training: {{max_time: {seconds}s, batch: 4, local: {{steps: 1}}}}
-evaluation: {{every: 100000}}
+training: {{max_time: {seconds}s, batch: 16, local: {{steps: 1}}}}
+evaluation: {{every: 1{", per_node: true" if "peers" in who else ""}}}
 deploy: {{paced: true, checkpoint_every: 0}}
 {devices}
 """
@@ -79,23 +88,112 @@ def figures(run):
     return 1e3 * (times[-1] - times[0]) / (len(times) - 1), stale[int(0.99 * (len(stale) - 1))] if stale else 0.0
 
 
+def accuracies(run):
+    """Seconds and test accuracy of each evaluation. Deployed peers evaluate their own models, so of simulated ones the best counts."""
+    with open(run / "metrics.csv", newline="") as file:
+        rows = list(csv.DictReader(file))
+    columns = [name for name in rows[0] if name.startswith("accuracy[peer")] or ["accuracy"]
+    return [(float(row["virtual_time_s"]), max(float(row[name] or 0) for name in columns)) for row in rows]
+
+
+def time_to(target, run):
+    """Seconds from the start of the root's process, and from the first training job: a simulation begins with open connections."""
+    reached = next((time for time, accuracy in accuracies(run) if accuracy >= target), math.inf)
+    events = json.loads((run / "timeline.json").read_text())
+    return reached, reached - min(event["ts"] for event in events if event["name"] == "train") / 1e6
+
+
+def ticks():
+    """Idle and all time of this machine's processors so far."""
+    times = [int(word) for word in pathlib.Path("/proc/stat").read_text().split()[1:9]]
+    return times[3] + times[4], sum(times)
+
+
 class Lab:
     """The hosts, and the program where their controller is."""
 
-    def __init__(self, hcddl, folder):
-        self.hcddl, self.folder = hcddl, folder
-        # Several labs can be side by side.
-        self.env = {"LAB_PREFIX": "blind", "LAB_NET": "10.79.0", **os.environ, "LAB_DIR": str(folder / "lab")}
+    def __init__(self, hcddl, folder, number):
+        self.hcddl, self.folder, self.home = hcddl, folder, folder / f"lab{number}"
+        self.env = {**os.environ, "LAB_PREFIX": f"blind{os.getpid()}x{number}", "LAB_NET": f"10.79.{number}", "LAB_DIR": str(self.home)}
+        self.inventory = self.home / "inventory.ini"
+
+    def up(self, args):
+        self.do("up", HOSTS)
+        # The program gets there before the cables become slow.
+        (self.folder / "first.yml").write_text(scenario("flat(6)", SEEN[1], "120 kB", 1, PACED))
+        self.run("deploy", "first.yml", "-i", self.inventory, "--out", tempfile.mkdtemp(dir=self.folder))
+        for host in range(1, HOSTS + 1):
+            self.do("delay", f"h{host}", args.delay, args.rate, args.loss)
 
     def do(self, *words):
         subprocess.run([LAB, *map(str, words)], env=self.env, check=True, cwd=self.folder)
 
     def run(self, *words):
-        env = {**self.env, "HOME": str(self.folder)}
+        env = {**self.env, "HOME": str(self.home)}
         done = subprocess.run([LAB, "ctl", self.hcddl, *map(str, words)], env=env, cwd=self.folder, capture_output=True, text=True)
         if done.returncode:
             raise SystemExit(f"hcddl {' '.join(map(str, words))}: {done.stdout}{done.stderr}")
         return done.stdout
+
+
+def deploy(args, folder, cases):
+    """Makes the profile and the deployed runs that the folder lacks."""
+    todo, busy = queue.SimpleQueue(), []
+    for again, (name, (topology, who, size)) in itertools.product(range(args.runs), cases.items()):
+        (folder / f"{name}.yml").write_text(scenario(topology, who, size, args.seconds, PACED_PEERS if "peers" in who else PACED))
+        if not (folder / f"{name}-{again}/commits.csv").exists():
+            todo.put((f"{name}.yml", "--out", f"{name}-{again}"))
+    if todo.empty():
+        return
+
+    def work(lab):
+        for words in iter(todo.get, None):
+            before = ticks()
+            lab.run("deploy", *words, "-i", lab.inventory)
+            idle, total = (now - then for now, then in zip(ticks(), before))
+            busy.append(1 - idle / total)
+
+    labs = [Lab(args.hcddl.resolve(), folder, number) for number in range(args.labs)]
+    try:
+        for lab in labs:
+            lab.up(args)
+            todo.put(None)
+        if not (folder / "profile").exists():
+            (folder / "seen.yml").write_text(scenario(*SEEN, 1000, PACED))
+            labs[0].run("profile", "seen.yml", "-i", labs[0].inventory, "--out", "profile")
+        with ThreadPoolExecutor(len(labs)) as pool:
+            list(pool.map(work, labs))
+    finally:
+        for lab in labs:
+            lab.do("down")
+    print(f"the processors were {statistics.mean(busy):.0%} busy during a run, at most {max(busy):.0%}")
+
+
+def compare(args, folder, name, case, profile):
+    """Prints a row. Deployed and predicted means of time per commit, time to accuracy and staleness."""
+    file = folder / f"{name}-sim.yml"
+    file.write_text(scenario(*case, args.seconds, profile))
+    with tempfile.TemporaryDirectory(dir=folder) as out:
+        simulated = [pathlib.Path(out) / str(seed) for seed in SEEDS]
+        for run in simulated:
+            # Data and first weights stay those of the deployed runs.
+            seed = f"seeds.interleaving={run.name}"
+            subprocess.run([args.hcddl, "sim", file, "--set", seed, "--out", run, "-q"], check=True, stdout=subprocess.DEVNULL)
+        target = 0.9 * min(max(a for time, a in accuracies(run) if time <= args.seconds * 2 / 3) for run in simulated)
+        deployed = [folder / f"{name}-{again}" for again in range(args.runs)]
+        real, model = (list(zip(*((*figures(run), *time_to(target, run)) for run in runs))) for runs in (deployed, simulated))
+    commit, stale, reach, training = ((statistics.mean(a), statistics.mean(b)) for a, b in zip(real, model))
+    print(
+        f"| {' | '.join(case)} | {commit[0]:.0f} ({min(real[0]):.0f}-{max(real[0]):.0f}) | {error(*commit):+.0%} | {target:.2f} "
+        f"| {reach[0]:.1f} ({min(real[2]):.1f}-{max(real[2]):.1f}) | {error(*reach):+.0%} | {error(*training):+.0%} "
+        f"| {stale[0]:.1f} / {stale[1]:.1f} |",
+        flush=True,
+    )
+    return commit, reach, training, stale
+
+
+def error(real, predicted):
+    return predicted / real - 1 if real else math.inf if predicted else 0.0
 
 
 def main():
@@ -103,7 +201,7 @@ def main():
     parser.add_argument("--hcddl", type=pathlib.Path, default=HERE.parents[1] / "target/release/hcddl")
     for name, default in [("rate", "30"), ("delay", "5"), ("loss", "0")]:
         parser.add_argument(f"--{name}", default=default)
-    for name, default in [("runs", 3), ("seconds", 12)]:
+    for name, default in [("runs", 5), ("seconds", 12), ("labs", 1)]:
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--only", default="")
     parser.add_argument("--out", type=pathlib.Path)
@@ -111,54 +209,23 @@ def main():
     args = parser.parse_args()
     folder = (args.out or pathlib.Path(tempfile.mkdtemp(prefix="hcddl-blind-"))).resolve()
     folder.mkdir(parents=True, exist_ok=True)
-    lab = Lab(args.hcddl.resolve(), folder)
-    inventory = folder / "lab/inventory.ini"
-    try:
-        paced = "devices: {default: instant, workers: {name: fixed, step_time: 20ms}}"
-        peers = "devices: {default: {name: fixed, step_time: 20ms}}"
-        lab.do("up", HOSTS)
-        # The program gets there before the cables become slow.
-        (folder / "first.yml").write_text(scenario("flat(6)", SEEN[1], "120 kB", 1, paced))
-        lab.run("deploy", "first.yml", "-i", inventory, "--out", tempfile.mkdtemp(dir=folder))
-        for host in range(1, HOSTS + 1):
-            lab.do("delay", f"h{host}", args.delay, args.rate, args.loss)
-        if not (folder / "profile").exists():
-            (folder / "seen.yml").write_text(scenario(*SEEN, 1000, paced))
-            lab.run("profile", "seen.yml", "-i", inventory, "--out", "profile")
-        profile = (folder / "profile/profile.yml").read_text()
-        if args.contention:
-            profile = re.sub("contention: .*", f"contention: {args.contention}", profile)
-        print(profile, (folder / "profile/certificate.txt").read_text(), sep="\n")
-        print("| topology | who does what | model | deployed, ms a commit | predicted | error | staleness p99 | predicted |")
-        print("|---|---|---|---|---|---|---|---|", flush=True)
-        errors, times = [], []
-        for number, (topology, who, size) in enumerate(OTHERS):
-            if not re.search(args.only, f"{topology} {who} {size}"):
-                continue
-            name = f"run{number}"
-            (folder / f"{name}.yml").write_text(scenario(topology, who, size, args.seconds, peers if "peers" in who else paced))
-            (folder / f"{name}-sim.yml").write_text(scenario(topology, who, size, args.seconds, profile))
-            real, model = [], []
-            for again in range(args.runs):
-                if not (folder / f"{name}-{again}/commits.csv").exists():
-                    lab.run("deploy", f"{name}.yml", "-i", inventory, "--out", f"{name}-{again}")
-                real.append(figures(folder / f"{name}-{again}"))
-            for seed in range(1, 6):
-                with tempfile.TemporaryDirectory(dir=folder) as out:
-                    lab.run("sim", f"{name}-sim.yml", "--timing-only", "--seed", seed, "--out", out, "-q")
-                    model.append(figures(pathlib.Path(out)))
-            (real_time, real_stale), (time, stale) = [[statistics.mean(v) for v in zip(*all)] for all in (real, model)]
-            errors.append(time / real_time - 1)
-            times.append((real_time, time))
-            spread = "-".join(f"{value:.0f}" for value in (min(v[0] for v in real), max(v[0] for v in real)))
-            print(f"| {topology} | {who} | {size} | {real_time:.1f} ({spread}) | {time:.1f} | {errors[-1]:+.0%} "
-                  f"| {real_stale:.1f} | {stale:.1f} |", flush=True)
-        sizes = sorted(map(abs, errors))
-        pairs = [(a[0] - b[0]) * (a[1] - b[1]) for a, b in itertools.combinations(times, 2)]
-        tau = sum((pair > 0) - (pair < 0) for pair in pairs) / max(len(pairs), 1)
-        print(f"\nmedian error {statistics.median(sizes):.1%}, worst {sizes[-1]:.1%}, of {len(sizes)} scenarios; Kendall's tau of the order {tau:.2f}")
-    finally:
-        lab.do("down")
+    cases = {f"run{number}": case for number, case in enumerate(OTHERS) if re.search(args.only, " ".join(case))}
+    deploy(args, folder, cases)
+    profile = (folder / "profile/profile.yml").read_text()
+    if args.contention:
+        profile = re.sub("contention: .*", f"contention: {args.contention}", profile)
+    print(profile, (folder / "profile/certificate.txt").read_text(), sep="\n")
+    print("| topology | who does what | model | deployed, ms a commit | error | accuracy | reached after s | error | from the first job | staleness p99 |")
+    print("|---|---|---|---|---|---|---|---|---|---|")
+    rows = [compare(args, folder, name, case, profile) for name, case in cases.items()]
+    for what, pairs in zip(("time per commit", "time to accuracy", "the same from the first job", "staleness"), zip(*rows)):
+        # Synchronous runs have no staleness to predict.
+        pairs = [pair for pair in pairs if any(pair)]
+        if len(pairs) > 1:
+            sizes = [abs(error(*pair)) for pair in pairs]
+            orders = [(a[0] - b[0]) * (a[1] - b[1]) for a, b in itertools.combinations(pairs, 2)]
+            tau = statistics.mean((order > 0) - (order < 0) for order in orders)
+            print(f"{what}: median error {statistics.median(sizes):.1%}, worst {max(sizes):.1%} of {len(sizes)}; Kendall's tau {tau:.2f}")
 
 
 main()
