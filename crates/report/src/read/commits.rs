@@ -5,11 +5,6 @@ use hcddl_core::error::UserError;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
-/// Bytes of a row that few are shorter than.
-const SHORT_ROW_BYTES: u64 = 32;
-/// Rows for which there is room from the start, whatever the file's size says.
-const RESERVED_MAX: u64 = 1 << 22;
-
 /// All commits of a run, in the order in which they happened.
 #[derive(Clone, Debug, Default)]
 pub struct Commits {
@@ -73,11 +68,8 @@ impl Commits {
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
         let mut numbers: HashMap<String, u32> = HashMap::new();
-        // Room that is never written takes no memory, while a vector that doubles leaves its former copies with the allocator.
-        let most = path.metadata().map_or(0, |file| file.len() / SHORT_ROW_BYTES).min(RESERVED_MAX) as usize;
-        commits.rows.reserve(most);
-        commits.contributors.reserve(most);
         Csv::each(path, next_step, |csv| commits.push(csv, &mut numbers))?;
+        commits.rows.shrink_to_fit();
         Ok(commits)
     }
 
