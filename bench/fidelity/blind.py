@@ -143,7 +143,7 @@ def deploy(args, folder, cases):
         (folder / f"{name}.yml").write_text(scenario(topology, who, size, args.seconds, PACED_PEERS if "peers" in who else PACED))
         if not (folder / f"{name}-{again}/commits.csv").exists():
             todo.put((f"{name}.yml", "--out", f"{name}-{again}"))
-    if todo.empty():
+    if todo.empty() and (folder / "profile").exists():
         return
 
     def work(lab):
@@ -166,7 +166,8 @@ def deploy(args, folder, cases):
     finally:
         for lab in labs:
             lab.do("down")
-    print(f"the processors were {statistics.mean(busy):.0%} busy during a run, at most {max(busy):.0%}")
+    if busy:
+        print(f"the processors were {statistics.mean(busy):.0%} busy during a run, at most {max(busy):.0%}")
 
 
 def compare(args, folder, name, case, profile):
@@ -213,7 +214,7 @@ def main():
     deploy(args, folder, cases)
     profile = (folder / "profile/profile.yml").read_text()
     if args.contention:
-        profile = re.sub("contention: .*", f"contention: {args.contention}", profile)
+        profile = re.sub(r"contention:.*(\n    .*)*", f"contention: {args.contention}", profile)
     print(profile, (folder / "profile/certificate.txt").read_text(), sep="\n")
     print("| topology | who does what | model | deployed, ms a commit | error | accuracy | reached after s | error | from the first job | staleness p99 |")
     print("|---|---|---|---|---|---|---|---|---|---|")

@@ -1,4 +1,4 @@
-//! `closed PREFIX MODE WORKERS BYTES STEP_MS SECONDS CONTROL`: a parameter server and its workers over the kernel's TCP.
+//! `closed PREFIX MODE WORKERS BYTES STEP_MS SECONDS`: a parameter server and its workers over the kernel's TCP.
 //! Worker i lives in the namespace PREFIX-wi, the server in PREFIX-s (`lab.sh`). Each worker gets the model (BYTES), waits
 //! STEP_MS as if it computed, and sends an update (BYTES); MODE is `async` (the server answers each update at once) or
 //! `sync` (it waits for all). Prints one line: commits, ms per commit, mean, deviation and 99th percentile of staleness;
@@ -6,7 +6,6 @@
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::os::fd::AsRawFd;
 use std::sync::{Arc, Condvar, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
@@ -14,12 +13,9 @@ unsafe extern "C" {
     fn open(path: *const i8, flags: i32, ...) -> i32;
     fn setns(fd: i32, kind: i32) -> i32;
     fn close(fd: i32) -> i32;
-    fn setsockopt(fd: i32, level: i32, name: i32, value: *const u8, length: u32) -> i32;
 }
 
 const CLONE_NEWNET: i32 = 0x4000_0000;
-const IPPROTO_TCP: i32 = 6;
-const TCP_CONGESTION: i32 = 13;
 const ADDRESS: &str = "10.9.0.1:7000";
 
 /// This thread goes on in another network namespace.
@@ -31,15 +27,6 @@ fn enter(namespace: &str) {
         assert!(fd >= 0 && setns(fd, CLONE_NEWNET) == 0, "cannot enter {namespace}");
         close(fd);
     }
-}
-
-fn prepare(stream: &TcpStream, control: &str) {
-    stream.set_nodelay(true).expect("a TCP socket");
-    // SAFETY: the pointer and the length are those of the name.
-    let set = unsafe {
-        setsockopt(stream.as_raw_fd(), IPPROTO_TCP, TCP_CONGESTION, control.as_ptr(), control.len() as u32)
-    };
-    assert_eq!(set, 0, "the kernel has no {control}");
 }
 
 #[derive(Default)]
@@ -109,7 +96,7 @@ fn main() {
     let words: Vec<String> = std::env::args().collect();
     let number = |index: usize| words[index].parse::<f64>().expect("a number");
     let (prefix, workers, bytes) = (words[1].clone(), number(3) as usize, number(4) as usize);
-    let (step, seconds, control) = (Duration::from_secs_f64(number(5) / 1e3), number(6), words[7].clone());
+    let (step, seconds) = (Duration::from_secs_f64(number(5) / 1e3), number(6));
     let shared = Arc::new(Shared {
         workers,
         sync: words[2] == "sync",
@@ -118,25 +105,25 @@ fn main() {
         next_round: Condvar::new(),
     });
     let (listens, listening) = mpsc::channel();
-    let (at, name, by) = (Arc::clone(&shared), format!("{prefix}-s"), control.clone());
+    let (at, name) = (Arc::clone(&shared), format!("{prefix}-s"));
     std::thread::spawn(move || {
         enter(&name);
         let listener = TcpListener::bind(ADDRESS).expect("the port is free");
         listens.send(()).expect("main waits");
         let streams: Vec<TcpStream> = (0..workers).map(|_| listener.accept().expect("a worker").0).collect();
         for stream in streams {
-            prepare(&stream, &by);
+            stream.set_nodelay(true).expect("a TCP socket");
             let shared = Arc::clone(&at);
             std::thread::spawn(move || serve(stream, bytes, &shared));
         }
     });
     listening.recv().expect("the server listens");
     for worker in 0..workers {
-        let (name, by) = (format!("{prefix}-w{worker}"), control.clone());
+        let name = format!("{prefix}-w{worker}");
         std::thread::spawn(move || {
             enter(&name);
             let stream = TcpStream::connect(ADDRESS).expect("the server listens");
-            prepare(&stream, &by);
+            stream.set_nodelay(true).expect("a TCP socket");
             work(stream, bytes, step);
         });
     }

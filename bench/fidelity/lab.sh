@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# A server and N workers as network namespaces on one switch; every cable has the same rate and delay both ways.
+# A server and N workers as network namespaces around one router; every cable has the same rate and delay both ways.
 # Needs root and iproute2.
 #   lab.sh up PREFIX N MBIT DELAY_MS [LOSS_PERCENT]     DELAY_MS: one way of each cable; 0: the kernel's tbf, else tests/lab/delay.rs,
 #                                                       which also loses frames
 #   lab.sh down PREFIX
+#   LAB_CONGESTION=bbr: hosts whose TCP is BBR instead of CUBIC
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 prefix=$2
+router=10.9.0.254
 
 down() {
     local ns
@@ -30,9 +32,12 @@ host() {
             sleep 0.02
         done
     fi
-    ip -n "$prefix-x" link set "v-$name" master br0 up
-    ip -n "$prefix-$name" addr add "$address/24" dev eth0
+    ip -n "$prefix-x" link set "v-$name" up
+    ip -n "$prefix-x" addr add "$router" peer "$address" dev "v-$name"
     ip -n "$prefix-$name" link set eth0 up
+    ip -n "$prefix-$name" addr add "$address" peer "$router" dev eth0
+    # By the route, not by the socket: a connection that began under this machine's BBR stays paced under CUBIC.
+    ip -n "$prefix-$name" route add 10.9.0.0/24 via "$router" congctl "${LAB_CONGESTION:-cubic}"
     ip -n "$prefix-$name" link set lo up
 }
 
@@ -40,11 +45,11 @@ case $1 in
     up)
         down
         ip netns add "$prefix-x"
-        ip -n "$prefix-x" link add br0 type bridge
-        ip -n "$prefix-x" link set br0 up
+        # What waits in a bridge of the same kernel is still charged to its sender, who would feel the queue of a switch.
+        ip netns exec "$prefix-x" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
         host s 10.9.0.1 "$4" "$5" "${6:-0}"
         for i in $(seq 0 $(($3 - 1))); do host "w$i" "10.9.0.$((i + 10))" "$4" "$5" "${6:-0}"; done
         ;;
     down) down ;;
-    *) sed -n '2,6p' "$0" ;;
+    *) sed -n '2,7p' "$0" ;;
 esac
