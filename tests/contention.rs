@@ -143,25 +143,45 @@ fn under_tcp_pushes_share_unevenly() {
 }
 
 /// Milliseconds for each commit, and the 99th percentile of staleness, of six workers that push and get 400 kB over
-/// 30 Mb/s after steps of 30 ms. The kernel's TCP: 119 to 159 ms, 7 to 9 (docs/fidelity.md).
-fn closed_loop(contention: &str) -> (Case, f64, u64) {
-    let text = format!(
-        "topology: flat(6)\ndata: digits\nmodel: {{name: mlp, hidden: [1333]}}\ntiers: {{global: {{policy: async}}}}\n\
-         training: {{rounds: 300, batch: 1, local: {{steps: 1}}}}\ntiming_only: true\n\
-         devices: {{default: {{name: fixed, step_time: 30ms}}}}\n\
-         network: {{contention: {contention}, lan: {{rate: 30mbit, latency: 0.25ms}}}}\n"
-    );
-    let case = inline(&text);
-    let summary = case.run().summary;
-    (case, summary.virtual_time_s * 1e3 / summary.commits as f64, summary.staleness.p99)
+/// 30 Mb/s after steps of 30 ms, for 40 s: means of the seeds 1 to 5.
+fn closed_loop(contention: &str) -> [f64; 2] {
+    let run = |seed: u64| {
+        let text = format!(
+            "topology: flat(6)\ndata: digits\nmodel: {{name: mlp, hidden: [1333]}}\ntiers: {{global: {{policy: async}}}}\n\
+             training: {{max_time: 40s, batch: 1, local: {{steps: 1}}}}\ntiming_only: true\nseed: {seed}\n\
+             devices: {{default: {{name: fixed, step_time: 30ms}}}}\nnetwork: {{contention: {contention}, \
+             lan: {{profile: {{name: lan-gige, efficiency: 0.956}}, rate: 30mbit, latency: 0.15ms}}}}\n"
+        );
+        let (result, log) = inline(&text).logged();
+        // As in the kernel's runs, the first fifth is left out.
+        let times: Vec<f64> =
+            log.commits[log.commits.len() / 5..].iter().map(|commit| commit.at.seconds()).collect();
+        [
+            (times[times.len() - 1] - times[0]) * 1e3 / (times.len() - 1) as f64,
+            result.summary.staleness.p99 as f64,
+        ]
+    };
+    means(&(1..=5).map(run).collect::<Vec<_>>())
+}
+
+fn means(runs: &[[f64; 2]]) -> [f64; 2] {
+    [0, 1].map(|i| runs.iter().map(|run| run[i]).sum::<f64>() / runs.len() as f64)
 }
 
 #[test]
-fn asynchronous_workers_do_not_fall_in_step_under_tcp() {
-    let (case, fluid, level) = closed_loop("fair_share");
-    assert!(fluid > 200.0 && level == 5, "{fluid} ms, staleness {level}: {}", case.line);
-    let (case, tcp, spread) = closed_loop("tcp");
-    assert!((110.0..190.0).contains(&tcp) && spread > 6, "{tcp} ms, staleness {spread}: {}", case.line);
+fn asynchronous_workers_take_turns_under_tcp_as_they_do_in_the_kernel() {
+    let recorded = include_str!("../bench/fidelity/kernel_cubic.csv").lines();
+    let runs = recorded.filter_map(|line| line.strip_prefix("async,6,400000,30,30,0,0,40,"));
+    let figures = |run: &str| [1, 4].map(|i| run.split(',').nth(i).unwrap().parse().unwrap());
+    let kernel = means(&runs.map(figures).collect::<Vec<_>>());
+    let fluid = closed_loop("fair_share");
+    assert!(fluid[0] > 200.0 && fluid[1] == 5.0, "a fluid lets them fall in step: {fluid:?}");
+    let allowed = [0.08, 0.3];
+    for resolution in ["windows", "packets"] {
+        let found = closed_loop(&format!("{{name: tcp, burst: 8kB, resolution: {resolution}}}"));
+        let is_near = (0..2).all(|i| (found[i] / kernel[i] - 1.0).abs() < allowed[i]);
+        assert!(is_near && found[1] > 5.0, "{resolution}, seeds 1 to 5: {found:?}, the kernel {kernel:?}");
+    }
 }
 
 /// Payload bytes of all messages of a run over a network of WiFi, for each second of it.
@@ -182,7 +202,7 @@ const WIFI5: f64 = 90e6 / 8.0;
 /// A cell carries what its medium carries, whoever talks to whom; from station to station that is half of it.
 #[test]
 fn a_cell_of_wifi_is_one_medium() {
-    for contention in ["tcp", "fair_share", "fair_share(0.35)", "fifo"] {
+    for contention in ["tcp", "{name: tcp, resolution: packets}", "fair_share", "fair_share(0.35)", "fifo"] {
         for (topology, crossings) in [
             ("ring(12)", 2.0),
             ("{name: tree, fanout: [3, 4]}", 2.0),

@@ -167,10 +167,11 @@ const GOLDEN: &[(&str, &str, &str)] = &[
     // waits for all (gossip, ring) has the weights of before. Since a round trip has the time in which lines pass the segments
     // that an acknowledgement tells of, moments have moved once more, and no weights.
     ("quickstart", "be0af7dc78dbf17b9a157e3faba8dbfd", "961a36949428c17606796d1dfad53558"),
-    ("gossip", "59abb4b6fe598e6ed507726809d5c7c6", "fd8d2a25082f4711c410c168be54dd1f"),
+    ("gossip", "56cf20d05d777e0de09517474a58ce3a", "fd8d2a25082f4711c410c168be54dd1f"),
     ("ring", "569419cac8a1698c07626b119e0a52bf", "d60953520d1deb377fb8fdeec5ae59b5"),
-    // Since acknowledgements wait behind what lies in a card and not behind what waits in sockets.
-    ("faults", "659d580f0c266b39fe95069166e996e7", "6b3888693c21e75684e87eda47be907e"),
+    // Since acknowledgements wait behind what lies in a card and not behind what waits in sockets. Since they are
+    // charged a share of that, and cards bound trains, its moments and those of gossip have moved, and no weights.
+    ("faults", "cb33335c64b0e15d3509a04965c32e10", "6b3888693c21e75684e87eda47be907e"),
 ];
 
 /// The same under the models that were the default before, which are still there and have not moved.
@@ -192,6 +193,8 @@ fn digests_are(golden: &[(&str, &str, &str)], sets: impl Fn(&str) -> Vec<&'stati
 #[test]
 fn digests_are_those_of_every_machine() {
     digests_are(GOLDEN, |_| Vec::new());
+    let by_packets = ("faults", "2ec9f4ca9263ba57fac06765b3ab1306", "7944166ef4f5f49ae893bbdad4614146");
+    digests_are(&[by_packets], |_| vec!["network.contention={name: tcp, resolution: packets}"]);
 }
 
 #[test]

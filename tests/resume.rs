@@ -117,6 +117,10 @@ fn transfers_that_share_a_line_continue() {
     resumed(&inline(&text.replace("fair_share(0.3)", "fifo")), &[20]);
     // Windows, queues that lose segments, and trains under way.
     resumed(&inline(&text.replace("fair_share(0.3)", "tcp(20ms)")), &[20]);
+    resumed(
+        &inline(&text.replace("fair_share(0.3)", "{name: tcp, queue: 20ms, resolution: packets}")),
+        &[20],
+    );
 }
 
 #[test]
@@ -174,7 +178,7 @@ fn traces_continue() {
         - {where: [worker4, worker5], available: 'weibull(200ms, 50ms)'}\n\
         - {where: worker6, available: {name: diurnal, period: 300ms, share: 0.7}}";
     resumed(&inline(text), &[20, 60]);
-    for contention in ["fifo", "none"] {
+    for contention in ["fifo", "none", "{name: tcp, resolution: packets}"] {
         resumed(&inline(&text.replace("fair_share(0.3)", contention)), &[40]);
     }
 }

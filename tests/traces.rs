@@ -17,7 +17,7 @@ fn commits(text: &str) -> Vec<Time> {
 /// one again.
 #[test]
 fn rates_act_from_their_moments_on() {
-    for contention in ["fair_share", "fifo", "none"] {
+    for contention in ["fair_share", "fifo", "none", "{name: tcp, resolution: packets}"] {
         let with = |records: &str| {
             let network =
                 format!("network: {{contention: {contention}, lan: {{latency: 1ms, rate: 20mbit}}}}");

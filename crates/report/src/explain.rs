@@ -3,7 +3,7 @@
 use hcddl_core::attack::Lie;
 use hcddl_core::domain::units::Rate;
 use hcddl_core::domain::{Choice, NodeId};
-use hcddl_core::net::Congestion;
+use hcddl_core::net::{Congestion, Resolution};
 use hcddl_core::node::split::Split;
 use hcddl_core::node::work::UpdateKind;
 use hcddl_learn::Learner;
@@ -259,7 +259,8 @@ fn network(network: &NetworkPlan) -> String {
     let contention = match network.contention {
         Contention::Tcp(settings) => {
             let bbr = if settings.congestion == Congestion::Bbr { " by BBR" } else { "" };
-            format!("queues of {} and windows of TCP{bbr}", settings.queue)
+            let what = if settings.resolution == Resolution::Packets { "packets" } else { "windows" };
+            format!("queues of {} and {what} of TCP{bbr}", settings.queue)
         }
         Contention::None => "transfers do not disturb each other".to_owned(),
         Contention::Fifo => "transfers pass one after the other".to_owned(),

@@ -2,6 +2,7 @@
 
 use super::page::{Block, Section};
 use hcddl_core::device::Profile;
+use hcddl_core::net::Resolution;
 use hcddl_plan::plan::{Contention, LinkPlan, Plan};
 use serde_json::Value;
 
@@ -94,6 +95,10 @@ fn weak_network(plan: &Plan) -> Vec<String> {
         ),
         Contention::Fifo => weak.push(
             "transfers pass one after the other: TCP shares instead, so first arrivals look too early".to_owned(),
+        ),
+        Contention::Tcp(settings) if settings.resolution == Resolution::Packets => weak.push(
+            "queues are first in, first out (no fq_codel), and receivers never limit a window: see the errors in docs/fidelity.md"
+                .to_owned(),
         ),
         Contention::Tcp(_) => weak.push(
             "TCP is simulated by rounds of its windows, not by packets: see the errors in docs/fidelity.md; queues are \

@@ -1,6 +1,6 @@
 //! How concurrent transfers share rates, as a scenario names it.
 
-use super::{Bottleneck, Congestion, Contention, TcpSettings};
+use super::{Bottleneck, Congestion, Contention, Resolution, TcpSettings};
 use crate::domain::units::{Bytes, Duration};
 use crate::domain::{Build, NoOptions, OptionError, Pluggable, Row, Span, Table, options};
 use serde::Deserialize;
@@ -35,12 +35,15 @@ struct Tcp {
     /// What controls congestion at the senders: `cubic`, the usual one, or `bbr`; `hcddl deploy check` tells which one hosts
     /// have.
     congestion: Congestion,
+    /// What is followed through the queues: whole `windows`, or `packets`, which is nearer to the kernel's TCP and takes time
+    /// for each byte that is sent; with `cubic` only.
+    resolution: Resolution,
 }
 
 impl Default for Tcp {
     fn default() -> Self {
-        let TcpSettings { queue, burst, bottleneck, congestion } = TcpSettings::default();
-        Self { queue: Duration(queue), burst: Bytes(burst), bottleneck, congestion }
+        let TcpSettings { queue, burst, bottleneck, congestion, resolution } = TcpSettings::default();
+        Self { queue: Duration(queue), burst: Bytes(burst), bottleneck, congestion, resolution }
     }
 }
 
@@ -66,15 +69,29 @@ pub fn table() -> Table<BuildContention> {
     let tcp = Row {
         name: "tcp",
         summary: "queues, and windows of TCP that are kept between messages",
-        example: "{name: tcp, queue: 300ms, burst: 0B, bottleneck: card, congestion: cubic}",
+        example: "{name: tcp, queue: 300ms, burst: 0B, bottleneck: card, congestion: cubic, resolution: windows}",
         positional: &["queue"],
         options: options::<Tcp>,
         build: (|choice, _| {
-            let Tcp { queue, burst, bottleneck, congestion } = choice.options()?;
+            let Tcp { queue, burst, bottleneck, congestion, resolution } = choice.options()?;
             let allowed = "more than 0, up to 60s";
             let fits = queue.0 > Span::ZERO && queue.0 <= Span::from_millis(60_000);
             OptionError::check(fits, "queue", queue, allowed)?;
-            Ok(Contention::Tcp(TcpSettings { queue: queue.0, burst: burst.0, bottleneck, congestion }))
+            if (resolution, congestion) == (Resolution::Packets, Congestion::Bbr) {
+                let allowed = "`resolution: windows`, or `congestion: cubic`";
+                return Err(OptionError::new(
+                    "resolution",
+                    "`packets` does not model BBR".to_owned(),
+                    allowed,
+                ));
+            }
+            Ok(Contention::Tcp(TcpSettings {
+                queue: queue.0,
+                burst: burst.0,
+                bottleneck,
+                congestion,
+                resolution,
+            }))
         }) as BuildContention,
     };
     let fifo: BuildContention = |choice, _| {

@@ -8,6 +8,7 @@ pub mod latency;
 mod mix;
 pub mod none;
 mod pace;
+pub mod packets;
 pub mod profile;
 pub mod tcp;
 pub mod transfer;
@@ -15,7 +16,7 @@ pub mod transfer;
 use crate::domain::{Span, Time};
 pub use arena::{Arena, Slot};
 pub use mix::MixHasher;
-pub use tcp::{Bottleneck, Congestion, TcpSettings};
+pub use tcp::{Bottleneck, Congestion, Resolution, TcpSettings};
 
 /// A flow inside a [`Fabric`]; the caller's own number, unique among the running flows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -143,6 +144,8 @@ pub enum FabricState {
     Fair(Box<fair::Fair>),
     /// Of [`tcp::Tcp`].
     Tcp(Box<tcp::Tcp>),
+    /// Of [`packets::Packets`].
+    Packets(Box<packets::Packets>),
 }
 
 /// The fabric of this kind over constraints with these capacities in bytes per second, in order of [`PortId`]. What it
@@ -150,7 +153,10 @@ pub enum FabricState {
 #[must_use]
 pub fn build(contention: &Contention, capacities: &[f64], seed: u64) -> Box<dyn Fabric> {
     match contention {
-        Contention::Tcp(settings) => Box::new(tcp::Tcp::new(*settings, seed, capacities)),
+        Contention::Tcp(settings) => match settings.resolution {
+            Resolution::Windows => Box::new(tcp::Tcp::new(*settings, seed, capacities)),
+            Resolution::Packets => Box::new(packets::Packets::new(*settings, seed, capacities)),
+        },
         Contention::None => Box::new(none::Independent::new(capacities)),
         Contention::Fifo => Box::new(fifo::Fifo::new(capacities)),
         Contention::FairShare { .. } => Box::new(fair::Fair::new(capacities)),

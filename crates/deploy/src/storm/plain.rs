@@ -209,6 +209,7 @@ fn more(stream: &mut Stream) -> Vec<String> {
     let network = [
         "{lan: {profile: wifi5}}",
         "{lan: {profile: lan-gige}, contention: fifo}",
+        "{lan: {latency: 2ms, rate: 10mbit, loss: 0.01}, contention: {name: tcp, resolution: packets}}",
         "{lan: {latency: 'uniform(1ms, 30ms)', rate: 5mbit}, contention: none}",
         "{lan: {latency: 3ms, loss: 0.02}}",
     ];

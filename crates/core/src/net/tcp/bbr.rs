@@ -217,7 +217,7 @@ mod tests {
             let waited = start.since(now);
             now = (start + BASE).max(now + bbr.sends(segments as f64));
             let acked = segments as f64;
-            let (own, gap) = (Span::ZERO, Span::from_seconds(2.0 / LINE));
+            let gap = Span::from_seconds(2.0 / LINE);
             bbr.round(&Round {
                 now,
                 acked,
@@ -225,7 +225,6 @@ mod tests {
                 lost: lost(i),
                 base: BASE,
                 waited,
-                own,
                 train,
                 gap,
                 burst: 0.0,
@@ -270,7 +269,6 @@ mod tests {
             lost: false,
             base: BASE,
             waited: Span::ZERO,
-            own: Span::ZERO,
             train: Span::from_millis(4),
             gap: Span::from_micros(800),
             burst: 0.0,

@@ -138,11 +138,6 @@ impl Cubic {
             self.segments.0 += grown;
             acked -= grown;
         }
-        // What waits in the card of its own machine waits in the socket (TCP small queues): the window is not full.
-        let waited = round.waited.seconds();
-        if waited > 0.001 {
-            acked *= 1.0 - (round.own.seconds() / waited).min(1.0);
-        }
         if acked > 0.0 && self.segments.0 >= self.threshold.0 {
             self.cubic(round, acked);
         }
@@ -209,7 +204,6 @@ mod tests {
             lost: false,
             base: Span::from_millis(40),
             waited,
-            own: Span::ZERO,
             train: Span::from_millis(1),
             gap: Span::from_micros(10),
             burst: 0.0,
@@ -274,8 +268,5 @@ mod tests {
         let mut window = window();
         window.round(&Round { limited: false, ..round(0, 10.0, 0) });
         assert_eq!(window.segments(), 10);
-        (window.segments.0, window.threshold.0, window.left_slow_start) = (50.0, 50.0, true);
-        window.round(&Round { own: Span::from_millis(30), ..round(0, 50.0, 30) });
-        assert_eq!(window.segments.0, 50.0, "it waited in its own card alone");
     }
 }

@@ -6,7 +6,7 @@
 //! they allow the next train. So flows share a line as their windows stand to each other, a short message passes as a
 //! whole, what meets a full queue or is lost otherwise (`loss.rs`) is sent again, and a line that is full one way slows
 //! what goes the other way (L. Zhang, S. Shenker, D. Clark: Observations on the dynamics of a congestion control
-//! algorithm: the effects of two-way traffic, SIGCOMM 1991). Packets are not simulated: a message costs one event for each round.
+//! algorithm: the effects of two-way traffic, SIGCOMM 1991). Packets are left to [`super::packets`]: here a message costs one event for each round.
 //!
 //! Connections stay open between messages: their windows are kept (`window.rs`). Messages of one connection go one after
 //! another. Errors against the kernel's TCP are in docs/fidelity.md.
@@ -34,22 +34,28 @@ pub const SEGMENT_BYTES: u64 = 1514;
 /// Bytes that acknowledge a byte: one acknowledgement of 66 bytes for two segments (RFC 1122, section 4.2.3.2).
 const ACKNOWLEDGED: f64 = 66.0 / (2.0 * SEGMENT_BYTES as f64);
 
+/// The share of a queue's delay that acknowledgements are charged. A train joins a queue at once and is acknowledged at once,
+/// where segments come one by one, so queues here are longer than real ones and leave lines idle more often. Fitted to the
+/// kernel's runs in `bench/fidelity` and to [`super::packets`].
+const FELT: f64 = 0.6;
+
 /// How long a receiver may hold an acknowledgement back, as Linux assumes (`TCP_RTO_MIN`).
 const HELD_BACK: Span = Span::from_millis(200);
 
 /// Segments that the queue of the slowest line holds: the window that every connection begins with (RFC 6928).
-const QUEUE_MIN: u64 = 10;
+pub(super) const QUEUE_MIN: u64 = 10;
 
 /// Segments after a lost one whose acknowledgements tell of it (RFC 5681, section 3.2).
 const TELL: u64 = 3;
 
 /// What Linux lets one connection have in the queue of its own card (TCP small queues, `tcp_small_queue_check`): it sends
 /// another buffer as long as there are no more than two. A buffer is as long as 1 ms of the rate and 64 KiB for round trips
-/// below half a millisecond, half as much for every further half (`tcp_tso_autosize`), and at least two segments.
+/// below half a millisecond, half as much for every further half (`tcp_tso_autosize`), from two segments to 64 KiB. A fast
+/// card holds 1 ms of its rate, up to 4 MiB (`tcp_limit_output_bytes`).
 fn in_card(bytes_per_second: f64, round_trip: Span, segment: u64) -> u64 {
     let halvings = (round_trip.0 / 512_000).min(63);
-    let paced = (bytes_per_second / 1000.0).min(65_536.0) as u64;
-    3 * (paced + (65_536 >> halvings)).max(2 * segment)
+    let paced = (bytes_per_second / 1000.0).min(4_194_304.0) as u64;
+    (3 * (paced + (65_536 >> halvings)).min(65_536).max(2 * segment)).max(paced)
 }
 
 /// Where the lines are that messages wait for.
@@ -63,7 +69,18 @@ pub enum Bottleneck {
     Line,
 }
 
-/// Settings of [`Tcp`].
+/// What is followed through the queues.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Resolution {
+    /// Whole windows: an event for each round trip.
+    #[default]
+    Windows,
+    /// Each segment and each acknowledgement: nearer to the kernel, and slower.
+    Packets,
+}
+
+/// Settings of [`Tcp`] and of [`super::packets::Packets`].
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TcpSettings {
     /// What a line's queue holds: as many bytes as pass in this time.
@@ -74,12 +91,20 @@ pub struct TcpSettings {
     pub bottleneck: Bottleneck,
     /// What decides about windows.
     pub congestion: Congestion,
+    /// Which of the two it is.
+    pub resolution: Resolution,
 }
 
 impl Default for TcpSettings {
     fn default() -> Self {
         let (bottleneck, congestion) = (Bottleneck::Card, Congestion::Cubic);
-        Self { queue: Span::from_millis(300), burst: 0, bottleneck, congestion }
+        Self {
+            queue: Span::from_millis(300),
+            burst: 0,
+            bottleneck,
+            congestion,
+            resolution: Resolution::Windows,
+        }
     }
 }
 
@@ -122,7 +147,7 @@ struct Flow {
     /// Whether acknowledgements of what was sent after them tell of the losses.
     told: bool,
     losses: Losses,
-    /// Whether its window has ever been full.
+    /// Whether its window has been full.
     limited: bool,
     /// See [`in_card`]; 0 where cards are no bottleneck.
     in_card: u64,
@@ -133,6 +158,16 @@ struct Flow {
     /// When the last byte so far leaves the last line, and when that of the train before did.
     end: Time,
     end_before: Time,
+}
+
+impl Flow {
+    /// Bytes of a train at most: two of the three buffers in its card, and what leaves that until acknowledgements are back.
+    /// So the connections of a busy card share it evenly, however large their windows are.
+    fn taken_by_card(&self, ports: &[Port]) -> u64 {
+        let Some(card) = self.spec.ports.first().filter(|_| self.in_card > 0) else { return u64::MAX };
+        let beyond = (self.spec.way.round_trip + Span(self.waited.0 - self.own.0)).max(Span(1));
+        (self.in_card / 3 * 2).saturating_add((beyond.seconds() * ports[card.0 as usize].capacity()) as u64)
+    }
 }
 
 /// What a flow's next event is.
@@ -227,7 +262,6 @@ impl Tcp {
             lost: flow.lost > 0,
             base: way.round_trip,
             waited: flow.waited,
-            own: flow.own,
             train: busy(flow.train),
             gap: busy(2 * way.segment),
             burst: self.settings.burst as f64 / way.segment as f64,
@@ -242,8 +276,10 @@ impl Tcp {
         let flow = &mut self.flows[slot];
         let way = &flow.spec.way;
         let window = self.connections[flow.connection].window.segments().max(1) * way.segment;
-        flow.limited |= flow.left > window;
-        (flow.before, flow.train) = (flow.train, flow.left.min(window));
+        let most = flow.taken_by_card(&self.ports);
+        // A window that the card keeps from being full does not grow.
+        flow.limited = window <= most && (flow.limited || flow.left > window);
+        (flow.before, flow.train) = (flow.train, flow.left.min(window).min(most));
         let segments = flow.train.div_ceil(way.segment);
         let (lost, after) = flow.losses.send(self.seed, id, way.loss, segments);
         flow.lost = (lost * way.segment).min(flow.train);
@@ -279,7 +315,7 @@ impl Tcp {
             let passage = port.pass(now, flow.train, self.settings.burst);
             let waited = passage.start.since(now);
             flow.waited += waited;
-            if hop == 0 && self.settings.bottleneck == Bottleneck::Card {
+            if hop == 0 {
                 flow.own = waited;
             }
             flow.end = flow.end.max(passage.end);
@@ -299,7 +335,7 @@ impl Tcp {
         for port in &flow.spec.way.back {
             let port = &mut self.ports[port.0 as usize];
             if !port.is_stopped() {
-                back = back.max(now + port.short_wait(now));
+                back = back.max(now + port.short_wait(now).scale(FELT));
                 port.pass(now, (flow.train as f64 * ACKNOWLEDGED) as u64, 0);
             }
         }

@@ -186,6 +186,19 @@ fn a_few_bytes_of_others_pass_what_waits_in_a_socket() {
     assert_eq!(wait, Span::from_seconds(3.0 * 2.0 * SEGMENT_BYTES as f64 / 1e6));
 }
 
+#[test]
+fn a_card_is_shared_evenly_between_a_large_window_and_a_new_one() {
+    let mut tcp = lines(12.5e6);
+    // Behind a slower line its window grows until that queue is full.
+    tcp.set_capacity(Time(0), PortId(1), 5e6);
+    tcp.start(Time(0), FlowId(0), message(50_000_000, 0, &[0, 1], &[]));
+    let begin = Time(drain(&mut tcp)[0].0);
+    tcp.set_capacity(begin, PortId(1), 12.5e6);
+    (0..2).for_each(|id| tcp.start(begin, FlowId(id), message(20_000_000, id, &[0, 1 + id as u32], &[])));
+    let took: Vec<u64> = drain(&mut tcp).iter().map(|(end, _)| end - begin.0).collect();
+    assert!(took[0] > took[1] / 10 * 9, "{took:?}");
+}
+
 /// In a ring each node sends to the next and receives from the one before, all at once. The kernel's TCP (Linux 6.18, four
 /// nodes, 50 Mb/s, messages of 8 MB) needs 1.39 s for each, 1.03 times their bytes on the wire over the rate.
 #[test]

@@ -30,8 +30,6 @@ pub(super) struct Round {
     pub base: Span,
     /// Time in queues, those of its acknowledgements included.
     pub waited: Span,
-    /// Of that, in the queue of the sender's own card.
-    pub own: Span,
     /// How long the whole round keeps the narrowest line busy.
     pub train: Span,
     /// How long two segments do.

@@ -1,0 +1,109 @@
+//! One direction of a connection: its messages, and when its receiver acknowledges.
+
+use super::sender::{Segment, Sender};
+use crate::domain::{Span, Time};
+use crate::net::{FlowId, Ports, Way};
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// How long a receiver waits for a second segment before it acknowledges one (`TCP_DELACK_MIN` of Linux).
+pub(super) const DELAYED: Span = Span::from_millis(40);
+/// So many segments are acknowledged one by one after a gap (`TCP_MAX_QUICKACKS`), and at the beginning, while the receiver opens its
+/// window: the kernel's first slow start ends at 49 or 89 segments, which is nine single acknowledgements into a round.
+const QUICK: u32 = 16;
+const OPENING: u64 = 128;
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Connection {
+    pub ports: Ports,
+    pub way: Way,
+    pub sender: Sender,
+    pub receiver: Receiver,
+    pub messages: Messages,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Message {
+    number: u64,
+    id: FlowId,
+    /// Bytes to be sent, or sent again; bytes that have not arrived.
+    unsent: u64,
+    missing: u64,
+}
+
+/// Those that have not arrived, in their order. They have numbers of their own, since a flow that was cancelled may be
+/// started again while segments of it are on their way.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Messages {
+    open: VecDeque<Message>,
+    written: u64,
+}
+
+impl Messages {
+    pub(super) fn write(&mut self, id: FlowId, bytes: u64) {
+        self.written += 1;
+        self.open.push_back(Message { number: self.written, id, unsent: bytes, missing: bytes });
+    }
+
+    /// Bytes that wait of the first message that has some.
+    pub(super) fn waiting(&self) -> u64 {
+        self.open.iter().map(|message| message.unsent).find(|unsent| *unsent > 0).unwrap_or(0)
+    }
+
+    /// The next segment, of `most` bytes at most.
+    pub(super) fn cut(&mut self, now: Time, most: u64) -> Option<Segment> {
+        let message = self.open.iter_mut().find(|message| message.unsent > 0)?;
+        let bytes = u32::try_from(message.unsent.min(most)).unwrap_or(u32::MAX);
+        message.unsent -= u64::from(bytes);
+        Some(Segment { message: message.number, bytes, sent: now, is_dropped: false })
+    }
+
+    fn of(&mut self, segment: Segment) -> Option<&mut Message> {
+        self.open.iter_mut().find(|message| message.number == segment.message)
+    }
+
+    pub(super) fn lost(&mut self, segment: Segment) {
+        self.of(segment).into_iter().for_each(|message| message.unsent += u64::from(segment.bytes));
+    }
+
+    pub(super) fn arrived(&mut self, segment: Segment) {
+        self.of(segment).into_iter().for_each(|message| message.missing -= u64::from(segment.bytes));
+    }
+
+    /// Takes the first one out if all of it has arrived.
+    pub(super) fn read(&mut self) -> Option<FlowId> {
+        self.open.front().filter(|message| message.missing == 0)?;
+        self.open.pop_front().map(|message| message.id)
+    }
+
+    /// Returns the bytes that have not arrived.
+    pub(super) fn cancel(&mut self, id: FlowId) -> u64 {
+        let at = self.open.iter().position(|message| message.id == id);
+        at.and_then(|at| self.open.remove(at)).map_or(0, |message| message.missing)
+    }
+}
+
+/// Acknowledges every second segment (RFC 5681, section 4.2).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Receiver {
+    /// The number after that of the last packet that came, and when it did.
+    pub expects: u64,
+    pub heard: Time,
+    /// Whether that one waits to be acknowledged, and whether a timer runs.
+    pub owes: bool,
+    pub has_timer: bool,
+    /// When its last acknowledgement leaves.
+    pub answered: Time,
+    /// Segments since the last gap.
+    steady: u32,
+}
+
+impl Receiver {
+    /// A packet comes, to be acknowledged at once unless `owes` is set afterwards.
+    pub(super) fn hear(&mut self, now: Time, number: u64) {
+        self.steady = if number == self.expects { self.steady.saturating_add(1) } else { 1 };
+        (self.expects, self.heard, self.owes) =
+            (number + 1, now, !self.owes && self.steady > QUICK && number >= OPENING);
+    }
+}
