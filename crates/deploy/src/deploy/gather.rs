@@ -2,11 +2,13 @@
 //! measured instead of modelled times. Times are of one clock, the root's, which starts with its process; evaluations
 //! of peers are each by its own.
 
+mod tables;
+
 use super::energy;
 use super::node_file;
 use super::result::NodeResult;
 use super::trace::observed::Observed;
-use super::trace::{clocks, lives, merge as traces};
+use super::trace::{lives, merge as traces};
 use super::undone;
 use anyhow::Context;
 use hcddl_core::domain::text::in_cell;
@@ -70,7 +72,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
         (0..plan.nodes.len()).filter(|i| super::node::evaluates(plan, NodeId(*i as u32))).collect();
     let observed = Observed::read(run, plan);
     warnings.extend(traces::write(run, plan, &observed)?);
-    merge_tables(run, plan, &lives, &tops, &observed, &mut warnings)?;
+    tables::write(run, plan, &lives, &tops, &observed, &mut warnings)?;
     let last: Vec<&PathBuf> = tops.iter().filter_map(|top| lives[*top].last()).collect();
     copy_models(run, last.first().copied())?;
     let weight_digest = match (&tops[..], learner) {
@@ -134,31 +136,6 @@ fn read_result(life: &Path) -> anyhow::Result<Option<NodeResult>> {
     }
 }
 
-/// commits.csv of all nodes by time; metrics.csv of the root, of all its lives, or of every peer.
-fn merge_tables(
-    run: &Path,
-    plan: &Plan,
-    lives: &[Vec<PathBuf>],
-    tops: &[usize],
-    observed: &Observed,
-    warnings: &mut Vec<String>,
-) -> anyhow::Result<()> {
-    let kept: Vec<Vec<u64>> = plan
-        .nodes
-        .iter()
-        .zip(lives)
-        .map(|(node, lives)| undone::last_versions(run, &node.name, lives.len()))
-        .collect();
-    let of = |node: usize| {
-        let lives = lives[node].iter().zip(&kept[node]).enumerate();
-        lives.map(move |(life, (dir, last))| ((node as u32, life as u32), dir, *last))
-    };
-    let all = (0..lives.len()).flat_map(of);
-    merge(run, file::COMMITS, hcddl_sim::record::table::COMMIT_COLUMNS, all, observed, warnings)?;
-    let metrics = hcddl_sim::record::table::FIXED.join(",");
-    merge(run, file::METRICS, &metrics, tops.iter().flat_map(|top| of(*top)), observed, warnings)
-}
-
 /// The largest value of the column `accuracy`.
 fn best_accuracy(metrics: &Path) -> Option<f64> {
     let text = fs::read_to_string(metrics).ok()?;
@@ -169,8 +146,6 @@ fn best_accuracy(metrics: &Path) -> Option<f64> {
 
 /// Bytes of a file of a device that is read whole at most.
 const BYTES_MAX: u64 = 1 << 30;
-/// Columns of a table of a device at most.
-const COLUMNS_MAX: usize = 4096;
 /// Characters of a word of a device at most.
 const WORD_MAX: usize = 80;
 
@@ -189,68 +164,6 @@ fn read_bounded(path: &Path) -> std::io::Result<String> {
     }
     file.take(BYTES_MAX).read_to_string(&mut text)?;
     Ok(text)
-}
-
-/// Rows of several CSV files of the same columns, ordered by their column `virtual_time_s`, which becomes that of the
-/// run's clock; of each life up to its last version that still counts.
-fn merge<'a>(
-    run: &Path,
-    name: &str,
-    expected: &str,
-    dirs: impl Iterator<Item = (clocks::Life, &'a PathBuf, u64)>,
-    observed: &Observed,
-    warnings: &mut Vec<String>,
-) -> anyhow::Result<()> {
-    let (mut header, mut rows) = (String::new(), Vec::new());
-    for (life, dir, last) in dirs {
-        let Ok(text) = read_bounded(&dir.join(name)) else { continue };
-        let mut lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        let Some(first) = lines.next() else { continue };
-        let names = first.trim_end().split(',');
-        if !first.starts_with(expected)
-            || !names.clone().all(is_column)
-            || names.clone().count() > COLUMNS_MAX
-        {
-            warnings.push(format!("`{}` has columns of its own and is left out", dir.join(name).display()));
-            continue;
-        }
-        // A life with more columns has all that others have: columns are only ever added at the end.
-        if first.len() > header.len() {
-            first.clone_into(&mut header);
-        }
-        let fields = names.count();
-        let column = first.trim_end().split(',').position(|column| column == "virtual_time_s").unwrap_or(0);
-        let version = first.trim_end().split(',').position(|column| column == "version");
-        let counts = |line: &&str| {
-            let version =
-                version.and_then(|column| line.trim_end().split(',').nth(column)?.parse::<u64>().ok());
-            line.matches(',').count() + 1 == fields && version.is_none_or(|version| version <= last)
-        };
-        for line in lines.filter(counts) {
-            let own: f64 = line.trim_end().split(',').nth(column).and_then(|t| t.parse().ok()).unwrap_or(0.0);
-            match traces::on_one_clock(observed, life, own) {
-                // Times of the root are the run's already, to the last digit.
-                Some(time) if life != (0, 0) => rows.push((time, with_field(line, column, time))),
-                _ => rows.push((own, line.to_owned())),
-            }
-        }
-    }
-    rows.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let path = run.join(name);
-    let text: String = std::iter::once(header).chain(rows.into_iter().map(|(_, line)| line)).collect();
-    hcddl_files::atomic::replace(&path, text.as_bytes())
-        .with_context(|| format!("cannot write `{}`", path.display()))
-}
-
-/// A line of CSV without quotes, with another number in a column.
-fn with_field(line: &str, column: usize, value: f64) -> String {
-    let fields: Vec<String> = line
-        .trim_end()
-        .split(',')
-        .enumerate()
-        .map(|(i, field)| if i == column { format!("{value}") } else { field.to_owned() })
-        .collect();
-    fields.join(",") + "\n"
 }
 
 /// Copies the final (and best) model of the root, or of the first peer.

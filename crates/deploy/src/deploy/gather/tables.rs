@@ -1,0 +1,169 @@
+//! commits.csv and metrics.csv of a run, from those of its nodes.
+
+use super::{is_column, read_bounded};
+use crate::deploy::trace::observed::Observed;
+use crate::deploy::trace::{clocks, merge as traces};
+use crate::deploy::undone;
+use anyhow::Context;
+use hcddl_core::domain::Time;
+use hcddl_plan::plan::Plan;
+use hcddl_sim::record::rundir::file;
+use hcddl_sim::record::table::{COMMIT_COLUMNS, FIXED};
+use std::path::{Path, PathBuf};
+
+/// Columns of a table of a device at most.
+const COLUMNS_MAX: usize = 4096;
+
+/// Lines with their ends; rows with their seconds, in order of these.
+struct Table {
+    header: String,
+    rows: Vec<(f64, String)>,
+}
+
+impl Table {
+    fn write(self, path: &Path) -> anyhow::Result<()> {
+        let text: String =
+            std::iter::once(self.header).chain(self.rows.into_iter().map(|(_, line)| line)).collect();
+        hcddl_files::atomic::replace(path, text.as_bytes())
+            .with_context(|| format!("cannot write `{}`", path.display()))
+    }
+
+    /// Puts the sum of the amounts so far into a column, in the rows up to `until` seconds.
+    fn count(&mut self, name: &str, mut amounts: Vec<(Time, u64)>, until: f64) {
+        let Some(column) = self.header.split(',').position(|column| column == name) else { return };
+        amounts.sort_unstable();
+        let (mut amounts, mut sum) = (amounts.into_iter().peekable(), 0u64);
+        for (seconds, line) in self.rows.iter_mut().filter(|(seconds, _)| *seconds <= until) {
+            while let Some((_, amount)) = amounts.next_if(|(at, _)| at.seconds() <= *seconds) {
+                sum = sum.saturating_add(amount);
+            }
+            *line = with_field(line, column, &sum.to_string());
+        }
+    }
+
+    /// Training jobs and bytes of all nodes, which no single one knows while it runs; as far as all traces reach.
+    fn count_work(&mut self, observed: &Observed) {
+        if observed.is_empty() {
+            return;
+        }
+        let until = observed.cut_off.iter().map(|(_, at)| at.seconds()).fold(f64::INFINITY, f64::min);
+        let fits = observed.jobs.iter().filter(|job| job.label == "train");
+        self.count("updates", fits.map(|job| (job.end, 1)).collect(), until);
+        self.count("bytes", observed.messages.iter().map(|sent| (sent.at, sent.bytes)).collect(), until);
+    }
+}
+
+/// commits.csv of all nodes by time; metrics.csv of the root, of all its lives, or of every peer.
+pub(super) fn write(
+    run: &Path,
+    plan: &Plan,
+    lives: &[Vec<PathBuf>],
+    tops: &[usize],
+    observed: &Observed,
+    warnings: &mut Vec<String>,
+) -> anyhow::Result<()> {
+    let kept: Vec<Vec<u64>> = plan
+        .nodes
+        .iter()
+        .zip(lives)
+        .map(|(node, lives)| undone::last_versions(run, &node.name, lives.len()))
+        .collect();
+    let of = |node: usize| {
+        let lives = lives[node].iter().zip(&kept[node]).enumerate();
+        lives.map(move |(life, (dir, last))| ((node as u32, life as u32), dir, *last))
+    };
+    let all = (0..lives.len()).flat_map(of);
+    merge(file::COMMITS, COMMIT_COLUMNS, all, observed, warnings).write(&run.join(file::COMMITS))?;
+    let mut metrics =
+        merge(file::METRICS, &FIXED.join(","), tops.iter().flat_map(|top| of(*top)), observed, warnings);
+    metrics.count_work(observed);
+    metrics.write(&run.join(file::METRICS))
+}
+
+/// Rows of several CSV files of the same columns, ordered by their column `virtual_time_s`, which becomes that of the
+/// run's clock; of each life up to its last version that still counts.
+fn merge<'a>(
+    name: &str,
+    expected: &str,
+    dirs: impl Iterator<Item = (clocks::Life, &'a PathBuf, u64)>,
+    observed: &Observed,
+    warnings: &mut Vec<String>,
+) -> Table {
+    let (mut header, mut rows) = (String::new(), Vec::new());
+    for (life, dir, last) in dirs {
+        let Ok(text) = read_bounded(&dir.join(name)) else { continue };
+        let mut lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        let Some(first) = lines.next() else { continue };
+        let names = first.trim_end().split(',');
+        if !first.starts_with(expected)
+            || !names.clone().all(is_column)
+            || names.clone().count() > COLUMNS_MAX
+        {
+            warnings.push(format!("`{}` has columns of its own and is left out", dir.join(name).display()));
+            continue;
+        }
+        // A life with more columns has all that others have: columns are only ever added at the end.
+        if first.len() > header.len() {
+            first.clone_into(&mut header);
+        }
+        let fields = names.count();
+        let column = first.trim_end().split(',').position(|column| column == "virtual_time_s").unwrap_or(0);
+        let version = first.trim_end().split(',').position(|column| column == "version");
+        let counts = |line: &&str| {
+            let version =
+                version.and_then(|column| line.trim_end().split(',').nth(column)?.parse::<u64>().ok());
+            line.matches(',').count() + 1 == fields && version.is_none_or(|version| version <= last)
+        };
+        for line in lines.filter(counts) {
+            let own: f64 = line.trim_end().split(',').nth(column).and_then(|t| t.parse().ok()).unwrap_or(0.0);
+            match traces::on_one_clock(observed, life, own) {
+                // Times of the root are the run's already, to the last digit.
+                Some(time) if life != (0, 0) => {
+                    rows.push((time, with_field(line, column, &time.to_string())))
+                }
+                _ => rows.push((own, line.to_owned())),
+            }
+        }
+    }
+    rows.sort_by(|a, b| a.0.total_cmp(&b.0));
+    Table { header, rows }
+}
+
+/// A line of CSV without quotes, with another value in a column.
+fn with_field(line: &str, column: usize, value: &str) -> String {
+    let fields = line.trim_end().split(',').enumerate();
+    fields.map(|(i, field)| if i == column { value } else { field }).collect::<Vec<_>>().join(",") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::deploy::trace::observed::{Job, Sent};
+    use hcddl_core::domain::NodeId;
+
+    #[test]
+    fn evaluations_tell_the_work_so_far_until_a_trace_is_full() {
+        let (node, at) = (NodeId(1), |ms: u64| Time(ms * 1_000_000));
+        let job = |(label, end): (&str, u64)| Job {
+            node,
+            begin: at(0),
+            end: at(end),
+            label: label.to_owned(),
+            count: 4,
+            bytes: 0,
+        };
+        let sent =
+            |ms| Sent { from: node, to: NodeId(0), at: at(ms), heard: None, bytes: 100, kind: String::new() };
+        let observed = Observed {
+            jobs: [("train", 1_500), ("train", 500), ("fold", 900)].map(job).into(),
+            messages: [100, 600, 1_600].map(sent).into(),
+            cut_off: [(node, at(2_500))].into(),
+            ..Observed::default()
+        };
+        let rows = (0..4).map(|i| (f64::from(i), format!("{i},{i},,,\n"))).collect();
+        let mut table = Table { header: FIXED.join(","), rows };
+        table.count_work(&observed);
+        let text: String = table.rows.into_iter().map(|(_, line)| line).collect();
+        assert_eq!(text, "0,0,0,0,\n1,1,1,200,\n2,2,2,300,\n3,3,,,\n");
+    }
+}
