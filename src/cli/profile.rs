@@ -87,24 +87,32 @@ fn measure(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let rounds = (ROUNDS_ALONE * most) as u64;
     deploy(args, plan, registry, &alone, "{name: sync, clients: 1}", rounds)?;
     let alone = Seen::read(&alone, args, registry)?;
-    let sections = if most > 1 && plan.peers.is_none() {
+    let profile = if most > 1 && plan.peers.is_none() {
         let together = out.join("together");
         deploy(args, plan, registry, &together, "async", (COMMITS_TOGETHER * most) as u64)?;
         let together = Seen::read(&together, args, registry)?;
         let profile = Profile::fit(plan, &alone.observed, &alone.course.ends(), Rounds::All);
         let fitted_to = "the run of one worker at a time, checked on the run of all at once";
         together.check(&profile, Some(fitted_to), Rounds::All, &out, registry)?;
-        profile.sections()
+        profile
     } else {
         alone.profiled(&out, registry)?
     };
     output::note("measured", &format!("by the runs below {}", out.display()));
-    finish(&sections, &out)
+    finish(&profile, &out)
 }
 
 /// Prints a profile and keeps it.
-fn finish(sections: &Value, out: &Path) -> anyhow::Result<Ending> {
-    let text = block::block(sections);
+fn finish(profile: &Profile, out: &Path) -> anyhow::Result<Ending> {
+    for stall in &profile.stalls {
+        let text = format!(
+            "left out a single stall of {} at {}; if these devices stall often, profile a longer run: hcddl profile RUN_DIR",
+            stall.span(),
+            stall.begin
+        );
+        output::note("warning", &text);
+    }
+    let text = block::block(&profile.sections());
     put(&out.join(PROFILE), &text)?;
     output::result(&text)?;
     Ok(Ending::Done)
@@ -165,7 +173,7 @@ impl<'a> Seen<'a> {
     }
 
     /// The profile of the run, with the certificate of one that was fitted to half of its rounds.
-    fn profiled(&self, out: &Path, registry: &Registry) -> anyhow::Result<Value> {
+    fn profiled(&self, out: &Path, registry: &Registry) -> anyhow::Result<Profile> {
         let ends = self.course.ends();
         let fitted = |rounds| Profile::fit(&self.session.plan, &self.observed, &ends, rounds);
         if can_hold_out(ends.len()) {
@@ -174,7 +182,7 @@ impl<'a> Seen<'a> {
         } else {
             self.check(&fitted(Rounds::All), None, Rounds::All, out, registry)?;
         }
-        Ok(fitted(Rounds::All).sections())
+        Ok(fitted(Rounds::All))
     }
 
     /// Simulates the run with a profile, and sets the result beside these rounds of it: prints and keeps the certificate.

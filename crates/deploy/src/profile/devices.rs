@@ -5,6 +5,7 @@
 //! are one class;
 //! the largest class is `workers`, the others are named.
 
+use super::Interval;
 use super::distribution::{Fitted, fit, median, nanos};
 use crate::deploy::trace::observed::Job;
 use hcddl_core::device::JobCost;
@@ -54,6 +55,15 @@ pub(super) fn section(plan: &Plan, jobs: &[&Job]) -> Value {
         section.insert("nodes".to_owned(), Value::Object(nodes));
     }
     Value::Object(section)
+}
+
+/// Training jobs that should take as long as each other: those of one node with as many steps.
+pub(super) fn alike(jobs: &[&Job]) -> impl Iterator<Item = Vec<Interval>> + use<> {
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for job in jobs.iter().copied().filter(is_training) {
+        groups.entry((job.node, job.count)).or_default().push(Interval { begin: job.begin, end: job.end });
+    }
+    groups.into_values()
 }
 
 fn nanoseconds(job: &Job) -> f64 {

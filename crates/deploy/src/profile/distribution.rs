@@ -43,7 +43,8 @@ pub fn fit(samples: &[f64]) -> Option<Fitted> {
     let mean = sorted.iter().sum::<f64>() / n as f64;
     let at = |share: f64| sorted[((n - 1) as f64 * share).round() as usize];
     let spread = at(0.95) - at(0.05);
-    if n <= FEW || spread <= SAME * at(0.5) {
+    // A few long ones lie beyond the percentiles and show in the mean; a barrier waits for just those.
+    if n <= FEW || spread.max((mean - at(0.5)).abs()) <= SAME * at(0.5) {
         let value = if n <= FEW { at(0.5) } else { mean };
         return Some(Fitted { written: json!(nanos(value)), mean: value, samples: n });
     }

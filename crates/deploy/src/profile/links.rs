@@ -7,9 +7,10 @@
 //! line can do is the fastest that a kernel saw payload delivered, as BBR takes it (N. Cardwell et al., BBR: congestion-based
 //! congestion control, ACM Queue 14:5, 2016), or the fastest message where kernels do not tell.
 
+use super::Interval;
 use super::distribution::{fit, median};
 use crate::deploy::trace::observed::{Observed, Ping, Sent};
-use hcddl_core::domain::NodeId;
+use hcddl_core::domain::{NodeId, Time};
 use hcddl_plan::plan::Plan;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -60,6 +61,10 @@ struct Transfer {
 /// Nominal rates of Ethernet cards, in bits per second, and the share of them that is payload (frames of 1,500 bytes).
 const CARDS: [f64; 8] = [1e7, 1e8, 1e9, 2.5e9, 5e9, 1e10, 2.5e10, 1e11];
 const PAYLOAD: std::ops::Range<f64> = 0.9..0.97;
+/// Payload of a segment over its bytes. Payload is what is measured, but windows and losses count segments.
+const EFFICIENCY: f64 = 0.956;
+/// Bits per second up to which single packets are followed: faster lines carry too many of them.
+const BY_PACKETS: f64 = 1e9;
 
 /// How messages share lines that have this rate for payload: as TCP lets them, since that is what devices talk over. Runs on one
 /// network differ by more than other ways of sharing would, so that none can be told from a short one.
@@ -73,6 +78,8 @@ fn contention(rate: Option<f64>, is_bbr: bool) -> Value {
     }
     if is_bbr {
         tcp["congestion"] = json!("bbr");
+    } else if bits.is_some_and(|bits| bits <= BY_PACKETS) {
+        tcp["resolution"] = json!("packets");
     }
     tcp
 }
@@ -100,7 +107,7 @@ impl Wire {
 /// The section.
 pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wire) -> Value {
     let Wire { loss, is_bbr, rate: delivered } = wire;
-    let links = measured(messages, pings, &transfers(messages), loss.is_some());
+    let links = measured(&latencies(messages, pings), &transfers(messages), loss.is_some());
     let usual_latency = median(links.values().filter_map(|link| median(link.latencies.clone())).collect());
     let rates = links.values().filter_map(|link| link.rate);
     let usual_rate =
@@ -120,8 +127,7 @@ pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wi
         lan["latency"] = latency.written;
     }
     if let Some(rate) = usual_rate.and_then(bits) {
-        // What was measured is payload already.
-        lan["profile"] = json!({"name": "lan-gige", "efficiency": 1.0});
+        lan["profile"] = json!({"name": "lan-gige", "efficiency": EFFICIENCY});
         lan["rate"] = rate;
     }
     if let Some(loss) = loss {
@@ -155,39 +161,44 @@ fn loss((segments, again): (u64, u64)) -> Option<f64> {
     (segments >= SEGMENTS && (LOSSY..1.0).contains(&share)).then(|| (share * 1e4).floor() / 1e4)
 }
 
-/// As a scenario writes a rate; nothing where it is no limit.
+/// The line that carries so much payload, as a scenario writes its rate; nothing where it is no limit.
 fn bits(bytes_per_second: f64) -> Option<Value> {
     let bits = bytes_per_second * 8.0;
-    (1.0..NO_LIMIT).contains(&bits).then(|| json!(format!("{bits:.0}bit")))
+    (1.0..NO_LIMIT).contains(&bits).then(|| json!(format!("{:.0}bit", bits / EFFICIENCY)))
 }
 
-fn measured(
-    messages: &[&Sent],
-    pings: &[&Ping],
-    transfers: &BTreeMap<Link, Vec<Transfer>>,
-    is_lossy: bool,
-) -> BTreeMap<Link, Measured> {
+/// The small messages of each link that show its latency.
+pub(super) fn latencies(messages: &[&Sent], pings: &[&Ping]) -> BTreeMap<Link, Vec<Interval>> {
     let busy = Busy::with(messages);
-    // Of each link: how long small ones took, and whether they met a large one.
-    let mut small: BTreeMap<Link, Vec<(f64, bool)>> = BTreeMap::new();
-    let mut seen = |from, to, begin: u64, end: u64| {
-        let met = busy.meets((from, to), begin, end);
-        small.entry(link(from, to)).or_default().push(((end - begin) as f64, met));
+    // With whether they met a large one.
+    let mut small: BTreeMap<Link, Vec<(Interval, bool)>> = BTreeMap::new();
+    let mut seen = |from, to, begin: Time, end: Time| {
+        let met = busy.meets((from, to), begin.0, end.0);
+        small.entry(link(from, to)).or_default().push((Interval { begin, end }, met));
     };
     for ping in pings {
-        seen(ping.from, ping.to, ping.sent.0, ping.there.0);
-        seen(ping.to, ping.from, ping.there.0, ping.back.0);
+        seen(ping.from, ping.to, ping.sent, ping.there);
+        seen(ping.to, ping.from, ping.there, ping.back);
     }
     for message in messages.iter().filter(|message| message.bytes < SMALL) {
         if let Some(heard) = message.heard {
-            seen(message.from, message.to, message.at.0, heard.0);
+            seen(message.from, message.to, message.at, heard);
         }
     }
+    small.into_iter().map(|(link, small)| (link, quiet(&small))).collect()
+}
+
+fn measured(
+    small: &BTreeMap<Link, Vec<Interval>>,
+    transfers: &BTreeMap<Link, Vec<Transfer>>,
+    is_lossy: bool,
+) -> BTreeMap<Link, Measured> {
     let all = small.keys().chain(transfers.keys()).copied().collect::<std::collections::BTreeSet<Link>>();
     all.into_iter()
         .map(|link| {
             let of_link = transfers.get(&link).map_or(&[][..], Vec::as_slice);
-            let latencies = quiet(small.get(&link).map_or(&[], Vec::as_slice));
+            let latencies: Vec<f64> =
+                small.get(&link).into_iter().flatten().map(|one| one.nanoseconds()).collect();
             let rate = rate(of_link, median(latencies.clone()).unwrap_or(0.0), is_lossy);
             (link, Measured { latencies, rate })
         })
@@ -227,8 +238,8 @@ impl Busy {
 }
 
 /// Those of the small ones that met no large one; all where few are left.
-fn quiet(small: &[(f64, bool)]) -> Vec<f64> {
-    let alone: Vec<f64> = small.iter().filter(|(_, met)| !met).map(|(took, _)| *took).collect();
+fn quiet(small: &[(Interval, bool)]) -> Vec<Interval> {
+    let alone: Vec<_> = small.iter().filter(|(_, met)| !met).map(|(took, _)| *took).collect();
     if alone.len() >= ENOUGH { alone } else { small.iter().map(|(took, _)| *took).collect() }
 }
 
@@ -310,7 +321,6 @@ fn transfers(messages: &[&Sent]) -> BTreeMap<Link, Vec<Transfer>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Time;
     use hcddl_plan::fixture;
 
     const MS: u64 = 1_000_000;
@@ -335,10 +345,10 @@ mod tests {
         let (messages, pings): (Vec<_>, Vec<_>) = (messages.iter().collect(), pings.iter().collect());
         let of = |loss| section(&plan, &messages, &pings, Wire { loss, ..Wire::default() });
         let rate = |loss| of(loss)["lan"]["rate"].clone();
-        assert_eq!([rate(Some(0.005)), rate(None)], [json!("8000000bit"), json!("800000bit")]);
+        assert_eq!([rate(Some(0.005)), rate(None)], [json!("8368201bit"), json!("836820bit")]);
         assert_eq!(of(Some(0.005))["lan"]["loss"], 0.005);
         let told = Wire { loss: Some(0.005), rate: Some(1_200_000.0), is_bbr: false };
-        assert_eq!(section(&plan, &messages, &pings, told)["lan"]["rate"], "9600000bit");
+        assert_eq!(section(&plan, &messages, &pings, told)["lan"]["rate"], "10041841bit");
         let observed = Observed { rates: vec![0.0, 1_200_000.0, u64::MAX as f64], ..Observed::default() };
         assert_eq!(Wire::of(&observed).rate, Some(1_200_000.0));
     }
@@ -346,12 +356,13 @@ mod tests {
     /// Payload of gigabit Ethernet, of a shaped line, and of no limit at all.
     #[test]
     fn queues_are_in_cards_where_lines_are_as_fast_as_these() {
-        let (card, line) = (json!({"name": "tcp"}), json!({"name": "tcp", "bottleneck": "line"}));
-        for (bits, expected) in [(941e6, &card), (28.4e6, &line), (300e6, &line), (1e12, &card)] {
+        let (free, card) = (json!({"name": "tcp"}), json!({"name": "tcp", "resolution": "packets"}));
+        let line = json!({"name": "tcp", "bottleneck": "line", "resolution": "packets"});
+        for (bits, expected) in [(941e6, &card), (28.4e6, &line), (300e6, &line), (1e12, &free)] {
             assert_eq!(contention(Some(bits / 8.0), false), *expected, "{bits}");
         }
-        assert_eq!(contention(None, false), card);
-        assert_eq!(contention(None, true), json!({"name": "tcp", "congestion": "bbr"}));
+        assert_eq!(contention(None, false), free);
+        assert_eq!(contention(Some(941e6 / 8.0), true), json!({"name": "tcp", "congestion": "bbr"}));
     }
 
     fn sent(from: u32, to: u32, at: u64, took: u64, bytes: u64) -> Sent {
@@ -381,7 +392,7 @@ mod tests {
         let section = section(&plan, &messages, &pings, Wire::default());
         assert_eq!(section["lan"]["latency"], "5000000ns", "{section}");
         let rate = section["lan"]["rate"].as_str().unwrap().trim_end_matches("bit").parse::<f64>().unwrap();
-        assert!((rate / 8e6 - 1.0).abs() < 0.05, "{section}");
+        assert!((rate * EFFICIENCY / 8e6 - 1.0).abs() < 0.05, "{section}");
         assert!(section.get("links").is_none(), "{section}");
     }
 }
