@@ -1,6 +1,7 @@
 //! Deployed runs: every node a process of its own, over loopback. Synchronous ones give the weights of their
 //! simulation; any one can be executed again from its logs.
 
+use crate::common::{end_of, eventually};
 use hcddl::Registry;
 use hcddl::deploy::bundle::{self, BundleFile, Keys};
 use hcddl::deploy::{Deployment, Placed, gather};
@@ -15,7 +16,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 mod controller;
 mod hostile;
@@ -90,21 +91,9 @@ impl Run {
 
     /// Waits for processes to end well.
     fn wait(&self, children: Vec<Child>) {
-        let deadline = Instant::now() + Duration::from_secs(120);
         for mut child in children {
-            loop {
-                match child.try_wait().unwrap() {
-                    Some(status) => {
-                        assert!(status.success(), "{status}\n{}", self.logs());
-                        break;
-                    }
-                    None if Instant::now() > deadline => {
-                        child.kill().unwrap();
-                        panic!("a node does not end\n{}", self.logs());
-                    }
-                    None => std::thread::sleep(Duration::from_millis(20)),
-                }
-            }
+            let status = end_of(&mut child).unwrap_or_else(|| panic!("a node does not end\n{}", self.logs()));
+            assert!(status.success(), "{status}\n{}", self.logs());
         }
     }
 
@@ -271,16 +260,12 @@ impl Run {
     /// Waits until a node has committed so many versions, or finished so many jobs.
     fn reach(&self, node: &str, commits: u64) {
         let path = self.dir.path().join("nodes").join(node).join("progress.json");
-        let deadline = Instant::now() + Duration::from_secs(60);
-        loop {
+        let has_reached = eventually(|| {
             let text = fs::read_to_string(&path).unwrap_or_default();
             let progress: Option<hcddl::deploy::NodeProgress> = serde_json::from_str(&text).ok();
-            if progress.is_some_and(|progress| progress.commits >= commits) {
-                return;
-            }
-            assert!(Instant::now() < deadline, "{node} does not reach {commits}\n{}", self.logs());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            progress.is_some_and(|progress| progress.commits >= commits)
+        });
+        assert!(has_reached, "{node} does not reach {commits}\n{}", self.logs());
     }
 
     /// Kills a node once another has reached so many commits, and starts it again after a while.

@@ -16,8 +16,36 @@ use hcddl::scenario::{load::load, parse, resolve};
 use hcddl::sim::RunResult;
 use hcddl::sim::checkpoint::Checkpoint;
 use std::path::{Path, PathBuf};
+use std::process::{Child, ExitStatus};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// Waits until another process has made this hold; `false` if that process hangs.
+///
+/// The limit says nothing about speed: it is several times what the longest wait takes on a slow machine beside all other tests.
+#[must_use]
+pub fn eventually(mut holds: impl FnMut() -> bool) -> bool {
+    const HANG: Duration = Duration::from_secs(400);
+    let begun = Instant::now();
+    while !holds() {
+        if begun.elapsed() > HANG {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    true
+}
+
+/// How a process ends; one that hangs is killed and gives `None`.
+pub fn end_of(child: &mut Child) -> Option<ExitStatus> {
+    let has_ended = eventually(|| child.try_wait().unwrap().is_some());
+    if !has_ended {
+        child.kill().unwrap();
+    }
+    let status = child.wait().unwrap();
+    has_ended.then_some(status)
+}
 
 /// A scenario that is ready to run.
 pub struct Case {

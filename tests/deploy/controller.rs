@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 struct Site {
     folder: tempfile::TempDir,
@@ -65,18 +65,15 @@ impl Site {
 
     /// The state of the supervisor, when this holds of it.
     fn wait_for(&self, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        loop {
+        let mut status = None;
+        let has_held = crate::common::eventually(|| {
             let runs = fs::read_dir(self.path("out/local/runs")).into_iter().flatten().flatten();
-            let files = runs.map(|run| run.path().join("agent.json"));
-            let status =
-                files.filter_map(|file| serde_json::from_slice::<Value>(&fs::read(file).ok()?).ok()).next();
-            match status {
-                Some(status) if holds(&status) => return status,
-                status => assert!(Instant::now() < deadline, "not {what}: {status:?}"),
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            let mut files = runs.map(|run| run.path().join("agent.json"));
+            status = files.find_map(|file| serde_json::from_slice::<Value>(&fs::read(file).ok()?).ok());
+            status.as_ref().is_some_and(&holds)
+        });
+        assert!(has_held, "not {what}: {status:?}");
+        status.unwrap()
     }
 
     fn wait_until_running(&self) -> Value {

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::{Condvar, LazyLock, Mutex};
 
 /// Labs that were made so far: each has names and a network of its own.
 static LABS: AtomicU32 = AtomicU32::new(0);
@@ -18,10 +17,38 @@ pub static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
     if made.is_ok_and(|status| status.success()) { stripped } else { whole.to_owned() }
 });
 
+/// Hosts of all labs that a core carries at once. With 13 a start took over a minute, and nodes waited for the processor
+/// behind dozens of others, while their neighbours count two seconds of silence as a loss.
+const HOSTS_PER_CORE: u32 = 5;
+
+/// The share of this machine that a lab has: so many hosts.
+struct Room(u32);
+
+static HOSTS: Mutex<u32> = Mutex::new(0);
+static FREED: Condvar = Condvar::new();
+
+impl Room {
+    /// Waits for room. A lab that is too large for the machine runs alone.
+    fn take(hosts: u32) -> Self {
+        let most =
+            HOSTS_PER_CORE * std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32);
+        *FREED.wait_while(HOSTS.lock().unwrap(), |up| *up > 0 && *up + hosts > most).unwrap() += hosts;
+        Self(hosts)
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        *HOSTS.lock().unwrap() -= self.0;
+        FREED.notify_all();
+    }
+}
+
 pub struct Lab {
     number: u32,
     dir: PathBuf,
     pub work: tempfile::TempDir,
+    _room: Room,
 }
 
 fn script() -> PathBuf {
@@ -59,7 +86,7 @@ impl Lab {
         }
         let number = LABS.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("hcddl-lab-{}-{number}", std::process::id()));
-        let lab = Self { number, dir, work: tempfile::tempdir().unwrap() };
+        let lab = Self { number, dir, work: tempfile::tempdir().unwrap(), _room: Room::take(hosts) };
         let scenario = "name: lab\ntopology: {name: tree, fanout: [1, 1]}\nmodel: softmax\ntraining: {rounds: 6}\n\
                         tiers: {global: {policy: fedavg}, local: {policy: fedasync}}\ndeploy: {lease: 2s}\n";
         fs::write(lab.work.path().join("scenario.yml"), scenario).unwrap();
@@ -142,12 +169,10 @@ impl Lab {
         self.lab(&["exec", host, "sh", "-c", script])
     }
 
-    pub fn clean_within(&self, host: &str, time: Duration) {
-        let deadline = Instant::now() + time;
-        while !self.left_on(host).is_empty() {
-            assert!(Instant::now() < deadline, "{host} still has: {}", self.left_on(host));
-            std::thread::sleep(Duration::from_millis(100));
-        }
+    /// A directory as a host sees it, with its own mounts; `None` while the host has no power.
+    pub fn path_on(&self, host: &str, path: &str) -> Option<PathBuf> {
+        let init = fs::read_to_string(self.dir.join("hosts").join(host).join("init.pid")).ok()?;
+        Some(format!("/proc/{}/root{path}", init.trim()).into())
     }
 }
 

@@ -4,21 +4,20 @@
 //! `HCDDL_MATRIX=TEXT`. A row a cell is printed, and written to `HCDDL_MATRIX_CSV` if that names a file.
 
 use super::hosts::Lab;
+use crate::common::{end_of, eventually};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::process::{Child, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Silence after which nodes count as lost.
 const DETECTION: Duration = Duration::from_secs(3);
 /// A fault that is noticed by nobody, and one that is. After a cut TCP waits as long again before it tries once more.
 const SHORT: Duration = Duration::from_millis(1000);
 const LONG: Duration = Duration::from_secs(6);
-/// Cells that run side by side, each with a lab of its own.
+/// Cells that run side by side where the machine has room, each with a lab of its own.
 const TOGETHER: usize = 3;
-/// A cell that takes longer than this hangs.
-const END: Duration = Duration::from_secs(150);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Who {
@@ -189,16 +188,6 @@ impl Site<'_> {
         fs::read_to_string(self.file("controller.txt")).unwrap_or_default()
     }
 
-    fn wait(&self, controller: &mut Child, deadline: Instant) -> Option<bool> {
-        while Instant::now() < deadline {
-            if let Some(status) = controller.try_wait().unwrap() {
-                return Some(status.success());
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        None
-    }
-
     /// The controller's own process below `ip netns exec`.
     fn signal_controller(&self, signal: &str) {
         let command = format!("deploy matrix.yml -i {}", self.lab.inventory());
@@ -254,24 +243,18 @@ impl Site<'_> {
             let disk = "mkdir -p /home/pi/.hcddl && mount -t tmpfs -o size=400m,uid=4000,gid=4000 tmpfs /home/pi/.hcddl";
             self.lab.lab(&["exec", host, "sh", "-c", disk]);
         }
-        let begun = Instant::now();
-        let deadline = begun + END;
         let inventory = self.lab.inventory();
         let mut controller = self.start(&["deploy", "matrix.yml", "-i", &inventory, "--out", "run"]);
-        while self.lab.progress(top_host, top, "commits") < shape.rounds() / 10 {
-            if Instant::now() > deadline {
-                let _ = controller.kill().and_then(|()| controller.wait());
-                verdict.problem = Some(format!("it never got under way: {}", self.said()));
-                return verdict;
-            }
-            std::thread::sleep(Duration::from_millis(100));
+        if !eventually(|| self.lab.progress(top_host, top, "commits") >= shape.rounds() / 10) {
+            let _ = controller.kill().and_then(|()| controller.wait());
+            verdict.problem = Some(format!("it never got under way: {}", self.said()));
+            return verdict;
         }
         self.strike();
         let struck = self.lab.progress(top_host, top, "now") as f64 / 1e9;
         let good = loop {
-            match self.wait(&mut controller, deadline) {
+            match end_of(&mut controller).map(|status| status.success()) {
                 None => {
-                    let _ = controller.kill().and_then(|()| controller.wait());
                     let logs = self.lab.node_logs();
                     verdict.problem = Some(format!("it does not end: {}{logs}", last_lines(&self.said())));
                     let _ = self.lab.program(&["deploy", "clean", "run"]).output();

@@ -2,9 +2,10 @@
 //! cables.
 
 use super::hosts::Lab;
+use crate::common::{end_of, eventually};
 use std::fs;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 impl Lab {
     /// Starts a deployed run, strikes once the root has committed so often, and waits for its end: whether the controller
@@ -19,23 +20,13 @@ impl Lab {
             .spawn()
             .unwrap();
         let said = || fs::read_to_string(self.work.path().join("controller.txt")).unwrap_or_default();
-        let deadline = Instant::now() + Duration::from_secs(60);
-        let reached =
-            || ["global", "peer1"].map(|node| self.progress("h1", node, "commits")).into_iter().max();
-        while reached() < Some(commits) {
-            assert!(Instant::now() < deadline, "the first node does not reach {commits} commits: {}", said());
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        let has_reached =
+            || ["global", "peer1"].iter().any(|node| self.progress("h1", node, "commits") >= commits);
+        assert!(eventually(has_reached), "the first node does not reach {commits} commits: {}", said());
         blow(self);
-        let deadline = Instant::now() + Duration::from_secs(120);
-        while controller.try_wait().unwrap().is_none() {
-            if Instant::now() > deadline {
-                controller.kill().unwrap();
-                panic!("the run does not end: {}{}", said(), self.node_logs());
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        (controller.wait().unwrap().success(), said() + &self.node_logs())
+        let status = end_of(&mut controller);
+        let said = said() + &self.node_logs();
+        (status.unwrap_or_else(|| panic!("the run does not end: {said}")).success(), said)
     }
 
     /// Executes the run again.

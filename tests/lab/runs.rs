@@ -43,11 +43,14 @@ impl Lab {
 
     /// What a node on a host says of itself, by key.
     pub fn progress(&self, host: &str, node: &str, key: &str) -> u64 {
-        let script = format!("cat /home/pi/.hcddl/runs/*/nodes/{node}/progress.json 2>/dev/null; true");
-        // A host without power says nothing.
-        let output = self.script().args(["exec", host, "sh", "-c", &script]).output().unwrap();
-        serde_json::from_slice::<serde_json::Value>(&output.stdout)
-            .map_or(0, |p| p[key].as_u64().unwrap_or(0))
+        // Read from here: a shell on the host for each look would take the processor from the nodes.
+        let read = || {
+            let mut runs = fs::read_dir(self.path_on(host, "/home/pi/.hcddl/runs")?).ok()?.flatten();
+            let bytes = runs
+                .find_map(|run| fs::read(run.path().join("nodes").join(node).join("progress.json")).ok())?;
+            serde_json::from_slice::<serde_json::Value>(&bytes).ok()?[key].as_u64()
+        };
+        read().unwrap_or(0)
     }
 
     /// Kills, stops or continues the process of a node.

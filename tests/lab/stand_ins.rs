@@ -1,6 +1,7 @@
 //! The nodes are stand-ins (`node.sh`): what is tested is everything around them.
 
 use super::hosts::Lab;
+use crate::common::eventually;
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -73,15 +74,12 @@ fn a_run_ends_with_its_controller_when_the_lease_is_over() {
     let arguments = lab.run(&["--out", "lost"]);
     let mut controller =
         lab.command(&arguments.iter().map(String::as_str).collect::<Vec<_>>()).spawn().unwrap();
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !lab.left_on("h3").contains("node.sh") {
-        assert!(Instant::now() < deadline, "the run does not start");
-        std::thread::sleep(Duration::from_millis(200));
-    }
+    assert!(eventually(|| lab.progress("h3", "worker1", "commits") > 0), "the run does not start");
+    assert!(lab.left_on("h3").contains("node.sh"));
     controller.kill().unwrap();
     controller.wait().unwrap();
-    // A lease of 2 s; then the files alone are left.
-    let deadline = Instant::now() + Duration::from_secs(15);
+    // A lease of 2 s, where the default would be 30; then the files alone are left.
+    let deadline = Instant::now() + Duration::from_secs(25);
     while lab.left_on("h3").contains("node.sh") {
         assert!(Instant::now() < deadline, "the nodes go on without a controller: {}", lab.left_on("h3"));
         std::thread::sleep(Duration::from_millis(200));
@@ -89,7 +87,7 @@ fn a_run_ends_with_its_controller_when_the_lease_is_over() {
     let (_, said, _) = lab.deploy(&["status", "lost", "--json"]);
     assert!(said.contains("lease_expired"), "{said}");
     assert_eq!(lab.deploy(&["clean", "lost"]).0, 0);
-    lab.clean_within("h3", Duration::from_secs(1));
+    assert!(eventually(|| lab.left_on("h3").is_empty()), "h3 still has: {}", lab.left_on("h3"));
 }
 
 #[test]
