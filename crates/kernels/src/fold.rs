@@ -59,6 +59,8 @@ multiversion! {
                     let from = &from[(row * places + run.start) * samples..][..run.len() * samples];
                     if window.stride == 1 {
                         add(from, to);
+                    } else if samples == 1 {
+                        from.iter().enumerate().for_each(|(place, from)| to[place * step] += from);
                     } else {
                         for (to, from) in to.chunks_mut(step).zip(from.chunks_exact(samples)) {
                             for (to, from) in to.iter_mut().zip(from) {

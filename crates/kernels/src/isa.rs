@@ -104,27 +104,28 @@ impl Isa {
 /// the widest registers allowed, and `f32::mul_add` becomes one instruction.
 ///
 /// The functions take the [`Isa`] before their own arguments.
+/// A body that calls other kernels names its instruction set in brackets: `fn name[isa](...)`.
 #[macro_export]
 macro_rules! multiversion {
-    ($($(#[$meta:meta])* $vis:vis fn $name:ident($($arg:ident: $type:ty),* $(,)?) $(-> $ret:ty)? $body:block)+) => {$(
+    ($($(#[$meta:meta])* $vis:vis fn $name:ident$([$own:ident])?($($arg:ident: $type:ty),* $(,)?) $(-> $ret:ty)? $body:block)+) => {$(
         $(#[$meta])*
         #[allow(clippy::too_many_arguments)]
         $vis fn $name(isa: $crate::Isa, $($arg: $type),*) $(-> $ret)? {
             #[inline(always)]
-            fn body($($arg: $type),*) $(-> $ret)? $body
+            fn body(_isa: $crate::Isa, $($arg: $type),*) $(-> $ret)? { $(let $own = _isa;)? $body }
             #[cfg(target_arch = "x86_64")]
             #[target_feature(enable = "avx2,fma")]
-            fn avx2($($arg: $type),*) $(-> $ret)? { body($($arg),*) }
+            fn avx2($($arg: $type),*) $(-> $ret)? { body($crate::Isa::Avx2, $($arg),*) }
             #[cfg(target_arch = "x86_64")]
             #[target_feature(enable = "avx2,fma,avx512f")]
-            fn avx512($($arg: $type),*) $(-> $ret)? { body($($arg),*) }
+            fn avx512($($arg: $type),*) $(-> $ret)? { body($crate::Isa::Avx512, $($arg),*) }
             match isa {
                 // SAFETY: `Isa::available` offers these only where the processor has the features.
                 #[cfg(target_arch = "x86_64")]
                 $crate::Isa::Avx2 => unsafe { avx2($($arg),*) },
                 #[cfg(target_arch = "x86_64")]
                 $crate::Isa::Avx512 => unsafe { avx512($($arg),*) },
-                _ => body($($arg),*),
+                _ => body(isa, $($arg),*),
             }
         }
     )+};

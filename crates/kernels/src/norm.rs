@@ -1,7 +1,7 @@
 //! Normalisation: moments of channels and groups, and what is made of them. Sums of slices are f32 in sixteen lanes
 //! (see `reduce`), sums over slices f64 in order.
 
-use super::{multiversion, reduce};
+use super::{Isa, multiversion, reduce};
 
 /// Added to variances, as PyTorch does by default.
 pub const EPSILON: f32 = 1e-5;
@@ -11,14 +11,15 @@ pub const EPSILON: f32 = 1e-5;
 macro_rules! for_channels {
     ($c:ident, $own:ident in $channels:expr, $pixels:expr => $body:block) => {
         match $pixels {
-            1 => for_channels!(@ $c, $own, $channels, 1, $body),
-            4 => for_channels!(@ $c, $own, $channels, 4, $body),
-            16 => for_channels!(@ $c, $own, $channels, 16, $body),
-            pixels => for_channels!(@ $c, $own, $channels, pixels, $body),
+            1 => for_channels!(@ $c, $own, 0..$channels, 1, $body),
+            4 => for_channels!(@ $c, $own, 0..$channels, 4, $body),
+            // A channel is one vector. Seeing through the index, the compiler would put channels into the lanes and gather their pixels.
+            16 => for_channels!(@ $c, $own, (0..$channels).map(std::hint::black_box), 16, $body),
+            pixels => for_channels!(@ $c, $own, 0..$channels, pixels, $body),
         }
     };
     (@ $c:ident, $own:ident, $channels:expr, $pixels:expr, $body:block) => {
-        for $c in 0..$channels {
+        for $c in $channels {
             let $own = || $c * $pixels..$c * $pixels + $pixels;
             $body
         }
@@ -50,20 +51,33 @@ fn affine(x: &[f32], y: &mut [f32], [mean, factor, shift]: [f32; 3]) {
     }
 }
 
+/// Hands `take` the sums of what `f` makes of the values of each channel of a and b `[channels, pixels]`.
+#[inline(always)]
+fn channel_sums<const N: usize>(
+    isa: Isa,
+    [a, b]: [&[f32]; 2],
+    [channels, pixels]: [usize; 2],
+    f: impl Fn(usize, f32, f32) -> [f32; N],
+    mut take: impl FnMut(usize, [f32; N]),
+) {
+    if reduce::are_many_vectors(channels, pixels) {
+        return reduce::planes(isa, [a, b], [channels, pixels], f, take);
+    }
+    for_channels!(c, own in channels, pixels => {
+        take(c, reduce::sums(&a[own()], &b[own()], |a, b| f(c, a, b)));
+    });
+}
+
 multiversion! {
     /// Adds the sum of each channel of `[channels, pixels]` to its total.
-    pub fn add_sums(x: &[f32], pixels: usize, totals: &mut [f64]) {
-        for_channels!(c, own in totals.len(), pixels => {
-            totals[c] += f64::from(reduce::sum(&x[own()]));
-        });
+    pub fn add_sums[isa](x: &[f32], pixels: usize, totals: &mut [f64]) {
+        channel_sums(isa, [x, x], [totals.len(), pixels], |_, x, _| [x], |c, [sum]| totals[c] += f64::from(sum));
     }
 
     /// As [`add_sums`], of the squared distances from each channel's mean.
-    pub fn add_squares(x: &[f32], pixels: usize, means: &[f32], totals: &mut [f64]) {
-        for_channels!(c, own in totals.len(), pixels => {
-            let (x, mean) = (&x[own()], means[c]);
-            totals[c] += f64::from(reduce::sums(x, x, |x, _| [(x - mean) * (x - mean)])[0]);
-        });
+    pub fn add_squares[isa](x: &[f32], pixels: usize, means: &[f32], totals: &mut [f64]) {
+        let square = |c: usize, x: f32, _| [(x - means[c]) * (x - means[c])];
+        channel_sums(isa, [x, x], [totals.len(), pixels], square, |c, [sum]| totals[c] += f64::from(sum));
     }
 
     /// y = (x - mean) factor + shift, with these three of each channel of `[channels, pixels]`.
@@ -92,10 +106,8 @@ multiversion! {
     }
 
     /// As [`add_sums`], of dy and of dy (x - mean).
-    pub fn add_gradient_sums(dy: &[f32], x: &[f32], pixels: usize, means: &[f32], totals: &mut [[f64; 2]]) {
-        for_channels!(c, own in totals.len(), pixels => {
-            let mean = means[c];
-            let sums = reduce::sums(&dy[own()], &x[own()], |d, x| [d, d * (x - mean)]);
+    pub fn add_gradient_sums[isa](dy: &[f32], x: &[f32], pixels: usize, means: &[f32], totals: &mut [[f64; 2]]) {
+        channel_sums(isa, [dy, x], [totals.len(), pixels], |c, d, x| [d, d * (x - means[c])], |c, sums| {
             totals[c] = [totals[c][0] + f64::from(sums[0]), totals[c][1] + f64::from(sums[1])];
         });
     }
@@ -170,7 +182,7 @@ pub fn input_factors(sums: [f64; 2], n: usize, precision: f32) -> [f32; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Isa, bits};
+    use crate::bits;
 
     #[test]
     fn sums_of_channels_by_hand_and_far_from_zero() {
@@ -183,6 +195,28 @@ mod tests {
         let far: Vec<f32> = (0..1000).map(|i| 10_000.0 + (i % 2) as f32).collect();
         add_squares(isa, &far, 1000, &[10_000.5], &mut squares[1..]);
         assert_eq!(squares[1], 250.0);
+    }
+
+    #[test]
+    fn channels_together_have_the_sums_of_each_alone() {
+        for (channels, pixels) in [(4, 16), (16, 16), (37, 48), (5, 17)] {
+            let values = |salt: usize| {
+                (0..channels * pixels).map(move |i| ((i + salt).pow(2) % 1009) as f32 / 7.0 - 70.0)
+            };
+            let (x, dy): (Vec<f32>, Vec<f32>) = (values(0).collect(), values(5).collect());
+            let sums = |isa, own: std::ops::Range<usize>| {
+                let (means, at) = (&dy[own.clone()], own.start * pixels);
+                let (mut totals, mut pairs) = (vec![0.0; own.len()], vec![[0.0; 2]; own.len()]);
+                add_sums(isa, &x[at..], pixels, &mut totals);
+                add_squares(isa, &x[at..], pixels, means, &mut totals);
+                add_gradient_sums(isa, &dy[at..], &x[at..], pixels, means, &mut pairs);
+                totals.into_iter().zip(pairs)
+            };
+            for isa in Isa::available() {
+                let alone = (0..channels).flat_map(|c| sums(Isa::Portable, c..c + 1));
+                assert!(sums(*isa, 0..channels).eq(alone), "{channels} x {pixels} {isa:?}");
+            }
+        }
     }
 
     #[test]

@@ -21,6 +21,22 @@ fn copy(from: &[f32], to: &mut [f32]) {
     }
 }
 
+/// Every `stride`-th value, as many as `to` holds. Every second one, the common case, is picked eight at a time.
+#[inline(always)]
+fn pick(from: &[f32], stride: usize, to: &mut [f32]) {
+    const STEP: usize = 8;
+    let len = to.len();
+    if stride != 2 || len < STEP || from.len() < 2 * len {
+        return to.iter_mut().zip(from.iter().step_by(stride)).for_each(|(to, from)| *to = *from);
+    }
+    for start in (0..len - STEP).step_by(STEP).chain([len - STEP]) {
+        let (from, to) = (&from[2 * start..][..2 * STEP], &mut to[start..start + STEP]);
+        for i in 0..STEP {
+            to[i] = from[2 * i];
+        }
+    }
+}
+
 /// Rows of pixels (`samples` values each) moved to the side: the places of `run` see the image, the others lie beside it. Most of it
 /// is one copy, also where a row ends and the next begins; what is wrong there becomes zero afterwards.
 #[inline(always)]
@@ -153,9 +169,7 @@ multiversion! {
                     if window.stride == 1 {
                         copy(from, to);
                     } else {
-                        for (to, from) in to.iter_mut().zip(from.iter().step_by(window.stride)) {
-                            *to = *from;
-                        }
+                        pick(from, window.stride, to);
                     }
                 }
             }
@@ -195,9 +209,7 @@ multiversion! {
                     if window.stride == 1 {
                         copy(from, to);
                     } else if samples == 1 {
-                        for (to, from) in to.iter_mut().zip(from.iter().step_by(step)) {
-                            *to = *from;
-                        }
+                        pick(from, step, to);
                     } else {
                         for (to, from) in to.chunks_exact_mut(samples).zip(from.chunks(step)) {
                             to.copy_from_slice(&from[..samples]);

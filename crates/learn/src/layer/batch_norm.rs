@@ -37,8 +37,11 @@ pub struct BatchNorm {
     pub activation: Activation,
 }
 
-/// Values of a row that are read before the next row: a page. The pixels of one channel may be less than a line of the cache.
-const RUN: usize = 1024;
+/// Values of a row that are read before the next row. The processor fetches ahead only after some lines of each page, and rows often lie
+/// a power of two apart: runs of one page took a quarter longer.
+const RUN: usize = 16_384;
+/// Values that are normalised and activated while the first cache has them.
+const PIECE: usize = 1024;
 /// Channels of such a run at most. Tests take everything apart.
 const RUN_CHANNELS: usize = if cfg!(test) { 2 } else { 256 };
 
@@ -55,13 +58,9 @@ impl BatchNorm {
         share::pays(pass, self.forward_flops() * pass.rows() as f64)
     }
 
-    fn run_channels(&self) -> usize {
-        (RUN / self.pixels).clamp(1, RUN_CHANNELS)
-    }
-
-    /// These channels, a run at a time.
-    fn runs(&self, channels: Range<usize>) -> impl Iterator<Item = Range<usize>> {
-        let (len, end) = (self.run_channels(), channels.end);
+    /// These channels, so many values of a row at a time.
+    fn runs(&self, channels: Range<usize>, values: usize) -> impl Iterator<Item = Range<usize>> {
+        let (len, end) = ((values / self.pixels).clamp(1, RUN_CHANNELS), channels.end);
         channels.step_by(len).map(move |first| first..end.min(first + len))
     }
 
@@ -90,7 +89,7 @@ impl BatchNorm {
             (channels.clone(), cut(&mut means, channels.len()), cut(&mut variances, channels.len()))
         });
         share::each(parts, |(channels, mut means, mut variances)| {
-            for run in self.runs(channels) {
+            for run in self.runs(channels, RUN) {
                 self.measure(pass.isa, x, &run, cut(&mut means, run.len()), cut(&mut variances, run.len()));
             }
         });
@@ -103,10 +102,12 @@ impl BatchNorm {
 
     /// The outputs of these channels in all rows of `x`, by the [`Self::affine`] of each channel.
     fn normalise(&self, isa: Isa, channels: Range<usize>, affine: &[[f32; 3]], x: &[f32], y: &mut [f32]) {
-        for own in self.in_rows(x, &channels) {
-            let y = &mut y[own.clone()];
-            norm::shift_and_scale(isa, &x[own], y, self.pixels, &affine[channels.clone()]);
-            self.activation.forward(isa, y);
+        for (x, y) in x.chunks_exact(self.input_len()).zip(y.chunks_exact_mut(self.input_len())) {
+            for piece in self.runs(channels.clone(), PIECE) {
+                let own = piece.start * self.pixels..piece.end * self.pixels;
+                norm::shift_and_scale(isa, &x[own.clone()], &mut y[own.clone()], self.pixels, &affine[piece]);
+                self.activation.forward(isa, &mut y[own]);
+            }
         }
     }
 
@@ -140,7 +141,7 @@ impl BatchNorm {
         mut all: Gradients<'_>,
     ) {
         let (Slopes { x, y, dy, mut dx }, isa) = (io, pass.isa);
-        for run in self.runs(0..self.channels) {
+        for run in self.runs(0..self.channels, RUN) {
             let (means, sums) = (&kept[run.clone()], &mut [[0.0; 2]; RUN_CHANNELS][..run.len()]);
             for own in self.in_rows(x, &run) {
                 self.activation.backward(isa, &mut dy[own.clone()], &y[own.clone()]);
@@ -170,7 +171,7 @@ impl BatchNorm {
         let (dy, mut rest) = (&*dy, Gradients { factors: &mut *all.factors, ..all });
         let parts = share::ranges(self.channels, pass).map(|channels| (rest.cut(channels.len()), channels));
         share::each(parts, |(mut to, channels)| {
-            for run in self.runs(channels) {
+            for run in self.runs(channels, RUN) {
                 let (means, sums) = (&kept[run.clone()], &mut [[0.0; 2]; RUN_CHANNELS][..run.len()]);
                 for own in self.in_rows(x, &run) {
                     norm::add_gradient_sums(isa, &dy[own.clone()], &x[own], self.pixels, means, sums);
@@ -279,7 +280,7 @@ impl Layer for BatchNorm {
     fn operations(&self, pass: Pass, _first: bool, all: &mut Vec<Operation>) {
         let (size, values) = ([self.pixels, pass.rows(), self.channels], pass.rows() * self.input_len());
         all.push(count::rows(Operation::new(Kind::BatchNorm, size, 1).near(2 * values)));
-        let runs = self.runs(0..self.channels).count();
+        let runs = self.runs(0..self.channels, PIECE).count();
         count::activation(self.activation, self.input_len() / runs, pass.rows() * runs, all);
         count::activation_backward(self.activation, values, all);
         all.push(count::rows(Operation::new(Kind::BatchNormBackward, size, 1).far(values).near(2 * values)));
@@ -296,7 +297,7 @@ impl Layer for BatchNorm {
         match (self.by_itself(pass), self.is_shared(pass)) {
             // Each run while the cache still has it from taking its moments.
             (true, false) => {
-                return self.runs(0..self.channels).for_each(|run| {
+                return self.runs(0..self.channels, RUN).for_each(|run| {
                     let (means, variances) = kept[run.start..].split_at_mut(self.channels);
                     self.measure(pass.isa, x, &run, means, variances);
                     run.clone().for_each(|c| affine[c] = self.affine(params, kept, c));

@@ -123,94 +123,93 @@ fn add_product(sum: &mut [f32; SIDE], factor: &[f32; SIDE], x: &[f32; SIDE]) {
     }
 }
 
-// Rows of three pixels, which are most of those of a 3x3 window, are unrolled.
+/// Calls `f` for each window in order.
+#[inline(always)]
+fn for_places(window: Window, mut f: impl FnMut(usize, Place)) {
+    let (rows, columns) = window.places();
+    for row in 0..rows {
+        for column in 0..columns {
+            let [top, left] = [row * window.stride, column * window.stride];
+            f(row * columns + column, Place { window, top, left });
+        }
+    }
+}
+
+/// A window at its place in the image with its padding.
+#[derive(Clone, Copy)]
+struct Place {
+    window: Window,
+    top: usize,
+    left: usize,
+}
+
+impl Place {
+    /// Calls `f` with each pixel of the window that lies inside of the image, in order, and with its number in the image.
+    #[inline(always)]
+    fn for_taps(self, mut f: impl FnMut(usize, usize)) {
+        let Window { height, width, size, padding, .. } = self.window;
+        for ky in 0..size {
+            for kx in 0..size {
+                let (y, x) = ((self.top + ky).wrapping_sub(padding), (self.left + kx).wrapping_sub(padding));
+                if y < height && x < width {
+                    f(ky * size + kx, y * width + x);
+                }
+            }
+        }
+    }
+}
+
+/// The same code twice: for windows of 3 x 3 the compiler unrolls it, and keeps a value for each tap in registers.
+macro_rules! unrolled {
+    ($window:ident, $body:block) => {
+        if $window.size == 3 {
+            let $window = Window { size: 3, ..$window };
+            $body
+        } else {
+            $body
+        }
+    };
+}
+
 multiversion! {
     /// y = bias, then pixel after pixel of the window y = w x + y.
     fn forward_planes(window: Window, x: &[f32], weight: &[[f32; SIDE]], bias: &[f32; SIDE], y: &mut [f32]) {
         let (x, y) = (x.as_chunks::<SIDE>().0, y.as_chunks_mut::<SIDE>().0);
-        let (rows, columns) = window.places();
-        for row in 0..rows {
-            let lines = window.pixels(row, window.height);
-            let ky = lines.start + window.padding - row * window.stride;
-            for column in 0..columns {
-                let inside = window.pixels(column, window.width);
-                let kx = inside.start + window.padding - column * window.stride;
+        unrolled!(window, {
+            let weight = &weight[..window.size * window.size];
+            for_places(window, #[inline(always)] |at, place| {
                 let mut sum = *bias;
-                for (line, ky) in lines.clone().zip(ky..) {
-                    let x = &x[line * window.width..][inside.clone()];
-                    let weight = &weight[ky * window.size + kx..];
-                    if let ([a, b, c], [u, v, w, ..]) = (x, weight) {
-                        add_product(&mut sum, u, a);
-                        add_product(&mut sum, v, b);
-                        add_product(&mut sum, w, c);
-                        continue;
-                    }
-                    for (x, weight) in x.iter().zip(weight) {
-                        add_product(&mut sum, weight, x);
-                    }
-                }
-                y[row * columns + column] = sum;
-            }
-        }
+                place.for_taps(#[inline(always)] |tap, pixel| add_product(&mut sum, &weight[tap], &x[pixel]));
+                y[at] = sum;
+            });
+        });
     }
 
     /// For each window in order, for each of its pixels dx = w dy + dx.
     fn backward_plane(window: Window, dy: &[f32], weight: &[f32], dx: &mut [f32]) {
         let (dx, dy) = (dx.as_chunks_mut::<SIDE>().0, dy.as_chunks::<SIDE>().0);
-        let (rows, columns) = window.places();
-        for row in 0..rows {
-            let lines = window.pixels(row, window.height);
-            let ky = lines.start + window.padding - row * window.stride;
-            for column in 0..columns {
-                let inside = window.pixels(column, window.width);
-                let kx = inside.start + window.padding - column * window.stride;
-                let dy = dy[row * columns + column];
-                for (line, ky) in lines.clone().zip(ky..) {
-                    let dx = &mut dx[line * window.width..][inside.clone()];
-                    let weight = &weight[ky * window.size + kx..];
-                    if let ([a, b, c], [u, v, w, ..]) = (&mut *dx, weight) {
-                        add_product(a, &[*u; SIDE], &dy);
-                        add_product(b, &[*v; SIDE], &dy);
-                        add_product(c, &[*w; SIDE], &dy);
-                        continue;
-                    }
-                    for (dx, weight) in dx.iter_mut().zip(weight) {
-                        add_product(dx, &[*weight; SIDE], &dy);
-                    }
-                }
-            }
-        }
+        unrolled!(window, {
+            let weight = &weight[..window.size * window.size];
+            for_places(window, #[inline(always)] |at, place| {
+                let dy = dy[at];
+                place.for_taps(#[inline(always)] |tap, pixel| add_product(&mut dx[pixel], &[weight[tap]; SIDE], &dy));
+            });
+        });
     }
 
     /// Adds to each weight's gradient the sum of x dy: over the windows in order, each sample in a lane of its own;
     /// then the lanes as a fixed tree.
     fn weight_plane(window: Window, x: &[f32], dy: &[f32], sums: &mut [f32], gradient: &mut [f32]) {
-        sums.fill(0.0);
-        let sums = sums.as_chunks_mut::<SIDE>().0;
         let (x, dy) = (x.as_chunks::<SIDE>().0, dy.as_chunks::<SIDE>().0);
-        let (rows, columns) = window.places();
-        for row in 0..rows {
-            let lines = window.pixels(row, window.height);
-            let ky = lines.start + window.padding - row * window.stride;
-            for column in 0..columns {
-                let inside = window.pixels(column, window.width);
-                let kx = inside.start + window.padding - column * window.stride;
-                let dy = dy[row * columns + column];
-                for (line, ky) in lines.clone().zip(ky..) {
-                    let x = &x[line * window.width..][inside.clone()];
-                    let sums = &mut sums[ky * window.size + kx..];
-                    if let ([a, b, c], [u, v, w, ..]) = (x, &mut *sums) {
-                        add_product(u, a, &dy);
-                        add_product(v, b, &dy);
-                        add_product(w, c, &dy);
-                        continue;
-                    }
-                    for (sum, x) in sums.iter_mut().zip(x) {
-                        add_product(sum, x, &dy);
-                    }
-                }
-            }
-        }
+        let sums = sums.as_chunks_mut::<SIDE>().0;
+        unrolled!(window, {
+            let sums = &mut sums[..window.size * window.size];
+            sums.fill([0.0; SIDE]);
+            for_places(window, #[inline(always)] |at, place| {
+                let dy = dy[at];
+                place.for_taps(#[inline(always)] |tap, pixel| add_product(&mut sums[tap], &x[pixel], &dy));
+            });
+        });
         for (gradient, lanes) in gradient.iter_mut().zip(sums) {
             for half in [8, 4, 2, 1] {
                 for l in 0..half {
