@@ -51,6 +51,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
         "crates/learn",
         &[
             // Numbers, and what a layer, a rate and an optimiser do with them.
+            "team",
             "batch",
             "privacy",
             "loss",

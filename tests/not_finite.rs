@@ -30,6 +30,7 @@ impl Learner for Fragile {
             params_len: self.params_len(),
             statistics: &[],
             epoch: 1,
+            threads: 1,
         };
         run(site, job, &self.inner.rule, &mut Buffers::default(), &|| true, |at, cursor, out| {
             out.iter_mut().enumerate().for_each(|(i, g)| *g = function.a[i] * (at[i] - function.b[i]));

@@ -61,8 +61,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments = arguments()?;
     println!("kernels: {}", Isa::best().name());
     let peak = products(arguments.time.mul_f64(0.3));
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(arguments.threads).build()?;
-    pool.install(|| models(arguments, peak)).map_err(|error| error.to_string())?;
+    models(arguments, peak)?;
     fits();
     Ok(())
 }

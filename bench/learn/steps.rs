@@ -2,9 +2,10 @@
 
 use hcddl::domain::{Choice, Stream};
 use hcddl::learn::batch::{Batch, Targets};
-use hcddl::learn::kernels::elementwise;
 use hcddl::learn::model::{self, DataShape, Input, Network, Output, Workspace};
+use hcddl::learn::optimizer::{self, Step};
 use hcddl::learn::tables::LearnTables;
+use hcddl::learn::team;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -88,15 +89,24 @@ impl Case {
     }
 }
 
+/// Of the threads that are offered, those that a run would use for steps of this batch.
+pub fn team(network: &Network, batch: &Batch, offered: usize) -> usize {
+    team::size(&network.cost(batch.samples, batch.steps as f64), offered)
+}
+
 /// A gradient step: forward, backward, plain SGD.
-pub fn step(network: &Network, batch: &Batch, time: Duration, threads: usize) -> Duration {
+pub fn step(network: &Network, batch: &Batch, time: Duration, offered: usize) -> Duration {
     let (mut work, mut params) = (Workspace::default(), network.init(1));
-    work.threads = threads;
+    work.threads = team(network, batch, offered);
     let (mut gradient, mut key) = (vec![0.0; params.len()], 0);
+    let (sgd, start) = (optimizer::sgd(0.01), params.clone());
     median(time, || {
         key += 1;
         network.gradient(&mut work, &params, batch, key, &mut gradient);
-        elementwise::add_scaled(work.isa, &mut params, -0.01, &gradient);
+        let (isa, lr, x, moments) = (work.isa, sgd.lr(), &mut params[..], Default::default());
+        let step =
+            Step { isa, lr, number: key, proximal: 0.0, x, gradient: &gradient, start: &start, moments };
+        step.take(sgd.as_ref(), work.threads);
     })
 }
 

@@ -1,6 +1,7 @@
 //! Gradient steps and evaluations beside PyTorch's, model by model in turn.
 
 use crate::Line;
+use crate::measure::median;
 use crate::program::python;
 use crate::steps::{self, Case};
 use hcddl::learn::batch::Batch;
@@ -18,14 +19,16 @@ pub fn gradients() -> Vec<Line> {
 }
 
 pub fn two_threads() -> Vec<Line> {
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(2).build().expect("two threads");
     let time = |network: &Network, batch: &Batch| {
-        let two = pool.install(|| steps::step(network, batch, TIME, 2));
-        // Two cores of a virtual machine may be the halves of one: two steps at once show what a second thread can give.
-        let alone = || one_thread(network, batch).0;
-        let (both, one) = (pool.join(alone, alone), alone());
-        let [own, limit] = [two, (both.0 + both.1) / 4].map(|time| time.div_duration_f64(one));
-        (two, format!("{own:.2} of one thread's time (two steps at once: {limit:.2}), "))
+        let step = |threads| steps::step(network, batch, TIME / 3, threads);
+        if steps::team(network, batch, 2) == 1 {
+            return (step(2), "too small for a team, ".to_owned());
+        }
+        // In turns: the host moves the cores of a virtual machine, and others use their caches.
+        let mut pairs = [(); 5].map(|()| (step(2), step(1)));
+        let ratio = median(pairs.iter().map(|(two, one)| two.div_duration_f64(*one)).collect());
+        pairs.sort_unstable();
+        (pairs[pairs.len() / 2].0, format!("{ratio:.2} of one thread's time, "))
     };
     let batch = |case: &Case| if case.batches.contains(&32) { [32] } else { [case.batches[0]] };
     let all = steps::cases();

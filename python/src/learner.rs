@@ -109,7 +109,8 @@ impl InPython {
 
     /// Gradients from Python, steps from here.
     fn steps(&self, shard: u32, epoch: u64, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let site = Site { isa: Isa::best(), params_len: self.params_len(), statistics: &[], epoch };
+        let site =
+            Site { isa: Isa::best(), params_len: self.params_len(), statistics: &[], epoch, threads: 1 };
         run(site, job, &self.rule, &mut Buffers::default(), go_on, |at, cursor, out| {
             let doing = || {
                 format!("the learner `{}` took the gradient of batch {cursor} of shard {shard}", self.name)

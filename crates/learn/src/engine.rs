@@ -23,7 +23,7 @@ use super::shard::Shard;
 use super::slices::{SliceSize, Slices};
 use super::split::Holdings;
 use super::tables::LearnError;
-use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
+use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors, team};
 use crate::plan::LearningPlan;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
@@ -31,15 +31,13 @@ use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Stream, Tables};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// Samples of one evaluation part.
 pub const EVAL_PART_SAMPLES: usize = 500;
 /// Samples of one forward pass within a part; bounds the working memory.
 const EVAL_BATCH_SAMPLES: usize = 50;
-/// Counted operations of a gradient step from which on several threads make it faster.
-const LARGE_STEP: f64 = 3e7;
 
 /// Builds the learner of a plan. `shards` tells for each node, in order, which shard it holds.
 ///
@@ -94,17 +92,10 @@ pub struct Engine {
     halves: Option<halves::Parted>,
     /// The same in slices, where workers compute one after the other.
     slices: Option<Slices>,
-    team: Mutex<Option<Arc<Team>>>,
+    /// Threads that compute a step together.
+    team: AtomicUsize,
     /// Runs that use it at the same time.
     runs: AtomicUsize,
-}
-
-/// Threads that compute steps together.
-#[derive(Debug)]
-struct Team {
-    pool: rayon::ThreadPool,
-    /// Of these, for one step.
-    threads: usize,
 }
 
 thread_local! {
@@ -184,7 +175,7 @@ impl Engine {
             poisoned: plan.poisoned.clone(),
             halves,
             slices,
-            team: Mutex::new(None),
+            team: AtomicUsize::new(1),
             runs: AtomicUsize::new(1),
         })
     }
@@ -243,22 +234,14 @@ impl Engine {
         batches.max(1) as u64
     }
 
-    /// Runs a job on this many threads of the pool that this is called on.
-    fn fit(
-        &self,
-        index: u32,
-        shard: &Shard,
-        job: &Train,
-        go_on: GoOn<'_>,
-        threads: usize,
-    ) -> Result<Trained, String> {
-        // Taken, not borrowed: a thread of a team may begin another job while it waits for others.
-        let mut work = WORK.take();
+    /// Runs a job, on this thread and its team.
+    fn fit(&self, index: u32, shard: &Shard, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
+        let (mut work, threads) = (WORK.take(), self.team.load(Ordering::Relaxed));
         let Work { network, buffers, batch, image, alone } = &mut work;
         network.threads = threads;
         let isa = network.isa;
         let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.samples.len()));
-        let site = Site { isa, params_len: self.params_len(), statistics, epoch };
+        let site = Site { isa, params_len: self.params_len(), statistics, epoch, threads };
         let rule = self.own_rules.get(&index).unwrap_or(&self.rule);
         let trained = run(site, job, rule, buffers, go_on, |at, cursor, out| {
             self.prepare(isa, (index, shard), (cursor, job.version), batch, image);
@@ -280,6 +263,7 @@ impl Engine {
             Ok(StepLoss { loss: loss.mean(), samples: batch.samples as u64, empty: batch.samples == 0 })
         });
         WORK.set(work);
+        team::dismiss();
         trained
     }
 
@@ -324,24 +308,15 @@ impl Learner for Engine {
         let Some((index, shard)) = self.shard(node).filter(|(_, shard)| !shard.samples.is_empty()) else {
             return Err(format!("{node} holds no training samples"));
         };
-        let team = self.team.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        match team {
-            Some(team) => team.pool.install(|| self.fit(index, shard, job, go_on, team.threads)),
-            None => self.fit(index, shard, job, go_on, 1),
-        }
+        self.fit(index, shard, job, go_on)
     }
 
     /// Fewer nodes than threads, and large steps: then a step is made by a team.
     fn offer_threads(&self, threads: usize) {
-        let Cost { forward_flops, batch, .. } = self.cost();
         // A deployed process knows of all shards, and holds its own.
         let holds = |shard: &&u32| self.shards.get(**shard as usize).is_some_and(|s| !s.samples.is_empty());
         let nodes = self.shard_of.iter().flatten().filter(holds).count().max(1);
-        let each = if 3.0 * forward_flops * batch as f64 >= LARGE_STEP { threads / nodes } else { 1 };
-        let pool = || rayon::ThreadPoolBuilder::new().num_threads(threads).build().ok();
-        // Without the threads one alone does it: only time is lost.
-        let team = if each > 1 { pool().map(|pool| Arc::new(Team { pool, threads: each })) } else { None };
-        *self.team.lock().unwrap_or_else(PoisonError::into_inner) = team;
+        self.team.store(team::size(&self.cost(), threads / nodes), Ordering::Relaxed);
     }
 
     fn offer_runs(&self, runs: usize) {

@@ -128,7 +128,7 @@ fn few_large_jobs_are_shared_out_and_threads_change_no_bits() {
     let engine_a = engine(&large);
     let digest = |threads| {
         engine_a.offer_threads(threads);
-        let together = engine_a.team.lock().unwrap().as_ref().map_or(1, |team| team.threads);
+        let together = engine_a.team.load(Ordering::Relaxed);
         assert_eq!(together, threads);
         let trained = engine_a.train(NodeId(1), &job(engine_a.init(1), 3, 7, UpdateKind::Model)).unwrap();
         of_values(trained.tensor.values().unwrap())
@@ -137,13 +137,13 @@ fn few_large_jobs_are_shared_out_and_threads_change_no_bits() {
     assert_eq!([2, 3, 1].map(digest), [alone; 3]);
     // As many nodes as threads, and small steps: none is shared out. More threads than nodes: each has its part.
     for (plan, threads, together) in [
-        (LearningPlan { shards: 2, ..large.clone() }, 2, None),
-        (plan(1), 2, None),
-        (LearningPlan { shards: 2, ..large }, 5, Some(2)),
+        (LearningPlan { shards: 2, ..large.clone() }, 2, 1),
+        (plan(1), 2, 1),
+        (LearningPlan { shards: 2, ..large }, 5, 2),
     ] {
         let engine = engine(&plan);
         engine.offer_threads(threads);
-        assert_eq!(engine.team.lock().unwrap().as_ref().map(|team| team.threads), together);
+        assert_eq!(engine.team.load(Ordering::Relaxed), together);
     }
 }
 

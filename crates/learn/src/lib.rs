@@ -41,6 +41,7 @@ mod shard;
 pub mod slices;
 pub mod split;
 pub mod tables;
+pub mod team;
 
 pub use halves::{HalfSizes, LastSizes};
 use hcddl_core::domain::NodeId;

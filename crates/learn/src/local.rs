@@ -78,6 +78,8 @@ pub struct Site<'a> {
     pub statistics: &'a [Statistic],
     /// Batches in one epoch of the node, for schedules.
     pub epoch: u64,
+    /// Threads that the optimiser may use; at least 1.
+    pub threads: usize,
 }
 
 /// Memory that a thread reuses from job to job.
@@ -325,7 +327,7 @@ fn descend(
         let lr = rate(site, job, rule, i);
         for range in trained(site) {
             let [first, second] = moments;
-            optimizer.step(Step {
+            let step = Step {
                 isa: site.isa,
                 lr,
                 number: taken + i + 1,
@@ -337,7 +339,8 @@ fn descend(
                     first.get_mut(range.clone()).unwrap_or_default(),
                     second.get_mut(range).unwrap_or_default(),
                 ],
-            });
+            };
+            step.take(optimizer, site.threads);
         }
         for Statistic { range, momentum } in site.statistics {
             elementwise::average(site.isa, &mut x[range.clone()], *momentum, &g[range.clone()]);

@@ -11,7 +11,7 @@ fn rule(name: &str, options: serde_json::Value) -> LocalRule {
     LocalRule { optimizer, ..LocalRule::sgd(0.5) }
 }
 
-const ONE: Site<'_> = Site { isa: Isa::Portable, params_len: 1, statistics: &[], epoch: 2 };
+const ONE: Site<'_> = Site { isa: Isa::Portable, params_len: 1, statistics: &[], epoch: 2, threads: 1 };
 
 fn job(steps: u64, output: UpdateKind) -> Train {
     Train { cursor: 10, ..Train::new(Params::new(vec![1.0]), steps, output) }

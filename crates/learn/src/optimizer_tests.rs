@@ -23,7 +23,7 @@ fn after(isa: Isa, rule: &LocalRule, x0: &[f32], gradients: &[Vec<f32>]) -> Vec<
     let model = Params::new(x0.to_vec());
     let steps = gradients.len() as u64;
     let job = Train::new(model, steps, UpdateKind::Model);
-    let site = Site { isa, params_len: x0.len(), statistics: &[], epoch: 1 };
+    let site = Site { isa, params_len: x0.len(), statistics: &[], epoch: 1, threads: 1 };
     let trained = run(site, &job, rule, &mut Buffers::default(), &|| true, |_, cursor, out| {
         out.copy_from_slice(&gradients[cursor as usize]);
         Ok(StepLoss { loss: 1.0, samples: 1, empty: false })

@@ -123,6 +123,7 @@ impl Learner for Quadratic {
             params_len: self.params_len(),
             statistics: &[],
             epoch: self.batches_per_epoch.max(1),
+            threads: 1,
         };
         run(site, job, &self.rule, &mut Buffers::default(), go_on, |at, cursor, out| {
             let mut stream = Stream::new(self.seed, "gradient noise", u64::from(shard), cursor);

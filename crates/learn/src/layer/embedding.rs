@@ -1,6 +1,6 @@
 //! Embedding: a row of weights for each token.
 
-use super::{Backward, Forward, Layer, Pass, Role, Tensor};
+use super::{Backward, Forward, Layer, Pass, Role, Tensor, share};
 use hcddl_core::domain::operation::{Kind, Operation};
 
 /// `y = W[x]`. x is a token's id as a number (exact below 2^24). Parameter: W `[vocabulary, width]`. The padding
@@ -70,15 +70,18 @@ impl Layer for Embedding {
         }
     }
 
-    fn backward(&self, _pass: Pass, _params: &[f32], io: Backward<'_>) {
-        io.gradient.fill(0.0);
-        for (id, dy) in io.x.iter().zip(io.dy.chunks_exact(self.width)) {
-            let token = self.token(*id);
-            if Some(token) != self.padding {
-                let row = &mut io.gradient[token * self.width..][..self.width];
-                row.iter_mut().zip(dy).for_each(|(sum, d)| *sum += d);
+    fn backward(&self, pass: Pass, _params: &[f32], io: Backward<'_>) {
+        let work = io.gradient.len() as f64;
+        share::rows(pass, (self.vocabulary, work), [io.gradient], |own, [gradient]| {
+            gradient.fill(0.0);
+            for (id, dy) in io.x.iter().zip(io.dy.chunks_exact(self.width)) {
+                let token = self.token(*id);
+                if own.contains(&token) && Some(token) != self.padding {
+                    let row = &mut gradient[(token - own.start) * self.width..][..self.width];
+                    row.iter_mut().zip(dy).for_each(|(sum, d)| *sum += d);
+                }
             }
-        }
+        });
         if let Some(dx) = io.dx {
             dx.fill(0.0);
         }

@@ -38,26 +38,26 @@ impl Recurrent for Gru {
 
     fn forward(run: Run, weight: View, bias: &[f32], io: Steps<'_>, h: &mut [f32]) {
         let (len, sums) = (run.hidden, 3 * run.hidden);
-        elementwise::fill_rows(run.pass.isa, io.state, bias);
         for step in 0..run.pass.steps {
             let (before, h) = h.split_at_mut(step * run.state());
-            let hidden = &mut io.state[step * run.pass.batch * sums..][..run.pass.batch * sums];
-            let previous = if step == 0 {
-                io.zeros
-            } else {
-                let previous = &before[(step - 1) * run.state()..];
-                run.add_product([sums, len], previous, weight, hidden);
-                previous
-            };
-            let rows = io.gates[step * run.pass.batch * sums..].chunks_exact_mut(sums);
-            let rows = rows.zip(hidden.chunks_exact(sums));
-            let rows = rows.zip(previous.chunks_exact(len)).zip(h.chunks_exact_mut(len));
-            for (((gates, hidden), previous), h) in rows.take(run.pass.batch) {
-                let (r, rest) = gates.split_at_mut(len);
-                let (z, n) = rest.split_at_mut(len);
-                let hidden = [&hidden[..len], &hidden[len..2 * len], &hidden[2 * len..]];
-                gates::gru(run.pass.isa, r, z, n, hidden, previous, h);
-            }
+            let place = step * run.pass.batch * sums..(step + 1) * run.pass.batch * sums;
+            let previous = if step == 0 { io.zeros } else { &before[(step - 1) * run.state()..] };
+            let written = [&mut io.gates[place.clone()], &mut io.state[place], &mut h[..run.state()]];
+            run.step(Self::GATES, written, |own, [gates, hidden, h]| {
+                let previous = &previous[own];
+                elementwise::fill_rows(run.pass.isa, hidden, bias);
+                if step > 0 {
+                    run.add_product([sums, len], previous, weight, hidden);
+                }
+                let rows = gates.chunks_exact_mut(sums).zip(hidden.chunks_exact(sums));
+                let rows = rows.zip(previous.chunks_exact(len)).zip(h.chunks_exact_mut(len));
+                for (((gates, hidden), previous), h) in rows {
+                    let (r, rest) = gates.split_at_mut(len);
+                    let (z, n) = rest.split_at_mut(len);
+                    let hidden = [&hidden[..len], &hidden[len..2 * len], &hidden[2 * len..]];
+                    gates::gru(run.pass.isa, r, z, n, hidden, previous, h);
+                }
+            });
         }
     }
 
@@ -72,19 +72,23 @@ impl Recurrent for Gru {
                 (&h[start..start + run.state()], &mut before[start..])
             };
             let place = step * run.pass.batch * sums..(step + 1) * run.pass.batch * sums;
-            let hidden = &mut io.state[place.clone()];
-            let rows = io.gates[place].chunks_exact_mut(sums).zip(hidden.chunks_exact_mut(sums));
-            let rows = rows.zip(previous.chunks_exact(len)).zip(dh.chunks_exact(len));
-            for ((((gates, hidden), previous), dh), dprevious) in rows.zip(dprevious.chunks_exact_mut(len)) {
-                let (r, rest) = gates.split_at_mut(len);
-                let (z, n) = rest.split_at_mut(len);
-                let (hr, rest) = hidden.split_at_mut(len);
-                let (hz, hn) = rest.split_at_mut(len);
-                gates::gru_backward(run.pass.isa, r, z, n, hr, hz, hn, previous, dh, dprevious);
-            }
-            if step > 0 {
-                run.add_product([len, sums], hidden, weight, dprevious);
-            }
+            let written = [&mut io.gates[place.clone()], &mut io.state[place], dprevious];
+            run.step(Self::GATES, written, |own, [gates, hidden, dprevious]| {
+                let rows = gates.chunks_exact_mut(sums).zip(hidden.chunks_exact_mut(sums));
+                let rows = rows.zip(previous[own.clone()].chunks_exact(len)).zip(dh[own].chunks_exact(len));
+                for ((((gates, hidden), previous), dh), dprevious) in
+                    rows.zip(dprevious.chunks_exact_mut(len))
+                {
+                    let (r, rest) = gates.split_at_mut(len);
+                    let (z, n) = rest.split_at_mut(len);
+                    let (hr, rest) = hidden.split_at_mut(len);
+                    let (hz, hn) = rest.split_at_mut(len);
+                    gates::gru_backward(run.pass.isa, r, z, n, hr, hz, hn, previous, dh, dprevious);
+                }
+                if step > 0 {
+                    run.add_product([len, sums], hidden, weight, dprevious);
+                }
+            });
         }
     }
 

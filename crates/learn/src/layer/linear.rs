@@ -83,11 +83,11 @@ impl Layer for Linear {
         let dy = View::rows(io.dy, outputs);
         let (weight_gradient, bias_gradient) = io.gradient.split_at_mut(inputs * outputs);
         let x = View::transposed(io.x, inputs);
-        product(pass, inputs, outputs, pass.rows(), x, dy, weight_gradient, false);
+        product(pass, [inputs, outputs, pass.rows()], x, dy, weight_gradient);
         elementwise::sum_rows(isa, io.dy, bias_gradient);
         if let Some(dx) = io.dx {
             let weight = View::transposed(&params[..inputs * outputs], outputs);
-            product(pass, pass.rows(), inputs, outputs, View::rows(io.dy, outputs), weight, dx, false);
+            product(pass, [pass.rows(), inputs, outputs], View::rows(io.dy, outputs), weight, dx);
         }
     }
 }

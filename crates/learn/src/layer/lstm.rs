@@ -46,18 +46,22 @@ impl Recurrent for Lstm {
             let (h_before, h) = h.split_at_mut(start);
             let (c_before, c) = c.split_at_mut(start);
             let gates = &mut io.gates[step * run.pass.batch * sums..][..run.pass.batch * sums];
-            let previous = if step == 0 {
-                io.zeros
-            } else {
-                run.add_product([sums, len], &h_before[start - run.state()..], weight, gates);
-                &c_before[start - run.state()..]
-            };
-            let rows = gates.chunks_exact_mut(sums).zip(previous.chunks_exact(len));
-            let rows = rows.zip(c.chunks_exact_mut(len)).zip(tanh_c[start..].chunks_exact_mut(len));
-            for ((((gates, previous), c), tanh_c), h) in rows.zip(h.chunks_exact_mut(len)) {
-                let [i, f, g, o] = quarters(gates, len);
-                gates::lstm(run.pass.isa, i, f, g, o, previous, c, tanh_c, h);
-            }
+            let written =
+                [gates, &mut c[..run.state()], &mut tanh_c[start..][..run.state()], &mut h[..run.state()]];
+            run.step(Self::GATES, written, |own, [gates, c, tanh_c, h]| {
+                let previous = if step == 0 {
+                    io.zeros
+                } else {
+                    run.add_product([sums, len], &h_before[start - run.state() + own.start..], weight, gates);
+                    &c_before[start - run.state() + own.start..]
+                };
+                let rows = gates.chunks_exact_mut(sums).zip(previous.chunks_exact(len));
+                let rows = rows.zip(c.chunks_exact_mut(len)).zip(tanh_c.chunks_exact_mut(len));
+                for ((((gates, previous), c), tanh_c), h) in rows.zip(h.chunks_exact_mut(len)) {
+                    let [i, f, g, o] = quarters(gates, len);
+                    gates::lstm(run.pass.isa, i, f, g, o, previous, c, tanh_c, h);
+                }
+            });
         }
     }
 
@@ -69,15 +73,20 @@ impl Recurrent for Lstm {
             let (before, dh) = dh.split_at_mut(start);
             let gates = &mut io.gates[step * run.pass.batch * sums..][..run.pass.batch * sums];
             let previous = if step == 0 { io.zeros } else { &c[start - run.state()..start] };
-            let rows = gates.chunks_exact_mut(sums).zip(previous.chunks_exact(len));
-            let rows = rows.zip(tanh_c[start..].chunks_exact(len)).zip(dh.chunks_exact(len));
-            for ((((gates, previous), tanh_c), dh), dc) in rows.zip(carry.chunks_exact_mut(len)) {
-                let [i, f, g, o] = quarters(gates, len);
-                gates::lstm_backward(run.pass.isa, i, f, g, o, previous, tanh_c, dh, dc);
-            }
-            if step > 0 {
-                run.add_product([len, sums], gates, weight, &mut before[start - run.state()..]);
-            }
+            // Empty before the first step.
+            let before = &mut before[start.saturating_sub(run.state())..];
+            run.step(Self::GATES, [gates, carry, before], |own, [gates, carry, before]| {
+                let rows = gates.chunks_exact_mut(sums).zip(previous[own.clone()].chunks_exact(len));
+                let rows =
+                    rows.zip(tanh_c[start + own.start..].chunks_exact(len)).zip(dh[own].chunks_exact(len));
+                for ((((gates, previous), tanh_c), dh), dc) in rows.zip(carry.chunks_exact_mut(len)) {
+                    let [i, f, g, o] = quarters(gates, len);
+                    gates::lstm_backward(run.pass.isa, i, f, g, o, previous, tanh_c, dh, dc);
+                }
+                if step > 0 {
+                    run.add_product([len, sums], gates, weight, before);
+                }
+            });
         }
     }
 

@@ -59,7 +59,7 @@ pub struct Pass {
     pub batch: usize,
     /// Time steps of each sample; 1 unless they are sequences.
     pub steps: usize,
-    /// Threads that a layer may use, of the rayon pool that it is called on; at least 1. No bits depend on it.
+    /// Threads that a layer may use, its caller's included; at least 1. No bits depend on it.
     pub threads: usize,
     /// When training, the key of this batch's random numbers (each layer is handed its own); `None` when
     /// evaluating: no dropout, kept statistics instead of the batch's.

@@ -2,15 +2,16 @@
 //! depend on the step before. A cell adds its own steps.
 
 use super::count;
-use super::share::product;
+use super::share::{self, product};
 use super::{Backward, Forward, Layer, Pass, Role, TRANSCENDENTAL_FLOPS, Tensor};
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use hcddl_kernels::dropout::{drop_out, drop_out_in_place};
-use hcddl_kernels::{View, elementwise, transpose};
+use hcddl_kernels::{View, elementwise, gemm, transpose};
 use std::any::Any;
 use std::borrow::Cow;
 use std::fmt::Debug;
+use std::ops::Range;
 
 /// The sizes of a stack of recurrent layers.
 #[derive(Clone, Copy, Debug)]
@@ -45,9 +46,23 @@ impl Run {
         self.pass.batch > 1
     }
 
-    /// Adds a product `[batch, k] x [k, n]` to `c`, shared out if it is large.
+    /// One time step of a cell with so many gates: calls `f` with where some samples lie in a state, and with their rows of each
+    /// matrix `[batch, ...]`. A thread has the same samples in every step.
+    pub fn step<const N: usize>(
+        &self,
+        gates: usize,
+        matrices: [&mut [f32]; N],
+        f: impl Fn(Range<usize>, [&mut [f32]; N]) + Sync,
+    ) {
+        let work = 2.0 * self.state() as f64 * (gates * self.hidden) as f64;
+        share::rows(self.pass, (self.pass.batch, work), matrices, |own, matrices| {
+            f(own.start * self.hidden..own.end * self.hidden, matrices);
+        });
+    }
+
+    /// Adds a product `[samples, k] x [k, n]` to `c`.
     pub fn add_product(&self, [n, k]: [usize; 2], a: &[f32], b: View, c: &mut [f32]) {
-        product(self.pass, self.pass.batch, n, k, View::rows(a, k), b, c, true);
+        gemm(self.pass.isa, c.len() / n, n, k, View::rows(a, k), b, c, true);
     }
 }
 
@@ -261,8 +276,11 @@ impl<R: Recurrent> Layer for R {
             let inputs = sizes.inputs_of(layer);
             let x = View::rows(layer_input(&sizes, pass, layer, x, dropped), inputs);
             R::input_bias(bias_ih, bias_hh, &mut copy[..sums]);
-            elementwise::fill_rows(pass.isa, gates, &copy[..sums]);
-            product(pass, rows, sums, inputs, x, View::rows(weight_ih, sums), gates, true);
+            let (bias, weight) = (&copy[..sums], View::rows(weight_ih, sums));
+            share::rows(pass, (rows, 2.0 * gates.len() as f64 * inputs as f64), [gates], |own, [gates]| {
+                elementwise::fill_rows(pass.isa, gates, bias);
+                gemm(pass.isa, own.len(), sums, inputs, x.below(own.start), weight, gates, true);
+            });
             let plain = View::rows(weight_hh, sums);
             let weight = if run.packs() { plain.packed(pass.isa, hidden, sums, copy) } else { plain };
             R::forward(run, weight, bias_hh, Steps { gates, state, zeros }, h);
@@ -298,16 +316,16 @@ impl<R: Recurrent> Layer for R {
             let x = View::transposed(layer_input(&sizes, pass, layer, x, dropped), inputs);
             let hidden_side = R::hidden_side(gates, state);
             let (d_ih, d_hh, d_bias_ih, d_bias_hh) = tensors!(io.gradient, sizes, layer, split_at_mut);
-            product(pass, inputs, sums, rows, x, View::rows(gates, sums), d_ih, false);
+            product(pass, [inputs, sums, rows], x, View::rows(gates, sums), d_ih);
             // Before the first step h is 0: its rows have no part in this gradient.
             let (before, later) = (View::transposed(h, hidden), &hidden_side[pass.batch * sums..]);
-            product(pass, hidden, sums, rows - pass.batch, before, View::rows(later, sums), d_hh, false);
+            product(pass, [hidden, sums, rows - pass.batch], before, View::rows(later, sums), d_hh);
             elementwise::sum_rows(isa, gates, d_bias_ih);
             elementwise::sum_rows(isa, hidden_side, d_bias_hh);
             let dx = if layer == 0 { io.dx.as_deref_mut() } else { Some(&mut *io.dy) };
             let Some(dx) = dx else { continue };
             let weight_ih = View::transposed(weight_ih, sums);
-            product(pass, rows, inputs, sums, View::rows(gates, sums), weight_ih, dx, false);
+            product(pass, [rows, inputs, sums], View::rows(gates, sums), weight_ih, dx);
             if let Some(key) = sizes.key(pass, layer) {
                 drop_out_in_place(isa, key, sizes.dropout, dx);
             }

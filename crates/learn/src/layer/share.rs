@@ -2,23 +2,13 @@
 //! computed by one thread, in the order in which a single thread would.
 
 use super::{Activation, Backward, Forward, Layer, Pass};
+pub(super) use crate::team::each;
 use hcddl_kernels::{View, gemm};
 use std::ops::Range;
 
 /// Floating-point operations and values moved from which on work is shared out; handing over less takes longer than
-/// doing it. Tests share out everything.
-pub(super) const WORTH: f64 = if cfg!(test) { 0.0 } else { 1e6 };
-
-/// Calls `f` with each part, on threads of the current pool.
-pub(super) fn each<T: Send>(mut parts: impl Iterator<Item = T> + Send, f: impl Fn(T) + Sync) {
-    rayon::scope(|scope| {
-        let (own, f) = (parts.next(), &f);
-        for part in parts {
-            scope.spawn(move |_| f(part));
-        }
-        own.into_iter().for_each(f);
-    });
-}
+/// doing it. It is low, since a layer that is not shared out fetches the rows of all others from their caches. Tests share out everything.
+const WORTH: f64 = if cfg!(test) { 0.0 } else { 1e5 };
 
 /// Items of one thread's part of `len`; all of them if there is one thread.
 fn part(len: usize, pass: Pass) -> usize {
@@ -90,38 +80,46 @@ pub(super) fn backward(layer: &dyn Layer, pass: Pass, params: &[f32], io: Backwa
     each(parts, |(pass, io)| layer.backward(pass, params, io));
 }
 
-/// [`gemm()`], the rows of C shared out.
-#[allow(clippy::too_many_arguments)]
-pub(super) fn product(pass: Pass, m: usize, n: usize, k: usize, a: View, b: View, c: &mut [f32], add: bool) {
-    if !pays(pass, 2.0 * (m * n * k) as f64) {
-        return gemm(pass.isa, m, n, k, a, b, c, add);
+/// Calls `f` with some of so many rows and with these rows of each matrix; with all of them unless `work` is worth sharing out.
+pub(super) fn rows<const N: usize>(
+    pass: Pass,
+    (rows, work): (usize, f64),
+    mut matrices: [&mut [f32]; N],
+    f: impl Fn(Range<usize>, [&mut [f32]; N]) + Sync,
+) {
+    if rows < 2 || !pays(pass, work) {
+        return f(0..rows, matrices);
     }
-    let rows = part(m, pass);
-    let parts = c[..m * n].chunks_mut(rows * n).enumerate();
-    each(parts, |(i, c)| gemm(pass.isa, c.len() / n, n, k, a.below(i * rows), b, c, add));
+    let widths = matrices.each_ref().map(|matrix| matrix.len() / rows);
+    let parts = ranges(rows, pass).filter(|own| !own.is_empty()).map(|own| {
+        let parts = std::array::from_fn(|i| cut(&mut matrices[i], own.len() * widths[i]));
+        (own, parts)
+    });
+    each(parts, |(own, parts)| f(own, parts));
+}
+
+/// [`gemm()`] into `c`, whose rows are shared out.
+pub(super) fn product(pass: Pass, [m, n, k]: [usize; 3], a: View, b: View, c: &mut [f32]) {
+    rows(pass, (m, 2.0 * m as f64 * (n * k) as f64), [&mut c[..m * n]], |own, [c]| {
+        gemm(pass.isa, own.len(), n, k, a.below(own.start), b, c, false);
+    });
 }
 
 /// Calls `f` with parts of vectors of one length, and where they lie in these. A part stays in the first cache.
 pub(super) fn elements<const N: usize>(
     pass: Pass,
-    mut vectors: [&mut [f32]; N],
+    vectors: [&mut [f32]; N],
     f: impl Fn(Range<usize>, [&mut [f32]; N]) + Sync,
 ) {
     const PART: usize = 2048;
     let len = vectors[0].len();
-    let in_parts = |(range, mut vectors): (Range<usize>, [&mut [f32]; N])| {
-        for start in range.clone().step_by(PART) {
-            let len = PART.min(range.end - start);
+    // About four values are moved for each.
+    rows(pass, (len, 4.0 * len as f64), vectors, |own, mut vectors| {
+        for start in own.clone().step_by(PART) {
+            let len = PART.min(own.end - start);
             f(start..start + len, vectors.each_mut().map(|vector| cut(vector, len)));
         }
-    };
-    // About four values are moved for each.
-    if !pays(pass, 4.0 * len as f64) {
-        return in_parts((0..len, vectors));
-    }
-    let own =
-        |range: Range<usize>| (range.clone(), vectors.each_mut().map(|vector| cut(vector, range.len())));
-    each(ranges(len, pass).map(own), in_parts);
+    });
 }
 
 /// [`Activation::backward`], shared out.

@@ -101,6 +101,10 @@ impl LocalOptimizer for Adam {
         self.persistent
     }
 
+    fn is_elementwise(&self) -> bool {
+        true
+    }
+
     fn step(&self, step: Step<'_>) {
         let (decay, penalty) =
             if self.is_decoupled { (self.weight_decay, 0.0) } else { (0.0, self.weight_decay) };

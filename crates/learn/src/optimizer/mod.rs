@@ -3,10 +3,14 @@
 mod adam;
 mod sgd;
 
+use crate::team;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::{Build, OptionError, Pluggable, Row, Table};
 use hcddl_kernels::Isa;
 use std::sync::Arc;
+
+/// Parameters above which a step is shared out. Tests share out everything.
+const SHARED_FROM: usize = if cfg!(test) { 0 } else { team::OWN_CACHE };
 
 /// Moves parameters against gradients, one step at a time.
 pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
@@ -23,6 +27,10 @@ pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
     fn reach(&self, number: u64) -> f64 {
         let _ = number;
         1.0
+    }
+    /// Whether each parameter moves by itself, so that threads may each take some.
+    fn is_elementwise(&self) -> bool {
+        false
     }
     /// One step.
     fn step(&self, step: Step<'_>);
@@ -68,6 +76,25 @@ pub struct Step<'a> {
     pub start: &'a [f32],
     /// The first [`LocalOptimizer::moments`] are as long as `x`, the others empty; zeros before the first step.
     pub moments: [&'a mut [f32]; 2],
+}
+
+impl Step<'_> {
+    /// Takes this step, on so many threads if it has more parameters than a core's own cache holds. No bits depend on that.
+    pub fn take(self, optimizer: &dyn LocalOptimizer, threads: usize) {
+        if threads < 2 || !optimizer.is_elementwise() || self.x.len() <= SHARED_FROM {
+            return optimizer.step(self);
+        }
+        let Self { isa, lr, number, proximal, x, gradient, start, moments } = self;
+        let len = x.len().div_ceil(threads);
+        let mut moments = moments.map(|moment| moment.chunks_mut(len));
+        let parts = x.chunks_mut(len).zip(gradient.chunks(len)).zip(start.chunks(len)).map(
+            |((x, gradient), start)| {
+                let moments = moments.each_mut().map(|parts| parts.next().unwrap_or_default());
+                Step { isa, lr, number, proximal, x, gradient, start, moments }
+            },
+        );
+        team::each(parts, |step| optimizer.step(step));
+    }
 }
 
 /// Makes a local optimiser from its options.

@@ -75,6 +75,10 @@ impl LocalOptimizer for Sgd {
         (1.0 - math::pow(self.momentum, terms as f64)) / (1.0 - self.momentum)
     }
 
+    fn is_elementwise(&self) -> bool {
+        true
+    }
+
     fn step(&self, step: Step<'_>) {
         let Step { isa, x, gradient, start, proximal, moments: [velocity, _], .. } = step;
         let (lr, decay, momentum) = (step.lr as f32, self.weight_decay as f32, self.momentum as f32);

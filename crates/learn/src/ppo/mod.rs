@@ -213,7 +213,7 @@ impl Learner for Ppo {
         };
         let mut work = Workspace::default();
         let (params_len, epoch) = (self.params_len(), self.options.updates);
-        let site = Site { isa: work.isa, params_len, statistics: &[], epoch };
+        let site = Site { isa: work.isa, params_len, statistics: &[], epoch, threads: 1 };
         let reuse = if job.output == UpdateKind::Gradient { 1 } else { self.options.updates };
         let mut experience = Experience::default();
         run(site, job, &self.rule, &mut Buffers::default(), go_on, |at, cursor, out| {
