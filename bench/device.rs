@@ -2,7 +2,7 @@
 //!
 //! Measures this machine as `hcddl profile --device` does, then a step of plain SGD of each model of the table on one thread
 //! with batches of 1, 8, 32 and 128, and prints what the table predicts. Options, after `--`: `--models a,b` (only these),
-//! `--seconds 0.4` (for each step). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
+//! `--seconds 0.4` (for each step, in each of three passes). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
 
 use hcddl::learn::calibrate::{self, Timer, check};
 use hcddl::learn::kernels::Isa;
@@ -10,8 +10,8 @@ use std::time::Duration;
 
 /// That of the program.
 #[cfg(target_pointer_width = "64")]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+#[path = "../src/allocator.rs"]
+mod allocator;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (mut models, mut seconds): (Option<Vec<String>>, f64) = (None, 0.4);
@@ -30,19 +30,25 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (gflops, memory) = (found.flops_per_second / 1e9, found.memory_bytes_per_second / 1e9);
     println!("{}: {gflops:.1} Gflop/s, memory {memory:.1} GB/s", Isa::best().name());
     println!("{:>12} {:>6} {:>12} {:>12} {:>8}", "model", "batch", "predicted us", "measured us", "error");
+    let mut cases = check::cases();
+    cases.retain(|case| models.as_ref().is_none_or(|models| models.iter().any(|name| name == case.model)));
+    let steps: Vec<_> = cases.iter().flat_map(|case| check::BATCHES.map(|batch| (case, batch))).collect();
+    // As for the table, the median of passes that lie apart in time.
+    let mut pass = || -> Vec<f64> {
+        steps
+            .iter()
+            .map(|(case, batch)| case.measured(&mut timer, *batch, Duration::from_secs_f64(seconds)))
+            .collect()
+    };
+    let passes = [pass(), pass(), pass()];
     let mut errors = Vec::new();
-    for case in check::cases() {
-        if models.as_ref().is_some_and(|models| !models.iter().any(|name| name == case.model)) {
-            continue;
-        }
-        for batch in check::BATCHES {
-            let predicted = found.seconds(&case.operations(batch));
-            let measured = case.measured(&mut timer, batch, Duration::from_secs_f64(seconds));
-            let error = 100.0 * (predicted / measured - 1.0);
-            errors.push(error.abs());
-            let (predicted, measured) = (predicted * 1e6, measured * 1e6);
-            println!("{:>12} {batch:>6} {predicted:>12.1} {measured:>12.1} {error:>+6.1} %", case.model);
-        }
+    for (i, (case, batch)) in steps.iter().enumerate() {
+        let mut measured = passes.each_ref().map(|pass| pass[i]);
+        measured.sort_by(f64::total_cmp);
+        let (predicted, measured) = (found.seconds(&case.operations(*batch)) * 1e6, measured[1] * 1e6);
+        let error = 100.0 * (predicted / measured - 1.0);
+        errors.push(error.abs());
+        println!("{:>12} {batch:>6} {predicted:>12.1} {measured:>12.1} {error:>+6.1} %", case.model);
     }
     errors.sort_by(f64::total_cmp);
     if let Some(worst) = errors.last() {

@@ -17,8 +17,7 @@ use std::sync::Arc;
 
 type Call = Box<dyn FnMut()>;
 
-/// Memory as layers have it: 16 bytes after the start of a line of the cache, where an allocator puts large vectors. Most
-/// loads then touch two lines; which ones do must not be a matter of chance here.
+/// Memory as layers have it: from the start of a line of the cache. Whether loads touch two lines must not be a matter of chance here.
 struct Values {
     all: Vec<f32>,
     start: usize,
@@ -29,7 +28,7 @@ impl Values {
     fn new(len: usize, value: impl Fn(usize) -> f32) -> Self {
         let mut all = vec![0f32; len + 32];
         let at = all.as_ptr().addr() / 4 % 16;
-        let start = (16 + 4 - at) % 16;
+        let start = (16 - at) % 16;
         all[start..start + len].iter_mut().enumerate().for_each(|(i, to)| *to = value(i));
         Self { all, start, len }
     }

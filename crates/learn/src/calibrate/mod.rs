@@ -1,7 +1,7 @@
 //! Efficiencies of our kernels on this machine, measured: the table that devices' times are predicted from.
 //!
-//! Whole steps of some networks tell what the sum of kernels leaves out (`context`). Each kind of kernel is called over a grid of sizes with its data at hand, as often as a sample of tens of
-//! microseconds needs, for a few milliseconds; all of them take a minute and a half on a PC.
+//! Each kind of kernel is called over a grid of sizes with its data at hand, for a millisecond or two in each of three passes; all of them
+//! take under two minutes on a PC. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
 
 mod calls;
 pub mod check;
@@ -21,7 +21,7 @@ pub use timer::Timer;
 /// What was found.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// Floating-point operations per second of the fastest matrix product, on one thread.
+    /// Floating-point operations per second of the fastest matrix products, on one thread.
     pub flops_per_second: f64,
     /// Bytes per second that one thread copies within a set too large for any cache.
     pub memory_bytes_per_second: f64,
@@ -59,21 +59,29 @@ pub fn speedup(threads: usize) -> f64 {
     (together / alone).clamp(1.0, threads as f64)
 }
 
-/// Time of a point, unless its samples take longer.
-const POINT: Duration = Duration::from_millis(4);
+/// Passes over all points. A neighbour disturbs for seconds, so the median of passes tells more than as many samples in a row.
+const PASSES: usize = 3;
+/// Time of a point in a pass, unless its samples take longer.
+const POINT: Duration = Duration::from_millis(1);
+/// Seconds of a call that is measured in the first pass only.
+const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
 const LARGEST: f64 = 7e8;
 
 /// Measures; `each` hears what is about to be measured.
 pub fn measure(timer: &mut Timer, mut each: impl FnMut(Kind)) -> Found {
     let isa = Isa::best();
-    let mut rates = BTreeMap::new();
-    for kind in Kind::ALL {
-        each(kind);
-        rates.insert(kind, of_kind(timer, isa, kind));
+    let mut passes: BTreeMap<Kind, Vec<Grid>> = BTreeMap::new();
+    for kind in (0..PASSES).flat_map(|_| Kind::ALL) {
+        let own = passes.entry(kind).or_default();
+        if own.is_empty() {
+            each(kind);
+        }
+        own.push(of_kind(timer, isa, kind, own.first()));
     }
-    let products = rates.get(&Kind::Product).map(|grid| grid.efficiency.iter().copied());
-    let flops_per_second = products.into_iter().flatten().fold(0.0, f64::max);
+    let rates: BTreeMap<Kind, Grid> =
+        passes.into_iter().map(|(kind, passes)| (kind, median(&passes))).collect();
+    let flops_per_second = peak(&rates[&Kind::Product].efficiency);
     let reach = reach(timer);
     let memory_bytes_per_second = reach.last().map_or(1.0, |last| last.1);
     let kinds = rates.into_iter().map(|(kind, grid)| {
@@ -95,8 +103,25 @@ fn rounded(value: f64) -> f64 {
     format!("{value:.2e}").parse().expect("a number that was just written")
 }
 
+/// The fastest of these rates but for a hundredth: among so many, one is too high because only the looks around it were disturbed.
+fn peak(rates: &[f64]) -> f64 {
+    let mut rates = rates.to_vec();
+    rates.sort_by(f64::total_cmp);
+    rates[(rates.len() - 1) * 99 / 100]
+}
+
+/// Point by point.
+fn median(passes: &[Grid]) -> Grid {
+    let at = |point: usize| {
+        let mut rates: Vec<f64> = passes.iter().map(|grid| grid.efficiency[point]).collect();
+        rates.sort_by(f64::total_cmp);
+        rates[rates.len() / 2]
+    };
+    Grid { axes: passes[0].axes.clone(), efficiency: (0..passes[0].efficiency.len()).map(at).collect() }
+}
+
 /// Rates of a kind over its grid, in operations per second.
-fn of_kind(timer: &mut Timer, isa: Isa, kind: Kind) -> Grid {
+fn of_kind(timer: &mut Timer, isa: Isa, kind: Kind, first: Option<&Grid>) -> Grid {
     let axes: Vec<Vec<u32>> = grids::axes(kind).iter().map(|axis| axis.to_vec()).collect();
     let points: usize = axes.iter().map(Vec::len).product();
     let mut efficiency: Vec<f64> = Vec::with_capacity(points);
@@ -112,8 +137,9 @@ fn of_kind(timer: &mut Timer, isa: Isa, kind: Kind) -> Grid {
             (rest, stride) = (rest / axis.len(), stride * axis.len());
         }
         let flops = kind.flops(size);
-        let rate = match before {
-            Some((neighbour, _)) if flops > LARGEST => efficiency[neighbour],
+        let rate = match (before, first.map(|grid| grid.efficiency[point])) {
+            (_, Some(rate)) if flops / rate > LONG => rate,
+            (Some((neighbour, _)), _) if flops > LARGEST => efficiency[neighbour],
             _ => flops / timer.seconds(calls::of(isa, kind, size.map(|side| side as usize)), POINT),
         };
         efficiency.push(rate);
@@ -130,4 +156,17 @@ fn reach(timer: &mut Timer) -> Vec<(f64, f64)> {
         (bytes as f64, bytes as f64 / 2.0 / timer.seconds(call, Duration::from_millis(30)))
     };
     sizes.map(&mut of).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_disturbed_measurement_decides_neither_a_point_nor_the_peak() {
+        let pass = |efficiency: [f64; 2]| Grid { axes: vec![vec![1, 2]], efficiency: efficiency.into() };
+        assert_eq!(median(&[pass([5.0, 90.0]), pass([1.0, 8.0]), pass([6.0, 7.0])]), pass([5.0, 8.0]));
+        let rates: Vec<f64> = [180.0].into_iter().chain((0..500).map(|i| f64::from(i.min(120)))).collect();
+        assert_eq!(peak(&rates), 120.0);
+    }
 }
