@@ -2,7 +2,9 @@
 
 use super::csv::Csv;
 use hcddl_core::error::UserError;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 /// All commits of a run, in the order in which they happened.
@@ -60,6 +62,15 @@ impl PartialEq for Commit<'_> {
     }
 }
 
+/// How many lines a file has.
+fn lines(path: &Path) -> std::io::Result<usize> {
+    let (mut file, mut lines) = (BufReader::new(File::open(path)?), 0);
+    while file.skip_until(b'\n')? > 0 {
+        lines += 1;
+    }
+    Ok(lines)
+}
+
 impl Commits {
     /// Reads the file.
     ///
@@ -67,9 +78,11 @@ impl Commits {
     /// [`UserError`] when it is missing or damaged.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
+        // Vectors that grow leave as much again behind, which the allocator keeps for a while. Whatever fails here, reading will tell.
+        let lines = lines(path).unwrap_or(0);
+        let _ = (commits.rows.try_reserve_exact(lines), commits.contributors.try_reserve_exact(lines));
         let mut numbers: HashMap<String, u32> = HashMap::new();
         Csv::each(path, next_step, |csv| commits.push(csv, &mut numbers))?;
-        commits.rows.shrink_to_fit();
         Ok(commits)
     }
 
@@ -137,9 +150,9 @@ impl Commits {
     /// The node whose commits count: the one that commits last without contributing to another one's commit.
     #[must_use]
     pub fn root(&self) -> Option<&str> {
-        let contributors: BTreeSet<u32> = self.contributors.iter().map(|(name, _)| *name).collect();
-        let root =
-            self.rows.iter().rev().find(|row| !contributors.contains(&row.node)).or(self.rows.last())?;
+        let mut contributes = vec![false; self.names.len()];
+        self.contributors.iter().for_each(|(name, _)| contributes[*name as usize] = true);
+        let root = self.rows.iter().rev().find(|row| !contributes[row.node as usize]).or(self.rows.last())?;
         Some(&self.names[root.node as usize])
     }
 }
