@@ -101,8 +101,9 @@ fn weak_network(plan: &Plan) -> Vec<String> {
                 .to_owned(),
         ),
         Contention::Tcp(_) => weak.push(
-            "TCP is simulated by rounds of its windows, not by packets: see the errors in docs/fidelity.md; queues are \
-             first in, first out (no fq_codel)"
+            "TCP is simulated by rounds of its windows, not by packets, and queues are first in, first out (no fq_codel). Where \
+             several asynchronous workers keep a line busy, time per commit can be off by a half (docs/fidelity.md): check it with \
+             `contention: {name: tcp, resolution: packets}`"
                 .to_owned(),
         ),
         Contention::FairShare { unfairness } => {
