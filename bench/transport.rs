@@ -21,8 +21,8 @@ const MIB: f64 = 1_048_576.0;
 
 /// That of the program.
 #[cfg(target_pointer_width = "64")]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+#[path = "../src/allocator.rs"]
+mod allocator;
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

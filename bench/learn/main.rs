@@ -54,8 +54,8 @@ fn arguments() -> Result<Arguments, Box<dyn std::error::Error>> {
 
 /// That of the program.
 #[cfg(target_pointer_width = "64")]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+#[path = "../../src/allocator.rs"]
+mod allocator;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments = arguments()?;

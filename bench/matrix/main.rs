@@ -16,8 +16,8 @@ const CHILD: &str = "--child";
 
 /// That of the program.
 #[cfg(target_pointer_width = "64")]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+#[path = "../../src/allocator.rs"]
+mod allocator;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

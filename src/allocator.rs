@@ -1,0 +1,23 @@
+//! The program's allocator, on 64-bit machines. Large runs touch their memory in no order and gain much from mimalloc's huge pages; the
+//! allocator of musl, which the static program would have, takes one lock for all threads.
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Makes the first arena one of small pages, which is all that a small run needs: huge ones are resident as a whole. It has to happen
+/// before `main`, since the runtime allocates already.
+#[cfg(target_os = "linux")]
+#[used]
+#[unsafe(link_section = ".init_array")]
+static START_SMALL: extern "C" fn() = {
+    const BYTES: usize = 32 << 20;
+    // SAFETY: as declared in mimalloc.h; no argument can make it unsound.
+    unsafe extern "C" {
+        safe fn mi_reserve_os_memory(size: usize, commit: bool, allow_large: bool) -> std::ffi::c_int;
+    }
+    extern "C" fn reserve() {
+        // If it fails the allocator reserves what it needs by itself.
+        mi_reserve_os_memory(BYTES, true, false);
+    }
+    reserve
+};
