@@ -1,7 +1,7 @@
 //! The same scenario and seeds give the same trace and the same weights: over runs, threads, runners, processes
 //! and build profiles. Another interleaving moves events and nothing else.
 
-use crate::common::{Case, digests, direct, file, scenario, scenarios};
+use crate::common::{Case, digests, direct, file, inline, scenario, scenarios};
 use hcddl::domain::NodeId;
 use hcddl::domain::digest::of_values;
 use hcddl::measure::outcome::{RunnerKind, SimOptions};
@@ -208,4 +208,17 @@ fn digests_of_the_models_before_have_not_moved() {
         };
         [&["network.contention=fair_share"], devices].concat()
     });
+}
+
+/// From 4,096 nodes on the simulator looks ahead in its queues. The digest is that of a program that did not.
+#[test]
+fn looking_ahead_in_a_large_run_changes_nothing() {
+    let large = inline(
+        "timing_only: true\ntopology: {name: tree, fanout: [42, 100]}\nmodel: softmax\ntraining: {rounds: 2}\n\
+         tiers:\n  global: {policy: fedavg}\n  \
+           local: {policy: fedavg, compression: {up: {name: dgt, share: 0.5, block: 64, rest: background}}}\n\
+         network: {lan: {rate: 100mbit, latency: 1ms, loss: 0.01}}\ndevices: {heterogeneity: lognormal(0.3)}\n\
+         faults: {detection: 20ms, events: [{at: 10ms, crash: worker7}, {at: 90ms, restart: worker7}]}\n",
+    );
+    assert_eq!(digests(&large.repeats(1)).0, "cdfc1fd9005725cae2fa26459686b9a4");
 }

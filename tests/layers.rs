@@ -13,6 +13,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
         "crates/kernels",
         &[
             "isa",
+            "cache",
             "math",
             "lanes",
             "reduce",
@@ -100,8 +101,8 @@ const LAYERS: [(&str, &[&str]); 9] = [
     (".", &["fetch", "cli"]),
 ];
 
-/// Under no rule: the crate itself, the program, the fuzz targets' entrances.
-const OUTSIDE: [&str; 3] = ["lib", "main", "fuzzing"];
+/// Under no rule: the crate itself, the program and its allocator, the fuzz targets' entrances.
+const OUTSIDE: [&str; 4] = ["lib", "main", "allocator", "fuzzing"];
 
 fn sources(dir: &Path, all: &mut Vec<PathBuf>) {
     let mut entries: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();

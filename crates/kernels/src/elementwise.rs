@@ -1,6 +1,7 @@
 //! Loops over slices: activations, bias, sums of columns, the optimiser's arithmetic.
 
-use super::{math, multiversion};
+use super::{Isa, math, multiversion};
+use std::mem::MaybeUninit;
 
 /// A mask that keeps a value as it is. The compiler must not know that: of a choice between a value and 0 it makes masked
 /// stores, which take AMD's processors some twenty cycles each.
@@ -12,12 +13,21 @@ fn all_bits() -> u32 {
 /// Fills a vector with a copy of other values. The C library copies 4 KiB and more by `rep movsb`, which on AMD's Zen 3 is twenty times
 /// slower wherever the target lies at 16 modulo 64, as long vectors from glibc's `malloc` do: 2 GB/s in place of 50.
 pub fn replace(to: &mut Vec<f32>, from: &[f32]) {
-    let keep = all_bits();
     to.clear();
-    to.extend(from.iter().map(|value| f32::from_bits(value.to_bits() & keep)));
+    to.reserve(from.len());
+    write(Isa::best(), to.spare_capacity_mut(), from);
+    // SAFETY: so many values were just written.
+    unsafe { to.set_len(from.len()) };
 }
 
 multiversion! {
+    fn write(to: &mut [MaybeUninit<f32>], from: &[f32]) {
+        let keep = all_bits();
+        for (to, from) in to.iter_mut().zip(from) {
+            to.write(f32::from_bits(from.to_bits() & keep));
+        }
+    }
+
     /// y = tanh(y).
     pub fn tanh(y: &mut [f32]) {
         for y in y {
@@ -117,12 +127,18 @@ multiversion! {
     /// The sum of squares in f64: sixteen lanes, then a fixed tree.
     pub fn sum_squares(values: &[f32]) -> f64 {
         let mut lanes = [0f64; 16];
-        for chunk in values.chunks(16) {
-            for (lane, v) in lanes.iter_mut().zip(chunk) {
-                let v = f64::from(*v);
-                *lane = v.mul_add(v, *lane);
+        // Whole chunks alone, so that the lanes stay in registers; zeros change no sum.
+        let ((chunks, rest), mut last) = (values.as_chunks::<16>(), [0.0; 16]);
+        last[..rest.len()].copy_from_slice(rest);
+        let mut add = |chunk: &[f32; 16]| {
+            for l in 0..16 {
+                lanes[l] = f64::from(chunk[l]).mul_add(f64::from(chunk[l]), lanes[l]);
             }
+        };
+        for chunk in chunks {
+            add(chunk);
         }
+        add(&last);
         for half in [8, 4, 2, 1] {
             for i in 0..half {
                 lanes[i] += lanes[i + half];

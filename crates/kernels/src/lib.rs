@@ -4,6 +4,7 @@
 //! a multiply-add is always fused (one rounding); exp, ln, tanh, sin and cos are our own, made of +, -, *, / and
 //! fused multiply-adds, all of which IEEE 754 rounds the same everywhere.
 
+pub mod cache;
 pub mod dropout;
 pub mod elementwise;
 pub mod fold;

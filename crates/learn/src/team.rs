@@ -3,6 +3,7 @@
 //! A step hands work over hundreds of times, a few microseconds apart. The workers of a general pool go to sleep in between, and any
 //! of them may take any part; here they stay awake for a moment, and part i goes to helper i, whose cache has those rows already.
 
+use hcddl_core::device::efficiency::LARGE_STEP;
 use hcddl_core::domain::work::Cost;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -18,22 +19,19 @@ pub(crate) const OWN_CACHE: usize = 1 << 18;
 const CROSSING: f64 = 25.0;
 /// Crossings of each parameter in a step: it and its gradient go there, and back.
 const CROSSINGS: f64 = 4.0;
-/// Operations that a core could do while a team meets for all layers of a step and exchanges their activations; fitted to the models
-/// of `bench/learn`.
-const MEETINGS: f64 = 5e6;
 /// How long a thread waits awake.
 const AWAKE: Duration = Duration::from_millis(1);
 /// Looks before a waiting thread lets others have its core.
 const SPINS: u32 = 200;
 
-/// Threads for steps of this cost: all that are offered if each is spared more than working together costs, else one.
+/// Threads for steps of this cost: all that are offered if a step is large, as simulated devices assume too, and each thread is spared
+/// more than it costs to pass the parameters around; else one.
 #[must_use]
 pub fn size(cost: &Cost, offered: usize) -> usize {
-    let flops = 3.0 * cost.forward_flops * cost.batch as f64;
+    let (flops, offered) = (3.0 * cost.forward_flops * cost.batch as f64, offered.max(1));
     // More parameters come from a shared cache or from memory, also to a thread alone.
-    let price = MEETINGS + CROSSINGS * CROSSING * cost.params.min(OWN_CACHE) as f64;
-    let offered = offered.max(1);
-    if flops - flops / offered as f64 > price { offered } else { 1 }
+    let price = CROSSINGS * CROSSING * cost.params.min(OWN_CACHE) as f64;
+    if flops >= LARGE_STEP && flops - flops / offered as f64 > price { offered } else { 1 }
 }
 
 /// What the parts of one call of [`each`] have in common.

@@ -2,6 +2,7 @@
 //! comparison, and 10,000 children fit into the cache; a tree of them would not.
 
 use super::NodeId;
+use super::cache::prefetch;
 use serde::{Deserialize, Serialize};
 use std::ops::Index;
 
@@ -31,6 +32,12 @@ impl<T> ByNode<T> {
     #[must_use]
     pub fn place(&self, node: NodeId) -> Option<usize> {
         self.find(node).ok()
+    }
+
+    /// Asks for the memory that is read to find the node at a place.
+    pub fn prefetch(&self, place: usize) {
+        self.0.first().map(|first| &first.0).into_iter().for_each(prefetch);
+        self.0.get(place).into_iter().for_each(prefetch);
     }
 
     /// All nodes and their values by their places.

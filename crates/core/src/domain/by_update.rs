@@ -2,6 +2,7 @@
 //! next round uses the same memory again; a tree would allocate and rebalance for every few updates.
 
 use super::UpdateId;
+use super::cache::{prefetch, prefetch_with_next};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ops::Index;
@@ -66,6 +67,12 @@ impl<T> ByUpdate<T> {
     /// All values, oldest first.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &T> {
         self.iter().map(|(_, value)| value)
+    }
+
+    /// Asks for the memory that is read to add an update and to find it.
+    pub fn prefetch(&self) {
+        self.places.front().into_iter().for_each(|front| prefetch(&front.0));
+        self.places.back().into_iter().for_each(prefetch_with_next);
     }
 
     /// Adds the newest update.

@@ -29,6 +29,7 @@ pub use by_node::ByNode;
 pub use by_update::ByUpdate;
 pub use choice::{Choice, OptionError};
 pub use digest::Digest;
+pub use hcddl_kernels::cache;
 pub use id::{Era, HostId, JobId, NodeId, Token, UpdateId, Version};
 pub use message::{Body, Coded, Data, Detail, Head, Kind, Lane, Message, Progress, Task};
 pub use name::NodeName;

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// Keys that are sorted at a time: inserting among so many moves a few lines of the cache.
 const SORTED: usize = 32;
+/// See [`Queue::sort_ahead`].
+const AHEAD: usize = 12;
 
 /// Distinct keys, the least first. `push` and `pop` take O(log n) on average.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,10 +44,19 @@ impl<K: Copy + Ord> Queue<K> {
         self.next.last().copied()
     }
 
-    /// Some of the least keys, in no stated order.
+    /// Sorts enough keys for [`Queue::ahead`] to see more than twelve, or all.
+    #[inline]
+    pub fn sort_ahead(&mut self) {
+        while self.next.len() <= AHEAD && !self.later.is_empty() {
+            self.sort_next();
+        }
+    }
+
+    /// The key that has so many before it, if it is sorted.
+    #[inline]
     #[must_use]
-    pub fn soon(&self) -> &[K] {
-        &self.next
+    pub fn ahead(&self, before: usize) -> Option<K> {
+        self.next.iter().nth_back(before).copied()
     }
 
     /// Adds a key.
@@ -88,7 +99,9 @@ impl<K: Copy + Ord> Queue<K> {
             self.later.push((bound, std::mem::replace(&mut keys, lower)));
         }
         keys.sort_unstable_by(|a, b| b.cmp(a));
+        let sorted = self.next.len();
         self.next.append(&mut keys);
+        self.next.rotate_left(sorted);
     }
 }
 
@@ -130,6 +143,10 @@ mod tests {
                     set.insert((time, i));
                 } else {
                     assert_eq!(queue.pop(), set.pop_first(), "seed {seed}, step {i}");
+                }
+                if seed >= 8 {
+                    queue.sort_ahead();
+                    assert_eq!(queue.ahead(AHEAD), set.iter().nth(AHEAD).copied(), "seed {seed}, step {i}");
                 }
                 if i == 4000 {
                     queue.retain(|key| key.1 % 3 > 0);

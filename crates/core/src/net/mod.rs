@@ -22,6 +22,12 @@ pub use tcp::{Bottleneck, Congestion, Resolution, TcpSettings};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct FlowId(pub u64);
 
+impl From<FlowId> for u64 {
+    fn from(id: FlowId) -> Self {
+        id.0
+    }
+}
+
 /// A constraint inside a [`Fabric`]: a host's uplink or downlink, a WiFi medium, a shared WAN segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct PortId(pub u32);
@@ -113,6 +119,10 @@ pub trait Fabric: Send {
     /// what this works in, so a caller that has an event of its own at `horizon` asks like this.
     fn next_before(&mut self, horizon: Time) -> Option<(Time, FlowId)> {
         self.next().filter(|(at, _)| *at < horizon)
+    }
+    /// A flow that is likely to complete after the announced one, and its [`Way::connection`]: what a caller may prefetch for.
+    fn likely_next(&self) -> Option<(FlowId, u64)> {
+        None
     }
     /// How long a few bytes wait at a constraint, behind what is there already.
     fn wait(&self, _now: Time, _port: PortId) -> Span {

@@ -33,6 +33,8 @@ pub trait Node: Send {
     fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects);
     /// Everything the node knows, so that a checkpoint or a restart can build it again.
     fn save(&self) -> NodeState;
+    /// A hint that a message of this node will come soon, for nodes that keep much in other places of memory.
+    fn prefetch(&self, _from: NodeId) {}
 }
 
 /// Names the jobs of a node, one after the other.

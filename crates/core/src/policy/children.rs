@@ -77,6 +77,11 @@ pub struct Children {
 }
 
 impl Children {
+    /// See [`ByNode::prefetch`].
+    pub(crate) fn prefetch(&self, place: usize) {
+        self.all.prefetch(place);
+    }
+
     /// How many are alive.
     #[must_use]
     pub fn living_count(&self) -> usize {

@@ -4,22 +4,13 @@
 #![allow(clippy::needless_range_loop)]
 
 use super::Block;
+use crate::cache::prefetch_line;
 use crate::lanes::{LANES, Lanes};
 
 /// Columns of a result that is fetched ahead of its tiles. Such are the planes of a convolution, which often no cache holds.
 const LONG_ROW: usize = 256;
 /// By how many panels.
 const AHEAD: usize = 2;
-
-/// Asks for a line of the second cache; any address will do. Only on x86-64, where the gain was measured.
-#[inline(always)]
-fn prefetch(_at: *const f32) {
-    // SAFETY: nothing is read, and every x86-64 processor has the instruction.
-    #[cfg(target_arch = "x86_64")]
-    unsafe {
-        std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T1 }>(_at.cast());
-    }
-}
 
 /// Rows of the next tile when this many are left.
 #[inline(always)]
@@ -72,7 +63,7 @@ pub(super) unsafe fn tiles<L: Lanes, const R: usize, const V: usize, const SCATT
             if panels.c_stride >= LONG_ROW {
                 for r in 0..R {
                     let ahead = c.wrapping_add(r * panels.c_stride + (panel + AHEAD) * V * LANES);
-                    (0..V).for_each(|v| prefetch(ahead.wrapping_add(v * LANES)));
+                    (0..V).for_each(|v| prefetch_line(ahead.wrapping_add(v * LANES)));
                 }
             }
             let sums = sums::<L, R, V, SCATTERED>(panels, a, b.add(panel * b_step));

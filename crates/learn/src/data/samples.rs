@@ -2,6 +2,7 @@
 
 use super::{Places, Scale};
 use crate::batch::{Batch, IGNORE};
+use hcddl_kernels::cache::prefetch;
 use hcddl_kernels::{Isa, elementwise};
 use serde::{Deserialize, Serialize};
 
@@ -240,6 +241,8 @@ impl Samples {
     /// # Panics
     /// If an index is out of range.
     pub fn gather(&self, isa: Isa, indexes: impl ExactSizeIterator<Item = usize> + Clone, to: &mut Batch) {
+        // They lie anywhere: asked for together, they come together.
+        indexes.clone().for_each(|index| self.prefetch(self.rows(index).start));
         to.samples = indexes.len();
         to.steps = match &self.starts {
             Some(_) => indexes.clone().map(|i| self.steps(i)).max().unwrap_or(1),
@@ -278,6 +281,16 @@ impl Samples {
                         .copy_from_slice(&values[row * len..(row + 1) * len]),
                 }
             }
+        }
+    }
+
+    /// Asks for the beginning of a row; the processor foresees the rest.
+    fn prefetch(&self, row: usize) {
+        let range = |most: usize| row * self.row_len..row * self.row_len + self.row_len.min(most);
+        match &self.features {
+            Features::Floats(values) => values.get(range(64)).into_iter().for_each(prefetch),
+            Features::Bytes { pixels, .. } => pixels.get(range(256)).into_iter().for_each(prefetch),
+            Features::Tokens(_) => {}
         }
     }
 

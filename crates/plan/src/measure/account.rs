@@ -4,6 +4,7 @@ use super::joules::{Joules, Machine};
 use super::outcome::{Staleness, TimeSplit};
 use super::presence::Presence;
 use crate::plan::{HostPlan, Plan, Role};
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::{HostId, NodeId, Span, Strange, Time};
 use hcddl_core::node::work::Trained;
 use hcddl_core::node::{Commit, Metric};
@@ -170,6 +171,15 @@ impl Account {
             }
         }
         self
+    }
+
+    /// Asks for the memory of a node's books.
+    #[inline]
+    pub fn prefetch(&self, node: NodeId) {
+        prefetch(&self.nodes[node.index()]);
+        prefetch(&self.bytes_in[node.index()]);
+        prefetch(&self.batches[node.index()]);
+        self.joules.prefetch(node);
     }
 
     /// Changes where a node's time goes from now on.

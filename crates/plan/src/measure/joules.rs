@@ -8,6 +8,7 @@
 //! a restart.
 
 use crate::plan::Plan;
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::{HostId, NodeId, Span, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -145,6 +146,12 @@ impl Joules {
     /// The host of a node where it has a [`Machine`].
     pub fn machine(&self, node: NodeId) -> Option<HostId> {
         self.of_node.get(node.index())?.1
+    }
+
+    /// Asks for the memory that is read of a node.
+    #[inline]
+    pub fn prefetch(&self, node: NodeId) {
+        self.of_node.get(node.index()).into_iter().for_each(prefetch);
     }
 
     fn kind(&mut self, node: NodeId) -> Option<&mut Kind> {

@@ -4,6 +4,7 @@
 
 use super::RunError;
 use super::execute::Tools;
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_core::node::kinds::UPDATE;
 use hcddl_core::node::work::{Outcome, Train, Trained, Work};
@@ -28,6 +29,12 @@ pub trait Runner {
     async fn remove(&mut self, id: NodeId);
     /// A node's state, if it is there.
     async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError>;
+    /// Asks for the memory that tells where a node lies.
+    fn prefetch_place(&self, _id: NodeId) {}
+    /// Asks for that of the node itself.
+    fn prefetch(&self, _id: NodeId) {}
+    /// See [`Node::prefetch`].
+    fn prefetch_for(&self, _id: NodeId, _from: NodeId) {}
 }
 
 /// Plain calls: for sweeps and very many nodes.
@@ -60,6 +67,18 @@ impl Runner for Direct {
 
     async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
         Ok(self.nodes.get(id.index()).and_then(|n| n.as_ref()).map(|n| n.save()))
+    }
+
+    fn prefetch_place(&self, id: NodeId) {
+        self.nodes.get(id.index()).into_iter().for_each(prefetch);
+    }
+
+    fn prefetch(&self, id: NodeId) {
+        self.nodes.get(id.index()).into_iter().flatten().for_each(|node| prefetch(node.as_ref()));
+    }
+
+    fn prefetch_for(&self, id: NodeId, from: NodeId) {
+        self.nodes.get(id.index()).into_iter().flatten().for_each(|node| node.prefetch(from));
     }
 }
 

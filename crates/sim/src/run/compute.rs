@@ -4,6 +4,7 @@
 use super::rules::{Beginning, Chain, ChainState, Took};
 use hcddl_core::compress::Codec;
 use hcddl_core::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
 use hcddl_core::domain::{Data, HostId, JobId, NodeId, Span, Time};
 use hcddl_core::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
@@ -109,6 +110,13 @@ impl<'a> Compute<'a> {
         chain.phases = std::mem::take(&mut state.phases);
         chain.temperatures = std::mem::take(&mut state.temperatures);
         self.state = state;
+    }
+
+    /// Asks for the memory that [`Self::duration`] reads of a node.
+    pub fn prefetch(&self, node: NodeId) {
+        prefetch(&self.batches[node.index()]);
+        prefetch(&self.predicted[node.index()]);
+        prefetch(&self.state.begun[node.index()]);
     }
 
     /// How long a job takes on its node's device when nothing else runs there.

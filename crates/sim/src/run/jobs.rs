@@ -1,5 +1,6 @@
 //! The jobs under way, found by their key or by the name that their node gave them.
 
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::{JobId, NodeId};
 use smallvec::SmallVec;
 
@@ -27,7 +28,12 @@ fn place(key: u64) -> usize {
 
 impl<J: Begun> Jobs<J> {
     pub fn new(nodes: usize) -> Self {
-        Self { places: Vec::new(), free: Vec::new(), serial: 0, of_node: vec![SmallVec::new(); nodes] }
+        Self {
+            places: Vec::with_capacity(nodes),
+            free: Vec::new(),
+            serial: 0,
+            of_node: vec![SmallVec::new(); nodes],
+        }
     }
 
     /// The jobs of a saved run.
@@ -67,6 +73,7 @@ impl<J: Begun> Jobs<J> {
             Some(place) => self.places[place as usize] = Some((key, job)),
             None => self.places.push(Some((key, job))),
         }
+        self.prefetch(self.next_key());
         key
     }
 
@@ -87,6 +94,16 @@ impl<J: Begun> Jobs<J> {
         self.free.push(place(key) as u32);
         self.of_node[job.name().0.index()].retain(|(_, of)| *of != key);
         Some(job)
+    }
+
+    /// Asks for the memory of a job.
+    pub fn prefetch(&self, key: u64) {
+        self.places.get(place(key)).into_iter().for_each(prefetch);
+    }
+
+    /// Asks for that of the names of a node's jobs.
+    pub fn prefetch_of(&self, node: NodeId) {
+        prefetch(&self.of_node[node.index()]);
     }
 
     /// The key of the job to which its node gave this name.

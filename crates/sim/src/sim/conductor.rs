@@ -1,5 +1,6 @@
 //! The conductor: one event at a time, the earliest first.
 
+use super::ahead;
 use super::bonds::Bonds;
 use super::heap::{Heap, Pending};
 use super::jobs::{Job, Promise};
@@ -164,6 +165,9 @@ impl<R: Runner> Conductor<'_, R> {
     async fn step(&mut self, next: Next) -> Result<(), RunError> {
         match next {
             Next::Transfer(flow) => {
+                if self.plan.nodes.len() >= ahead::LARGE {
+                    self.network.look_ahead();
+                }
                 let arrival = self.network.complete(self.now, flow, &mut self.heap);
                 self.show_transfer(arrival);
             }
@@ -174,6 +178,9 @@ impl<R: Runner> Conductor<'_, R> {
                 }
             }
             Next::Heap => {
+                if self.plan.nodes.len() >= ahead::LARGE {
+                    self.look_ahead();
+                }
                 let (_, pending) = self.heap.pop().expect("the heap has a first event");
                 match pending.to().filter(|_| self.gate.is_some()) {
                     Some(node) => self.at_gate(node, pending).await?,

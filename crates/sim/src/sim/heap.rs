@@ -84,6 +84,11 @@ pub(crate) struct Heap {
 }
 
 impl Heap {
+    /// An empty one with room for so many events.
+    pub fn with_capacity(events: usize) -> Self {
+        Self { slots: Vec::with_capacity(events), ..Self::default() }
+    }
+
     /// Adds an event.
     pub fn push(&mut self, time: Time, pending: Pending) {
         let node = pending.to().map_or(0, |node| node.0);
@@ -119,17 +124,20 @@ impl Heap {
 
     /// Takes the first event.
     pub fn pop(&mut self) -> Option<(Time, Pending)> {
-        let is_last_sorted = self.keys.soon().len() == 1;
         let key = self.keys.pop()?;
-        if is_last_sorted {
-            // In a large run each slot misses the cache. Read together, those of the next events wait for memory together.
-            std::hint::black_box(
-                self.keys.soon().iter().filter(|key| self.slots[key.slot as usize].is_some()).count(),
-            );
-        }
         self.free.push(key.slot);
         let pending = self.slots[key.slot as usize].take().expect("every key has its slot");
         Some((key.time, pending))
+    }
+
+    /// See [`Queue::sort_ahead`].
+    pub fn sort_ahead(&mut self) {
+        self.keys.sort_ahead();
+    }
+
+    /// The place of the event that has so many before it; it is not read.
+    pub fn ahead(&self, before: usize) -> Option<&Option<Pending>> {
+        self.keys.ahead(before).map(|key| &self.slots[key.slot as usize])
     }
 
     /// Every pending event, in no particular order.

@@ -4,6 +4,7 @@
 //! them into later events. The order is decided by the heap alone, whatever the runner, the threads or the
 //! cores. Read in this order: `heap`, `conductor`, `effects`, `network`.
 
+mod ahead;
 mod behind;
 mod bonds;
 pub mod checkpoint;

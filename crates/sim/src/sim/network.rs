@@ -1,6 +1,7 @@
 //! The simulated transport, the only thing that moves a message between nodes: links and their contention. What becomes
 //! of a message, and how long it is on its way beside the transfer, the chain of rules decides ([`crate::run::rules`]).
 
+mod ahead;
 mod cuts;
 
 use super::behind::Queue;
@@ -166,6 +167,8 @@ impl<'a> ModelledNetwork<'a> {
         };
         // Where rates change, the fabric follows them during a transfer.
         let constant = !plan.traces.iter().any(|trace| matches!(trace.what, Changing::Rate(..)));
+        let (tree, flows) =
+            (vec![Default::default(); plan.nodes.len()], Arena::with_capacity(plan.nodes.len()));
         Self {
             plan,
             fabric: hcddl_core::net::build(&plan.network.contention, &capacities, plan.seeds.interleaving),
@@ -173,7 +176,7 @@ impl<'a> ModelledNetwork<'a> {
             rates: capacities,
             caps: plan.network.links.iter().map(cap).collect(),
             latencies: plan.network.links.iter().map(|link| usual(link.latency.as_ref())).collect(),
-            state: NetworkState { tree: vec![Default::default(); plan.nodes.len()], ..Default::default() },
+            state: NetworkState { tree, flows, ..Default::default() },
         }
     }
 

@@ -236,7 +236,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             plan,
             network: ModelledNetwork::new(plan),
             compute: Compute::new(plan, learner.as_ref(), &tools.codecs),
-            heap: Heap::default(),
+            heap: Heap::with_capacity(plan.nodes.len() + 1),
             pool,
             probe: Probe::new(plan, &registry.metrics, tools.clone()).of_all(),
             core: Core::new(

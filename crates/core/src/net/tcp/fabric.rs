@@ -53,12 +53,16 @@ impl Fabric for Tcp {
             if next == NextEvent::Ends {
                 return Some((at, id));
             }
-            self.events.pop();
+            self.pop();
             match next {
                 NextEvent::Arrives(hop) => self.arrive(at, slot, hop),
                 _ => self.launch(at, slot),
             }
         }
+    }
+
+    fn likely_next(&self) -> Option<(FlowId, u64)> {
+        self.ends_soon()
     }
 
     fn complete(&mut self, now: Time, id: FlowId) {

@@ -11,6 +11,7 @@
 //! Connections stay open between messages: their windows are kept (`window.rs`). Messages of one connection go one after
 //! another. Errors against the kernel's TCP are in docs/fidelity.md.
 
+mod ahead;
 mod bbr;
 mod cubic;
 mod fabric;
@@ -188,7 +189,11 @@ impl Tcp {
     /// No flows yet; capacities in bytes per second, in order of [`PortId`].
     #[must_use]
     pub fn new(settings: TcpSettings, seed: u64, capacities: &[f64]) -> Self {
-        Self { settings, seed, ports: capacities.iter().map(|c| Port::new(*c)).collect(), ..Self::default() }
+        let ports = capacities.iter().map(|c| Port::new(*c)).collect();
+        // As in a tree, whose hosts have two ports each.
+        let (connections, flows) =
+            (Arena::with_capacity(capacities.len()), Arena::with_capacity(capacities.len() / 2));
+        Self { settings, seed, ports, connections, flows, ..Self::default() }
     }
 
     fn schedule(&mut self, at: Time, slot: Slot, next: NextEvent) {
@@ -209,8 +214,8 @@ impl Tcp {
             let (at, number, slot) = self.events.peek().filter(|(at, ..)| *at < horizon)?;
             match self.flows.at(slot) {
                 Some((id, flow)) if flow.number == number => return Some((at, *id, slot)),
-                _ => self.events.pop(),
-            };
+                _ => self.pop(),
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::state::Input;
 use crate::domain::NodeId;
+use crate::domain::cache::prefetch_with_next;
 use crate::policy::PolicyEvent;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -32,6 +33,11 @@ impl Inbox {
             self.returns.insert(*child, often - 1);
         }
         self.inputs.pop_front()
+    }
+
+    /// Asks for the memory of the next input.
+    pub fn prefetch(&self) {
+        self.inputs.front().into_iter().for_each(prefetch_with_next);
     }
 
     /// Drops the news that a child is back.

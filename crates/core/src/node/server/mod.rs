@@ -18,6 +18,7 @@ use super::uplink::{self, Below, Uplink, UplinkConfig};
 use super::work::{OptState, Outcome, UpdateKind};
 use super::{Cx, Effects, Event, Jobs, Node, NodeState};
 use crate::attack::Lie;
+use crate::domain::cache::prefetch;
 use crate::domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Token, Version};
 use crate::policy::fold::{Counting, FoldRule};
 use crate::policy::optimizer::ServerOptimizer;
@@ -94,6 +95,8 @@ pub struct Server {
     policy: Box<dyn Policy>,
     /// Beside the state, not in it: an uplink is its plan and what it knows, together or not at all.
     uplink: Option<Uplink>,
+    /// At hand, so that a child's place can be guessed without waiting for memory.
+    first_child: NodeId,
 }
 
 /// The policy's one timer.
@@ -137,7 +140,8 @@ impl Server {
         }
         let saved = state.uplink.take();
         let uplink = config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved));
-        Self { config, state, policy, uplink }
+        let first_child = config.children.first().copied().unwrap_or(NodeId(0));
+        Self { config, state, policy, uplink, first_child }
     }
 
     /// A server that starts again from a durable state: its model and version survive, and what its policy has learned; its
@@ -379,6 +383,16 @@ impl Node for Server {
         }
         let children_wait = self.uplink.as_ref().is_some_and(Uplink::children_wait);
         self.state.time.follow(cx.now, children_wait, out);
+    }
+
+    fn prefetch(&self, from: NodeId) {
+        let place = from.0.wrapping_sub(self.first_child.0) as usize;
+        self.state.children.prefetch(place);
+        self.state.grants.prefetch(place);
+        self.state.pending.prefetch();
+        self.state.held.prefetch();
+        self.state.inbox.prefetch();
+        prefetch(self.policy.as_ref());
     }
 
     fn save(&self) -> NodeState {

@@ -8,6 +8,7 @@
 use super::linear::distance;
 use crate::domain::work::{FoldInput, UpdateKind};
 use crate::domain::{Params, Strange};
+use hcddl_kernels::{Isa, elementwise};
 use std::ops::Range;
 
 /// How many times longer than the model an update is surely a fault: what training changes in one update is a small
@@ -114,19 +115,9 @@ fn squares(values: &[f32]) -> f64 {
     lanes.iter().sum::<f64>() + rest
 }
 
-/// As [`squares`], with the precision of f32 where that does not overflow: half the time, and enough to see that all
-/// values are finite and none of them absurd.
+/// As [`squares`] in another order, and faster: enough to see that all values are finite and none of them absurd.
 fn about_squares(values: &[f32]) -> f64 {
-    let mut lanes = [0.0f32; 16];
-    let chunks = values.chunks_exact(16);
-    let rest: f32 = chunks.remainder().iter().map(|value| value * value).sum();
-    for chunk in chunks {
-        for (lane, value) in lanes.iter_mut().zip(chunk) {
-            *lane += value * value;
-        }
-    }
-    let sum = lanes.iter().sum::<f32>() + rest;
-    if sum.is_finite() { f64::from(sum) } else { squares(values) }
+    elementwise::sum_squares(Isa::best(), values)
 }
 
 #[cfg(test)]

@@ -1,0 +1,43 @@
+//! In a large network no cache holds a flow from one of its events to the next, so the memory of the coming events is asked for ahead.
+//! No result depends on it.
+
+use super::{NextEvent, Tcp};
+use crate::domain::cache::prefetch;
+use crate::net::FlowId;
+
+/// Ports of a network that is large.
+const LARGE: usize = 8192;
+/// Events ahead whose flow is asked for, and whose connection and ports, which the flow names.
+const FLOW: usize = 12;
+const WAY: usize = 8;
+
+impl Tcp {
+    /// Takes the first event out.
+    #[inline]
+    pub(super) fn pop(&mut self) {
+        self.events.pop();
+        if self.ports.len() >= LARGE {
+            self.look_ahead();
+        }
+    }
+
+    fn look_ahead(&mut self) {
+        self.events.sort_ahead();
+        if let Some((.., slot)) = self.events.ahead(FLOW) {
+            self.flows.prefetch(slot);
+        }
+        let Some((_, flow)) = self.events.ahead(WAY).and_then(|(.., slot)| self.flows.at(slot)) else {
+            return;
+        };
+        self.connections.prefetch(flow.connection);
+        for port in flow.spec.ports.iter().chain(&flow.spec.way.back) {
+            prefetch(&self.ports[port.0 as usize]);
+        }
+    }
+
+    /// See [`crate::net::Fabric::likely_next`].
+    pub(super) fn ends_soon(&self) -> Option<(FlowId, u64)> {
+        let mut flows = (1..WAY).filter_map(|before| self.flows.at(self.events.ahead(before)?.2));
+        flows.find(|(_, flow)| flow.next == NextEvent::Ends).map(|(id, flow)| (*id, flow.spec.way.connection))
+    }
+}
