@@ -5,7 +5,7 @@ use hcddl::learn::batch::{Batch, Targets};
 use hcddl::learn::model::{self, DataShape, Input, Network, Output, Workspace};
 use hcddl::learn::optimizer::{self, Step};
 use hcddl::learn::tables::LearnTables;
-use hcddl::learn::team;
+use hcddl::learn::team::Sharing;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
@@ -89,20 +89,23 @@ impl Case {
     }
 }
 
-/// Of the threads that are offered, those that a run would use for steps of this batch.
-pub fn team(network: &Network, batch: &Batch, offered: usize) -> usize {
-    team::size(&network.cost(batch.samples, batch.steps as f64), offered)
+/// How a run shares out steps of this batch among the threads that are offered.
+pub fn sharing(network: &Network, batch: &Batch, offered: usize) -> Sharing {
+    Sharing::new(&network.cost(batch.samples, batch.steps as f64), offered)
 }
 
 /// A gradient step: forward, backward, plain SGD.
 pub fn step(network: &Network, batch: &Batch, time: Duration, offered: usize) -> Duration {
     let (mut work, mut params) = (Workspace::default(), network.init(1));
-    work.threads = team(network, batch, offered);
+    let mut sharing = sharing(network, batch, offered);
     let (mut gradient, mut key) = (vec![0.0; params.len()], 0);
     let (sgd, start) = (optimizer::sgd(0.01), params.clone());
     median(time, || {
         key += 1;
-        network.gradient(&mut work, &params, batch, key, &mut gradient);
+        sharing.step(batch.rows(), |threads| {
+            work.threads = threads;
+            network.gradient(&mut work, &params, batch, key, &mut gradient)
+        });
         let (isa, lr, x, moments) = (work.isa, sgd.lr(), &mut params[..], Default::default());
         let step =
             Step { isa, lr, number: key, proximal: 0.0, x, gradient: &gradient, start: &start, moments };

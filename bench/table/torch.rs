@@ -21,7 +21,7 @@ pub fn gradients() -> Vec<Line> {
 pub fn two_threads() -> Vec<Line> {
     let time = |network: &Network, batch: &Batch| {
         let step = |threads| steps::step(network, batch, TIME / 3, threads);
-        if steps::team(network, batch, 2) == 1 {
+        if steps::sharing(network, batch, 2).team() == 1 {
             return (step(2), "too small for a team, ".to_owned());
         }
         // In turns: the host moves the cores of a virtual machine, and others use their caches.

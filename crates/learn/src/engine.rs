@@ -23,7 +23,8 @@ use super::shard::Shard;
 use super::slices::{SliceSize, Slices};
 use super::split::Holdings;
 use super::tables::LearnError;
-use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors, team};
+use super::team::{self, Sharing};
+use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
 use crate::plan::LearningPlan;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
@@ -31,8 +32,8 @@ use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Stream, Tables};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Samples of one evaluation part.
 pub const EVAL_PART_SAMPLES: usize = 500;
@@ -92,8 +93,7 @@ pub struct Engine {
     halves: Option<halves::Parted>,
     /// The same in slices, where workers compute one after the other.
     slices: Option<Slices>,
-    /// Threads that compute a step together.
-    team: AtomicUsize,
+    sharing: Mutex<Sharing>,
     /// Runs that use it at the same time.
     runs: AtomicUsize,
 }
@@ -175,7 +175,7 @@ impl Engine {
             poisoned: plan.poisoned.clone(),
             halves,
             slices,
-            team: AtomicUsize::new(1),
+            sharing: Mutex::new(Sharing::NONE),
             runs: AtomicUsize::new(1),
         })
     }
@@ -234,11 +234,15 @@ impl Engine {
         batches.max(1) as u64
     }
 
+    fn sharing(&self) -> MutexGuard<'_, Sharing> {
+        self.sharing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Runs a job, on this thread and its team.
     fn fit(&self, index: u32, shard: &Shard, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let (mut work, threads) = (WORK.take(), self.team.load(Ordering::Relaxed));
+        let (mut work, mut sharing) = (WORK.take(), *self.sharing());
+        let threads = sharing.threads();
         let Work { network, buffers, batch, image, alone } = &mut work;
-        network.threads = threads;
         let isa = network.isa;
         let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.samples.len()));
         let site = Site { isa, params_len: self.params_len(), statistics, epoch, threads };
@@ -246,24 +250,32 @@ impl Engine {
         let trained = run(site, job, rule, buffers, go_on, |at, cursor, out| {
             self.prepare(isa, (index, shard), (cursor, job.version), batch, image);
             let key = Stream::new(self.data_seed, "batch", u64::from(index), cursor).word();
+            let mut gradient = |batch: &Batch, key: u64, out: &mut [f32]| {
+                sharing.step(batch.rows(), |threads| {
+                    network.threads = threads;
+                    self.network.gradient(network, at, batch, key, out)
+                })
+            };
             if let Some(privacy) = &self.rule.privacy {
                 let mut noise = Stream::new(self.data_seed, "privacy", u64::from(index), cursor);
                 let expected = self.batches[index as usize].min(shard.samples.len());
                 // Each sample has draws of its own, as rows of a batch have.
                 let mut keys = (0..).map(|i| derived(key, i));
                 let of_one = |one: &Batch, out: &mut [f32]| {
-                    let key = keys.next().expect("numbers do not end");
-                    self.network.gradient(network, at, one, key, out)
+                    gradient(one, keys.next().expect("numbers do not end"), out)
                 };
                 let loss = privacy.gradient(isa, (&*batch, expected), alone, &mut noise, out, of_one);
                 // How many there really were is private too.
                 return Ok(StepLoss { loss: loss.mean(), samples: expected as u64, empty: loss.count == 0 });
             }
-            let loss = self.network.gradient(network, at, batch, key, out);
+            let loss = gradient(batch, key, out);
             Ok(StepLoss { loss: loss.mean(), samples: batch.samples as u64, empty: batch.samples == 0 })
         });
         WORK.set(work);
-        team::dismiss();
+        if sharing.team() > 1 {
+            team::dismiss();
+            *self.sharing() = sharing;
+        }
         trained
     }
 
@@ -316,7 +328,7 @@ impl Learner for Engine {
         // A deployed process knows of all shards, and holds its own.
         let holds = |shard: &&u32| self.shards.get(**shard as usize).is_some_and(|s| !s.samples.is_empty());
         let nodes = self.shard_of.iter().flatten().filter(holds).count().max(1);
-        self.team.store(team::size(&self.cost(), threads / nodes), Ordering::Relaxed);
+        *self.sharing() = Sharing::new(&self.cost(), threads / nodes);
     }
 
     fn offer_runs(&self, runs: usize) {

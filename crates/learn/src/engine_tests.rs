@@ -128,7 +128,7 @@ fn few_large_jobs_are_shared_out_and_threads_change_no_bits() {
     let engine_a = engine(&large);
     let digest = |threads| {
         engine_a.offer_threads(threads);
-        let together = engine_a.team.load(Ordering::Relaxed);
+        let together = engine_a.sharing().team();
         assert_eq!(together, threads);
         let trained = engine_a.train(NodeId(1), &job(engine_a.init(1), 3, 7, UpdateKind::Model)).unwrap();
         of_values(trained.tensor.values().unwrap())
@@ -143,7 +143,7 @@ fn few_large_jobs_are_shared_out_and_threads_change_no_bits() {
     ] {
         let engine = engine(&plan);
         engine.offer_threads(threads);
-        assert_eq!(engine.team.load(Ordering::Relaxed), together);
+        assert_eq!(engine.sharing().team(), together);
     }
 }
 

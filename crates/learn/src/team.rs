@@ -3,8 +3,10 @@
 //! A step hands work over hundreds of times, a few microseconds apart. The workers of a general pool go to sleep in between, and any
 //! of them may take any part; here they stay awake for a moment, and part i goes to helper i, whose cache has those rows already.
 
-use hcddl_core::device::efficiency::LARGE_STEP;
-use hcddl_core::domain::work::Cost;
+mod sharing;
+
+pub(crate) use sharing::OWN_CACHE;
+pub use sharing::Sharing;
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicPtr, Ordering};
@@ -12,27 +14,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-/// Values that the caches of a core keep to themselves: 1 MiB.
-pub(crate) const OWN_CACHE: usize = 1 << 18;
-/// Operations that a core could do while a value comes from the cache of another: 100 GFLOP/s against 16 GB/s, measured between two
-/// dies of a Zen 4.
-const CROSSING: f64 = 25.0;
-/// Crossings of each parameter in a step: it and its gradient go there, and back.
-const CROSSINGS: f64 = 4.0;
 /// How long a thread waits awake.
 const AWAKE: Duration = Duration::from_millis(1);
 /// Looks before a waiting thread lets others have its core.
 const SPINS: u32 = 200;
-
-/// Threads for steps of this cost: all that are offered if a step is large, as simulated devices assume too, and each thread is spared
-/// more than it costs to pass the parameters around; else one.
-#[must_use]
-pub fn size(cost: &Cost, offered: usize) -> usize {
-    let (flops, offered) = (3.0 * cost.forward_flops * cost.batch as f64, offered.max(1));
-    // More parameters come from a shared cache or from memory, also to a thread alone.
-    let price = CROSSINGS * CROSSING * cost.params.min(OWN_CACHE) as f64;
-    if flops >= LARGE_STEP && flops - flops / offered as f64 > price { offered } else { 1 }
-}
 
 /// What the parts of one call of [`each`] have in common.
 struct Job<'a> {
@@ -222,18 +207,5 @@ mod tests {
             assert_eq!(payload.downcast_ref(), Some(&"planted"));
             assert!(has_ended.load(Ordering::Relaxed), "part {failing} failed");
         }
-    }
-
-    #[test]
-    fn a_team_needs_many_operations_for_each_parameter() {
-        let dense = |params: usize, batch| Cost {
-            forward_flops: 2.0 * params as f64,
-            activation_bytes: 0.0,
-            params,
-            batch,
-        };
-        assert_eq!([32, 128].map(|batch| size(&dense(235_000, batch), 2)), [1, 2]);
-        assert_eq!([1000, 4_000_000].map(|params| size(&dense(params, 32), 4)), [1, 4]);
-        assert_eq!(size(&dense(4_000_000, 32), 0), 1);
     }
 }

@@ -25,7 +25,7 @@ pub struct Network {
 pub struct Workspace {
     /// Instruction set of the kernels.
     pub isa: Isa,
-    /// Threads that a step uses, its caller's included (see [`crate::team::size`]); at least 1. No bits depend on it.
+    /// Threads that a step uses, its caller's included (see [`crate::team::Sharing`]); at least 1. No bits depend on it.
     pub threads: usize,
     outputs: Vec<f32>,
     /// Gradient with respect to the outputs.
