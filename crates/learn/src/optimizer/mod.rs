@@ -9,8 +9,8 @@ use hcddl_core::domain::{Build, OptionError, Pluggable, Row, Table};
 use hcddl_kernels::Isa;
 use std::sync::Arc;
 
-/// Parameters above which a step is shared out. Tests share out everything.
-const SHARED_FROM: usize = if cfg!(test) { 0 } else { team::OWN_CACHE };
+/// Parameters from which on a step is shared out. Tests share out everything.
+const SHARED_FROM: usize = if cfg!(test) { 1 } else { team::OWN_CACHE };
 
 /// Moves parameters against gradients, one step at a time.
 pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
@@ -81,7 +81,7 @@ pub struct Step<'a> {
 impl Step<'_> {
     /// Takes this step, on so many threads if it has more parameters than a core's own cache holds. No bits depend on that.
     pub fn take(self, optimizer: &dyn LocalOptimizer, threads: usize) {
-        if threads < 2 || !optimizer.is_elementwise() || self.x.len() <= SHARED_FROM {
+        if threads < 2 || !optimizer.is_elementwise() || self.x.len() < SHARED_FROM {
             return optimizer.step(self);
         }
         let Self { isa, lr, number, proximal, x, gradient, start, moments } = self;
