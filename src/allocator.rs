@@ -13,9 +13,12 @@ static START_SMALL: extern "C" fn() = {
     const BYTES: usize = 32 << 20;
     // SAFETY: as declared in mimalloc.h; no argument can make it unsound.
     unsafe extern "C" {
+        safe fn mi_process_init();
         safe fn mi_reserve_os_memory(size: usize, commit: bool, allow_large: bool) -> std::ffi::c_int;
     }
     extern "C" fn reserve() {
+        // The library's own constructor may come after this one.
+        mi_process_init();
         // If it fails the allocator reserves what it needs by itself.
         mi_reserve_os_memory(BYTES, true, false);
     }
