@@ -10,9 +10,17 @@ use hcddl_core::domain::cache::{prefetch, prefetch_behind};
 use hcddl_core::node::Effect;
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.
-pub(super) const LARGE: usize = 4096;
+const LARGE: usize = 4096;
+/// Events and transfers under way from which on it pays. Where a few of many nodes work at a time, it cost a tenth more.
+const BUSY: usize = 256;
 
 impl<R: Runner> Conductor<'_, R> {
+    /// Whether looking ahead pays now.
+    #[inline]
+    pub(super) fn looks_ahead(&self) -> bool {
+        self.plan.nodes.len() >= LARGE && self.heap.len() + self.network.state.flows.len() >= BUSY
+    }
+
     /// Once for each event of the heap.
     #[inline(never)]
     pub(super) fn look_ahead(&mut self) {

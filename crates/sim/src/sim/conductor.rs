@@ -1,6 +1,5 @@
 //! The conductor: one event at a time, the earliest first.
 
-use super::ahead;
 use super::bonds::Bonds;
 use super::heap::{Heap, Pending};
 use super::jobs::{Job, Promise};
@@ -165,7 +164,7 @@ impl<R: Runner> Conductor<'_, R> {
     async fn step(&mut self, next: Next) -> Result<(), RunError> {
         match next {
             Next::Transfer(flow) => {
-                if self.plan.nodes.len() >= ahead::LARGE {
+                if self.looks_ahead() {
                     self.network.look_ahead();
                 }
                 let arrival = self.network.complete(self.now, flow, &mut self.heap);
@@ -178,7 +177,7 @@ impl<R: Runner> Conductor<'_, R> {
                 }
             }
             Next::Heap => {
-                if self.plan.nodes.len() >= ahead::LARGE {
+                if self.looks_ahead() {
                     self.look_ahead();
                 }
                 let (_, pending) = self.heap.pop().expect("the heap has a first event");

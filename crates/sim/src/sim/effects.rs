@@ -1,6 +1,5 @@
 //! What nodes want becomes later events, and what they commit is evaluated.
 
-use super::ahead;
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
@@ -27,7 +26,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
     }
 
     fn look(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
-        if self.plan.nodes.len() >= ahead::LARGE {
+        if self.looks_ahead() {
             self.look_at_receivers(effects);
         }
         if self.observer.wants_events() {

@@ -117,6 +117,11 @@ impl Heap {
         self.keys.push(Key { time, rank, sequence: self.sequence, slot });
     }
 
+    /// How many events there are.
+    pub fn len(&self) -> usize {
+        self.keys.len()
+    }
+
     /// The moment of the first event.
     pub fn peek(&self) -> Option<Time> {
         self.keys.peek().map(|key| key.time)
