@@ -1,8 +1,10 @@
 //! commits.csv. A long run has millions of commits of few nodes, so rows are small and share the names.
 
-use super::csv::{Csv, Extent};
+use super::csv::Csv;
 use hcddl_core::error::UserError;
 use std::collections::HashMap;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 /// All commits of a run, in the order in which they happened.
@@ -60,6 +62,15 @@ impl PartialEq for Commit<'_> {
     }
 }
 
+/// How many lines a file has.
+fn lines(path: &Path) -> std::io::Result<usize> {
+    let (mut file, mut lines) = (BufReader::new(File::open(path)?), 0);
+    while file.skip_until(b'\n')? > 0 {
+        lines += 1;
+    }
+    Ok(lines)
+}
+
 impl Commits {
     /// Reads the file.
     ///
@@ -67,7 +78,8 @@ impl Commits {
     /// [`UserError`] when it is missing or damaged.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
-        let Extent { lines, .. } = Extent::of(path);
+        // Vectors that grow leave as much again behind, which the allocator keeps for a while. Whatever fails here, reading will tell.
+        let lines = lines(path).unwrap_or(0);
         let _ = (commits.rows.try_reserve_exact(lines), commits.contributors.try_reserve_exact(lines));
         let mut numbers: HashMap<String, u32> = HashMap::new();
         Csv::each(path, next_step, |csv| commits.push(csv, &mut numbers))?;

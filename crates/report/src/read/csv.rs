@@ -1,7 +1,6 @@
 //! CSV files with a header; every mistake has its line.
 
 use hcddl_core::error::UserError;
-use std::io::Read;
 use std::path::Path;
 
 /// A file or a part of it, all of it text, one field behind the other: a long run has hundreds of thousands of evaluations.
@@ -19,31 +18,6 @@ pub struct Csv {
 
 const NEXT_STEP: &str = "run it again: the file was changed or cut off";
 
-/// How much a file holds at most. Vectors that grow leave as much again behind, which the allocator keeps for a while.
-#[derive(Default)]
-pub(super) struct Extent {
-    pub lines: usize,
-    fields: usize,
-    bytes: usize,
-}
-
-impl Extent {
-    /// As far as the file can be read; what is wrong with it, reading will tell.
-    pub fn of(path: &Path) -> Self {
-        let (mut extent, mut buffer) = (Self::default(), [0; 16_384]);
-        // A pipe can be read only once.
-        let Some(Ok(mut file)) = path.is_file().then(|| std::fs::File::open(path)) else { return extent };
-        while let Ok(len @ 1..) = file.read(&mut buffer) {
-            let count = |wanted: u8| buffer[..len].iter().filter(|byte| **byte == wanted).count();
-            let lines = count(b'\n');
-            extent.lines += lines;
-            extent.fields += lines + count(b',');
-            extent.bytes += len;
-        }
-        extent
-    }
-}
-
 impl Csv {
     /// Reads a file.
     ///
@@ -51,8 +25,6 @@ impl Csv {
     /// [`UserError`] when it is missing or a row has other fields than the header.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let (mut text, mut ends) = (String::new(), Vec::new());
-        let Extent { fields, bytes, .. } = Extent::of(path);
-        let _ = (text.try_reserve_exact(bytes), ends.try_reserve_exact(fields));
         let end = Self::each(path, next_step, |row| {
             ends.extend(row.ends.iter().map(|end| text.len() + end));
             text.push_str(&row.text);
