@@ -132,7 +132,8 @@ multiversion! {
         last[..rest.len()].copy_from_slice(rest);
         let mut add = |chunk: &[f32; 16]| {
             for l in 0..16 {
-                lanes[l] = f64::from(chunk[l]).mul_add(f64::from(chunk[l]), lanes[l]);
+                // The square of an f32 is exact in f64, so this is rounded once; `mul_add` would be a call where there is no such instruction.
+                lanes[l] += f64::from(chunk[l]) * f64::from(chunk[l]);
             }
         };
         for chunk in chunks {
