@@ -169,8 +169,11 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
 
     /// The keys of the values that are meant, ascending.
     pub fn keys_where(&self, is_meant: impl Fn(&V) -> bool) -> Vec<K> {
-        // By the table: after a burst most slots may be empty.
-        let entries = self.heads.iter().flat_map(|first| self.chain(*first)).filter_map(|slot| self.at(slot));
+        // By the table, a line of the cache at a time, until all were seen: after a burst most slots and buckets may be empty.
+        let used =
+            self.heads.chunks(16).filter(|heads| heads.iter().fold(END, |all, head| all & head) != END);
+        let slots = used.flatten().flat_map(|first| self.chain(*first)).take(self.len());
+        let entries = slots.filter_map(|slot| self.at(slot));
         let mut keys: Vec<K> = entries.filter(|(_, value)| is_meant(value)).map(|(key, _)| *key).collect();
         keys.sort_unstable();
         keys
