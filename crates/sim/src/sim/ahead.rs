@@ -1,4 +1,4 @@
-//! Looking ahead in large runs. An event reads some forty lines of memory, one after the other, and with a hundred thousand nodes no cache
+//! Looking ahead in large runs. An event reads many lines of memory, one after the other, and with a hundred thousand nodes no cache
 //! holds them. The heap knows what comes next, so these are asked for while earlier events are handled: in stages, since each
 //! tells where the next one lies (Chen et al., Improving hash join performance through prefetching, ICDE 2004). No result depends on it.
 

@@ -7,6 +7,8 @@ use crate::net::FlowId;
 
 /// Ports of a network that is large.
 const LARGE: usize = 8192;
+/// Flows under way from which on it pays.
+const BUSY: usize = 256;
 /// Events ahead whose flow is asked for, and whose connection and ports, which the flow names.
 const FLOW: usize = 12;
 const WAY: usize = 8;
@@ -16,7 +18,7 @@ impl Tcp {
     #[inline]
     pub(super) fn pop(&mut self) {
         self.events.pop();
-        if self.ports.len() >= LARGE {
+        if self.ports.len() >= LARGE && self.flows.len() >= BUSY {
             self.look_ahead();
         }
     }
