@@ -274,7 +274,11 @@ impl Engine {
         WORK.set(work);
         if sharing.team() > 1 {
             team::dismiss();
-            *self.sharing() = sharing;
+            // Unless other threads were offered meanwhile, as to a learner that several runs use.
+            let mut kept = self.sharing();
+            if kept.team() == sharing.team() {
+                *kept = sharing;
+            }
         }
         trained
     }

@@ -148,6 +148,19 @@ fn few_large_jobs_are_shared_out_and_threads_change_no_bits() {
 }
 
 #[test]
+fn a_job_that_ends_does_not_undo_a_newer_offer_of_threads() {
+    let wide = choice(json!({"name": "mlp", "hidden": [512, 256]}));
+    let engine = engine(&LearningPlan { model: wide, batch: 64, ..plan(1) });
+    engine.offer_threads(2);
+    let meanwhile = || {
+        engine.offer_threads(1);
+        true
+    };
+    engine.train_while(NodeId(1), &job(engine.init(1), 0, 1, UpdateKind::Delta), &meanwhile).unwrap();
+    assert_eq!(engine.sharing().team(), 1);
+}
+
+#[test]
 fn jobs_of_a_team_side_by_side_are_those_of_one_thread() {
     let wide = choice(json!({"name": "mlp", "hidden": [512, 256]}));
     let engine = engine(&LearningPlan { model: wide, batch: 64, ..plan(2) });

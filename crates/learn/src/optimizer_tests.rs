@@ -20,15 +20,35 @@ fn rule(name: &str, options: Value, clip_norm: Option<f64>) -> LocalRule {
 
 /// Parameters after a job whose batches have these gradients.
 fn after(isa: Isa, rule: &LocalRule, x0: &[f32], gradients: &[Vec<f32>]) -> Vec<f32> {
+    after_on(1, isa, rule, x0, gradients)
+}
+
+fn after_on(threads: usize, isa: Isa, rule: &LocalRule, x0: &[f32], gradients: &[Vec<f32>]) -> Vec<f32> {
     let model = Params::new(x0.to_vec());
     let steps = gradients.len() as u64;
     let job = Train::new(model, steps, UpdateKind::Model);
-    let site = Site { isa, params_len: x0.len(), statistics: &[], epoch: 1, threads: 1 };
+    let site = Site { isa, params_len: x0.len(), statistics: &[], epoch: 1, threads };
     let trained = run(site, &job, rule, &mut Buffers::default(), &|| true, |_, cursor, out| {
         out.copy_from_slice(&gradients[cursor as usize]);
         Ok(StepLoss { loss: 1.0, samples: 1, empty: false })
     });
     trained.unwrap().tensor.into_values().unwrap()
+}
+
+#[test]
+fn threads_change_no_bits_of_moments_or_of_the_proximal_term() {
+    let momentum = json!({"momentum": 0.9, "weight_decay": 0.1});
+    for (name, options) in [("sgd", json!({})), ("sgd", momentum), ("adam", json!({})), ("adamw", json!({}))]
+    {
+        let rule = LocalRule { proximal: 0.3, ..rule(name, options, None) };
+        for len in [1, 2, 101] {
+            let values =
+                |salt: usize| (0..len).map(|i| ((i + salt).pow(2) % 37) as f32 / 9.0 - 2.0).collect();
+            let (x0, gradients): (Vec<f32>, _) = (values(0), [1, 2, 3].map(values));
+            let digest = |threads| of_values(&after_on(threads, Isa::best(), &rule, &x0, &gradients));
+            assert_eq!([2, 3].map(digest), [digest(1); 2], "{:?}, {len} parameters", rule.optimizer);
+        }
+    }
 }
 
 fn numbers(value: &Value) -> Vec<f32> {
