@@ -26,7 +26,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         }
     }
     let mut timer = Timer::new(Isa::best());
-    let found = calibrate::measure(&mut timer, |_| {});
+    let found = calibrate::measure(&mut timer);
     let (gflops, memory) = (found.flops_per_second / 1e9, found.memory_bytes_per_second / 1e9);
     println!("{}: {gflops:.1} Gflop/s, memory {memory:.1} GB/s", Isa::best().name());
     println!("{:>12} {:>6} {:>12} {:>12} {:>8}", "model", "batch", "predicted us", "measured us", "error");

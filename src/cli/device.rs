@@ -32,7 +32,7 @@ pub fn measure(out: Option<&Path>) -> anyhow::Result<Ending> {
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     output::note("measuring", &format!("kernels for {}, about two minutes", Isa::best().name()));
     let mut timer = Timer::new(Isa::best());
-    let found = calibrate::measure(&mut timer, |_| {});
+    let found = calibrate::measure(&mut timer);
     let speedup = calibrate::speedup(threads);
     let mut text = serde_json::to_string(&found.efficiency)?;
     text.push('\n');

@@ -68,15 +68,12 @@ const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
 const LARGEST: f64 = 7e8;
 
-/// Measures; `each` hears what is about to be measured.
-pub fn measure(timer: &mut Timer, mut each: impl FnMut(Kind)) -> Found {
+/// Measures every kind of kernel, memory, and what whole steps add.
+pub fn measure(timer: &mut Timer) -> Found {
     let isa = Isa::best();
     let mut passes: BTreeMap<Kind, Vec<Grid>> = BTreeMap::new();
     for kind in (0..PASSES).flat_map(|_| Kind::ALL) {
         let own = passes.entry(kind).or_default();
-        if own.is_empty() {
-            each(kind);
-        }
         own.push(of_kind(timer, isa, kind, own.first()));
     }
     let rates: BTreeMap<Kind, Grid> =
