@@ -38,7 +38,7 @@ pub struct BatchNorm {
 }
 
 /// Values of a row that are read before the next row. The processor fetches ahead only after some lines of each page, and rows often lie
-/// a power of two apart: runs of one page took a quarter longer.
+/// a power of two apart: with runs of one page a network of norms and depthwise layers took a quarter longer.
 const RUN: usize = 16_384;
 /// Values that are normalised and activated while the first cache has them.
 const PIECE: usize = 1024;
