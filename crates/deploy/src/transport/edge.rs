@@ -28,6 +28,8 @@ pub(super) enum EdgeEvent {
     Notice(Vec<u8>),
     /// Tell when everything has arrived; dropped when that cannot be known.
     Flush(oneshot::Sender<()>),
+    /// Tell when the two are connected.
+    Await(oneshot::Sender<()>),
     /// The neighbour calls.
     Called(Caller),
     /// An attempt to connect has ended.
@@ -89,6 +91,8 @@ pub(super) struct Edge {
     wire: Wire,
     /// A way for pieces that was there before this end knew its connection to be complete.
     early: Option<(u64, quinn::Connection)>,
+    /// Dropped when the two are connected.
+    awaited: Option<oneshot::Sender<()>>,
 }
 
 impl Edge {
@@ -102,8 +106,8 @@ impl Edge {
         let room = Room::new(&process.limits);
         let rules = Rules::new(Time::ZERO, timing, dial.is_some(), process.life);
         let (began, wire) = (Instant::now(), Wire::Apart);
-        let early = None;
-        Self { process, node, dial, timing, events, myself, inputs, room, began, rules, wire, early }
+        let (early, awaited) = (None, None);
+        Self { process, node, dial, timing, events, myself, inputs, room, began, rules, wire, early, awaited }
     }
 
     /// Runs until the links are closed.
@@ -143,6 +147,7 @@ impl Edge {
                     together.flush(done);
                 }
             }
+            EdgeEvent::Await(done) => self.awaited = self.rules.together().is_none().then_some(done),
             EdgeEvent::Called(caller) => {
                 let hello = &caller.hello;
                 let (purpose, connection, standing) = (hello.purpose, hello.connection, hello.standing);
@@ -203,7 +208,7 @@ impl Edge {
                     let dialling = datagrams::dial(process, self.node, address, together.connection, edge);
                     together.dialling = Some(Task::spawn(dialling));
                 }
-                self.wire = Wire::Together(Box::new(together));
+                (self.wire, self.awaited) = (Wire::Together(Box::new(together)), None);
                 if let Some((connection, quic)) = self.early.take() {
                     self.lined(connection, quic);
                 }

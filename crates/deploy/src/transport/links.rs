@@ -299,24 +299,24 @@ impl Links {
         }
     }
 
+    /// Asks all edges, and waits until each has answered or has dropped the question; returns whether that was within `most`.
+    async fn ask(&self, question: fn(oneshot::Sender<()>) -> EdgeEvent, most: Duration) -> bool {
+        let answers = self.edges.values().map(|edge| {
+            let (done, is_done) = oneshot::channel();
+            edge.tell(question(done));
+            is_done
+        });
+        tokio::time::timeout(most, futures_util::future::join_all(answers)).await.is_ok()
+    }
+
+    /// Waits until every neighbour has been connected, `most` at most; returns whether all have.
+    pub async fn connected(&self, most: Duration) -> bool {
+        self.ask(EdgeEvent::Await, most).await
+    }
+
     /// Waits until the neighbours that are connected have received everything, `flush` at most, then closes.
     pub async fn close(mut self, flush: Duration) {
-        let waiting: Vec<_> = self
-            .edges
-            .values()
-            .map(|edge| {
-                let (done, is_done) = oneshot::channel();
-                edge.tell(EdgeEvent::Flush(done));
-                is_done
-            })
-            .collect();
-        let all = async {
-            for is_done in waiting {
-                // An error means that this neighbour is not connected.
-                let _ = is_done.await;
-            }
-        };
-        if tokio::time::timeout(flush, all).await.is_err() {
+        if !self.ask(EdgeEvent::Flush, flush).await {
             tracing::warn!("closing although neighbours have not received everything within {flush:?}");
         }
         self.tasks.clear();

@@ -55,6 +55,19 @@ async fn messages_arrive_equal_and_in_order_in_the_clear() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn waiting_for_neighbours_ends_when_they_are_connected_or_the_time_is_over() {
+    let (short, long) = (Duration::from_millis(50), Duration::from_secs(60));
+    let root = End::start(root("gather", None)).await;
+    assert!(!root.links.connected(short).await, "nobody has called");
+    let mut worker = End::start(worker("gather", None, root.address())).await;
+    assert!(root.links.connected(long).await && worker.links.connected(long).await);
+    // A notice is not kept for a neighbour that is not connected.
+    root.links.notice(NodeId(1), b"go".to_vec());
+    assert_eq!(worker.word().await, "go from 0");
+    assert!(root.links.connected(long).await, "they still are");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn closing_waits_until_everything_has_arrived() {
     let (root, mut worker) = pair("close", true).await;
     root.links.notice(NodeId(1), b"lost: not yet connected".to_vec());

@@ -59,6 +59,10 @@ pub(crate) struct Place {
 /// Time that a client gets to prove who it is.
 pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
 
+/// How long a node waits for its neighbours before its clock starts: a run begins with open connections, as a simulated one does.
+/// Who comes later joins a run that is under way.
+const GATHER: Duration = Duration::from_secs(3);
+
 /// Runs the node `name` of the run in `dir` to its end; `interrupt` asks it to end early. Returns whether the run
 /// ended as it should.
 ///
@@ -134,6 +138,11 @@ fn start(
             None => None,
         };
         let settings = &deployment.settings;
+        if place.life == 0
+            && !links.connected(GATHER.min(Duration::from_nanos(settings.start_timeout.0))).await
+        {
+            tracing::info!("beginning although not all neighbours are connected");
+        }
         let (links, threads) = ((links, received), settings.threads);
         let process = Process::new(place, links, threads, interrupt, exporter, &deployment.run)?;
         let saved = checkpoint::load(place)?;
