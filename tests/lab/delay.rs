@@ -123,7 +123,7 @@ fn main() {
         let mut fds = [a, b].map(|fd| PollFd { fd, events: POLLIN, revents: 0 });
         // SAFETY: two descriptors and a timeout that live during the call.
         unsafe { ppoll(fds.as_mut_ptr(), 2, &timeout, std::ptr::null()) };
-        for direction in &mut directions {
+        for (direction, _) in directions.iter_mut().zip(&fds).filter(|(_, fd)| fd.revents != 0) {
             loop {
                 // SAFETY: the buffer is as long as said.
                 let length = unsafe { read(direction.from, buffer.as_mut_ptr(), buffer.len()) };
