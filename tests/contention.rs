@@ -142,15 +142,19 @@ fn under_tcp_pushes_share_unevenly() {
     assert!((0.5..0.95).contains(&first) && (0.75..1.1).contains(&mean), "{took:?}: {}", case.line);
 }
 
-/// Milliseconds for each commit, and the 99th percentile of staleness, of six workers that push and get 400 kB over
-/// 30 Mb/s after steps of 30 ms, for 40 s: means of the seeds 1 to 5.
-fn closed_loop(contention: &str) -> [f64; 2] {
+/// Milliseconds for each commit, and the 99th percentile of staleness, of asynchronous workers in a line of
+/// `bench/fidelity/cells.csv`: means of the seeds 1 to 5.
+fn closed_loop(cell: &str, contention: &str) -> [f64; 2] {
+    let numbers: Vec<f64> = cell.split(',').skip(1).map(|number| number.parse().unwrap()).collect();
+    let [workers, bytes, step_ms, mbit, delay_ms, loss_percent, seconds] = numbers.try_into().unwrap();
+    // Two cables from host to host; each hidden unit has 300 bytes of weights.
+    let (hidden, latency_ms, loss) = (bytes as u64 / 300, 2.0 * delay_ms + 0.15, loss_percent / 50.0);
     let run = |seed: u64| {
         let text = format!(
-            "topology: flat(6)\ndata: digits\nmodel: {{name: mlp, hidden: [1333]}}\ntiers: {{global: {{policy: async}}}}\n\
-             training: {{max_time: 40s, batch: 1, local: {{steps: 1}}}}\ntiming_only: true\nseed: {seed}\n\
-             devices: {{default: {{name: fixed, step_time: 30ms}}}}\nnetwork: {{contention: {contention}, \
-             lan: {{profile: {{name: lan-gige, efficiency: 0.956}}, rate: 30mbit, latency: 0.15ms}}}}\n"
+            "topology: flat({workers})\ndata: digits\nmodel: {{name: mlp, hidden: [{hidden}]}}\ntiers: {{global: {{policy: async}}}}\n\
+             training: {{max_time: {seconds}s, batch: 1, local: {{steps: 1}}}}\ntiming_only: true\nseed: {seed}\n\
+             devices: {{default: {{name: fixed, step_time: {step_ms}ms}}}}\nnetwork: {{contention: {contention}, \
+             lan: {{profile: {{name: lan-gige, efficiency: 0.956}}, rate: {mbit}mbit, latency: {latency_ms}ms, loss: {loss}}}}}\n"
         );
         let (result, log) = inline(&text).logged();
         // As in the kernel's runs, the first fifth is left out.
@@ -168,20 +172,34 @@ fn means(runs: &[[f64; 2]]) -> [f64; 2] {
     [0, 1].map(|i| runs.iter().map(|run| run[i]).sum::<f64>() / runs.len() as f64)
 }
 
+/// The same of the kernel's recorded runs.
+fn kernel(cell: &str) -> [f64; 2] {
+    let recorded = include_str!("../bench/fidelity/kernel_cubic.csv").lines();
+    let runs = recorded.filter_map(|line| line.strip_prefix(cell)?.strip_prefix(','));
+    let figures = |run: &str| [1, 4].map(|i| run.split(',').nth(i).unwrap().parse().unwrap());
+    means(&runs.map(figures).collect::<Vec<_>>())
+}
+
+fn is_as_in_the_kernel(cell: &str, contention: &str) {
+    let (found, kernel, allowed) = (closed_loop(cell, contention), kernel(cell), [0.08, 0.3]);
+    let is_near = (0..2).all(|i| (found[i] / kernel[i] - 1.0).abs() < allowed[i]);
+    assert!(is_near, "{cell}, {contention}, seeds 1 to 5: {found:?}, the kernel {kernel:?}");
+}
+
 #[test]
 fn asynchronous_workers_take_turns_under_tcp_as_they_do_in_the_kernel() {
-    let recorded = include_str!("../bench/fidelity/kernel_cubic.csv").lines();
-    let runs = recorded.filter_map(|line| line.strip_prefix("async,6,400000,30,30,0,0,40,"));
-    let figures = |run: &str| [1, 4].map(|i| run.split(',').nth(i).unwrap().parse().unwrap());
-    let kernel = means(&runs.map(figures).collect::<Vec<_>>());
-    let fluid = closed_loop("fair_share");
+    let six = "async,6,400000,30,30,0,0,40";
+    let fluid = closed_loop(six, "fair_share");
     assert!(fluid[0] > 200.0 && fluid[1] == 5.0, "a fluid lets them fall in step: {fluid:?}");
-    let allowed = [0.08, 0.3];
-    for resolution in ["windows", "packets"] {
-        let found = closed_loop(&format!("{{name: tcp, burst: 8kB, resolution: {resolution}}}"));
-        let is_near = (0..2).all(|i| (found[i] / kernel[i] - 1.0).abs() < allowed[i]);
-        assert!(is_near && found[1] > 5.0, "{resolution}, seeds 1 to 5: {found:?}, the kernel {kernel:?}");
-    }
+    is_as_in_the_kernel(six, "{name: tcp, burst: 8kB}");
+    is_as_in_the_kernel(six, "{name: tcp, burst: 8kB, resolution: packets}");
+    is_as_in_the_kernel("async,3,400000,30,30,0,0,40", "{name: tcp, burst: 8kB}");
+}
+
+/// Where a pause leaves too little of a window for a message, its rest waits behind all others, and the workers fall in step.
+#[test]
+fn messages_a_little_longer_than_the_first_window_pass_as_they_do_in_the_kernel() {
+    is_as_in_the_kernel("async,8,20000,100,5,5,0.1,16", "{name: tcp, bottleneck: line}");
 }
 
 /// Payload bytes of all messages of a run over a network of WiFi, for each second of it.

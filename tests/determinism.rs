@@ -163,15 +163,11 @@ fn two_processes_agree() {
 /// Digests that were seen before: another machine, profile or compiler must see them too. A change that is meant
 /// to move them updates this table and says why.
 const GOLDEN: &[(&str, &str, &str)] = &[
-    // Since transfers follow TCP's windows and devices predict a step by its kernels, events are at other moments: what
-    // waits for all (gossip, ring) has the weights of before. Since a round trip has the time in which lines pass the segments
-    // that an acknowledgement tells of, moments have moved once more, and no weights.
-    ("quickstart", "be0af7dc78dbf17b9a157e3faba8dbfd", "961a36949428c17606796d1dfad53558"),
-    ("gossip", "56cf20d05d777e0de09517474a58ce3a", "fd8d2a25082f4711c410c168be54dd1f"),
+    // Since several trains of TCP are on their way at once, moments have moved (but those of the ring), and no weights.
+    ("quickstart", "ddca97faf903fe7486d126a4957b582d", "961a36949428c17606796d1dfad53558"),
+    ("gossip", "0384d9613398c740f76e0582250ab0ac", "fd8d2a25082f4711c410c168be54dd1f"),
     ("ring", "569419cac8a1698c07626b119e0a52bf", "d60953520d1deb377fb8fdeec5ae59b5"),
-    // Since acknowledgements wait behind what lies in a card and not behind what waits in sockets. Since they are
-    // charged a share of that, and cards bound trains, its moments and those of gossip have moved, and no weights.
-    ("faults", "cb33335c64b0e15d3509a04965c32e10", "6b3888693c21e75684e87eda47be907e"),
+    ("faults", "d5d35ce4b9b3fab1eb170bf9290fbbbf", "6b3888693c21e75684e87eda47be907e"),
 ];
 
 /// The same under the models that were the default before, which are still there and have not moved.
@@ -210,15 +206,16 @@ fn digests_of_the_models_before_have_not_moved() {
     });
 }
 
-/// From 4,096 nodes on the simulator looks ahead in its queues. The digest is that of a program that did not.
+/// From 4,096 nodes on the simulator looks ahead in its queues. The digest under `fair_share` is that of a program that did not;
+/// TCP's own looking ahead has a test beside it.
 #[test]
 fn looking_ahead_in_a_large_run_changes_nothing() {
-    let large = inline(
-        "timing_only: true\ntopology: {name: tree, fanout: [42, 100]}\nmodel: softmax\ntraining: {rounds: 2}\n\
+    let large = "timing_only: true\ntopology: {name: tree, fanout: [42, 100]}\nmodel: softmax\ntraining: {rounds: 2}\n\
          tiers:\n  global: {policy: fedavg}\n  \
            local: {policy: fedavg, compression: {up: {name: dgt, share: 0.5, block: 64, rest: background}}}\n\
          network: {lan: {rate: 100mbit, latency: 1ms, loss: 0.01}}\ndevices: {heterogeneity: lognormal(0.3)}\n\
-         faults: {detection: 20ms, events: [{at: 10ms, crash: worker7}, {at: 90ms, restart: worker7}]}\n",
-    );
-    assert_eq!(digests(&large.repeats(1)).0, "cdfc1fd9005725cae2fa26459686b9a4");
+         faults: {detection: 20ms, events: [{at: 10ms, crash: worker7}, {at: 90ms, restart: worker7}]}\n";
+    let fluid = large.replace("network: {", "network: {contention: fair_share, ");
+    assert_eq!(digests(&inline(&fluid).run()).0, "c8c2129667844220af71eececa138014");
+    assert_eq!(digests(&inline(large).repeats(1)).0, "4c5eb9ccfa27e3b18d810ee64df986f7");
 }

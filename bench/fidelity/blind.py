@@ -30,7 +30,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = pathlib.Path(__file__).resolve().parent
 LAB = HERE.parents[1] / "tests/lab/lab.sh"
 HOSTS = 7
-SEEDS = range(1, 6)
+SEEDS = range(1, 21)
 PACED = "devices: {default: instant, workers: {name: fixed, step_time: 20ms}}"
 PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 

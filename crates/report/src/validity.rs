@@ -101,9 +101,9 @@ fn weak_network(plan: &Plan) -> Vec<String> {
                 .to_owned(),
         ),
         Contention::Tcp(_) => weak.push(
-            "TCP is simulated by rounds of its windows, not by packets, and queues are first in, first out (no fq_codel). Where \
-             several asynchronous workers keep a line busy, time per commit can be off by a half (docs/fidelity.md): check it with \
-             `contention: {name: tcp, resolution: packets}`"
+            "TCP is simulated by parts of its windows, and queues are first in, first out (no fq_codel). Two or three asynchronous \
+             workers that keep a line busy either move in step or take turns, also in reality, and small things decide which: \
+             time per commit can then be off by 40 % (docs/fidelity.md), so compare several seeds"
                 .to_owned(),
         ),
         Contention::FairShare { unfairness } => {

@@ -44,7 +44,7 @@ pub fn derived(key: u64, number: u64) -> u64 {
 }
 
 /// All streams of one purpose: the part of their names that they share is worked out once.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Streams {
     key: u64,
 }

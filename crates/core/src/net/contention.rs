@@ -35,7 +35,7 @@ struct Tcp {
     /// What controls congestion at the senders: `cubic`, the usual one, or `bbr`; `hcddl deploy check` tells which one hosts
     /// have.
     congestion: Congestion,
-    /// What is followed through the queues: whole `windows`, or `packets`, which is nearer to the kernel's TCP and takes time
+    /// What is followed through the queues: parts of `windows`, or `packets`, which has fewer estimates and takes time
     /// for each byte that is sent; with `cubic` only.
     resolution: Resolution,
 }

@@ -2,16 +2,15 @@
 
 use super::sender::{Segment, Sender};
 use crate::domain::{Span, Time};
+use crate::net::tcp::OPENING;
 use crate::net::{FlowId, Ports, Way};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// How long a receiver waits for a second segment before it acknowledges one (`TCP_DELACK_MIN` of Linux).
 pub(super) const DELAYED: Span = Span::from_millis(40);
-/// So many segments are acknowledged one by one after a gap (`TCP_MAX_QUICKACKS`), and at the beginning, while the receiver opens its
-/// window: the kernel's first slow start ends at 49 or 89 segments, which is nine single acknowledgements into a round.
+/// So many segments are acknowledged one by one after a gap (`TCP_MAX_QUICKACKS`).
 const QUICK: u32 = 16;
-const OPENING: u64 = 128;
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

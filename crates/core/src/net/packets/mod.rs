@@ -7,7 +7,6 @@
 //! never lost, and no time-out ends while an answer is on its way. Errors against the kernel's TCP are in docs/fidelity.md.
 
 mod connection;
-mod cubic;
 mod line;
 mod sender;
 #[cfg(test)]

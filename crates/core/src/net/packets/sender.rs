@@ -3,23 +3,19 @@
 //! Packets are numbered as they are sent, retransmissions too, and none overtakes another. So an acknowledgement tells the
 //! fate of all packets before it, as selective acknowledgements with RACK do (RFC 8985).
 
-use super::cubic::Cubic;
 use crate::domain::{Span, Time};
+use crate::net::tcp::cubic::Cubic;
+use crate::net::tcp::sender::{RoundTrips, Use, buffer, in_a_millisecond};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// The least that a time-out is above the round trip, and the longest one (`TCP_RTO_MIN` and `TCP_RTO_MAX` of Linux).
-const TIMEOUT_ABOVE: Span = Span::from_millis(200);
+/// The longest time-out (`TCP_RTO_MAX` of Linux).
 const TIMEOUT_MOST: Span = Span::from_millis(120_000);
-/// Segments of the largest buffer that a card is handed, 64 KiB.
-const BUFFER: u64 = 45;
 /// For so long after the last buffer the next one waits for room to be larger (`tcp_tso_should_defer`).
 const DEFERRED: Span = Span::from_millis(1);
 /// Bytes of memory: the payload of a segment, and what each buffer takes beside it (`ss -m` shows 2,280 for a queued segment).
 const PAYLOAD: u64 = 1448;
 const OVERHEAD: u64 = 832;
-/// Segments that a socket holds, and so the most on their way: 4 MiB (`net.ipv4.tcp_wmem`).
-const SOCKET: u64 = (4 << 20) / PAYLOAD;
 
 /// A segment that is not acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,14 +37,6 @@ struct Recovery {
     arrived: u64,
 }
 
-/// How much of the window was used in the round that ends with the packet `until` (RFC 7661).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Use {
-    until: u64,
-    most: u64,
-    was_full: bool,
-}
-
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Sender {
@@ -64,10 +52,10 @@ pub(super) struct Sender {
     recovery: Option<Recovery>,
     /// Probes and time-outs since the last acknowledgement.
     silences: u32,
-    /// Round trips: without queues, smoothed, and their mean deviation (RFC 6298).
+    /// The round trip without queues, the measured ones, and the packet with which this round of them ends.
     base: Span,
-    smoothed: Span,
-    deviation: Span,
+    trips: RoundTrips,
+    round_until: u64,
     last_sent: Time,
 }
 
@@ -85,8 +73,8 @@ impl Sender {
             recovery: None,
             silences: 0,
             base,
-            smoothed: base,
-            deviation: Span(base.0 / 2),
+            trips: RoundTrips::new(base),
+            round_until: 0,
             last_sent: now,
         }
     }
@@ -100,40 +88,29 @@ impl Sender {
         self.acked + self.flying()
     }
 
-    fn timeout(&self) -> Span {
-        self.smoothed + TIMEOUT_ABOVE.max(self.deviation.times(4))
-    }
-
     /// The program has written a message.
     pub(super) fn wake(&mut self, now: Time) {
         if self.flight.is_empty() {
-            self.cubic.wake(now, now.since(self.last_sent), self.timeout());
+            self.cubic.wake(now, now.since(self.last_sent), self.trips.timeout());
         }
-    }
-
-    /// Segments of a millisecond at the rate that Linux derives from the window (`tcp_pacing_ss_ratio`, `tcp_pacing_ca_ratio`).
-    fn in_a_millisecond(&self) -> u64 {
-        let Cubic { window, threshold, .. } = self.cubic;
-        window * if window < threshold / 2 { 2_000_000 } else { 1_200_000 } / self.smoothed.0.max(1)
     }
 
     /// How many of so many waiting segments go now as one buffer; each is then told to [`Sender::send`].
     pub(super) fn buffer(&mut self, now: Time, waiting: u64) -> u64 {
         let (window, flying) = (self.cubic.window, self.flying());
         let room = window.saturating_sub(flying);
-        // Short round trips allow large buffers: half as large for each half of a millisecond (`tcp_tso_autosize`).
-        let full = (self.in_a_millisecond() + (BUFFER >> (self.base.0 / 512_000).min(63))).clamp(2, BUFFER);
+        let in_a_millisecond = in_a_millisecond(&self.cubic, &self.trips);
+        let full = buffer(in_a_millisecond, self.base);
         let segments = waiting.min(room).min(full).min((window / 2).max(1));
         let is_small = room < full.min(window / 3).min(waiting);
         let defers = is_small && self.recovery.is_none() && now.since(self.last_sent) <= DEFERRED;
         // TCP small queues: the card holds as much memory as two such buffers take, or a millisecond (`tcp_small_queue_check`).
-        let allowed = (2 * (segments * PAYLOAD + OVERHEAD)).max(self.in_a_millisecond() * PAYLOAD);
+        let allowed = (2 * (segments * PAYLOAD + OVERHEAD)).max(in_a_millisecond * PAYLOAD);
         let is_throttled = self.in_card * (PAYLOAD + OVERHEAD) > allowed && self.last_buffer > self.acked;
         let segments = if defers || is_throttled { 0 } else { segments };
-        let (most, was_full) = (flying + segments, defers || flying + segments >= window);
-        let is_news = self.acked >= self.used.until || (!self.used.was_full && most > self.used.most);
-        if was_full || (segments > 0 && is_news) {
-            self.used = Use { until: self.acked + most, most, was_full };
+        let is_full = defers || flying + segments >= window;
+        if is_full || segments > 0 {
+            self.used.note(self.acked, flying + segments, is_full);
         }
         if segments > 0 {
             (self.last_buffer, self.last_sent) = (self.next(), now);
@@ -185,10 +162,13 @@ impl Sender {
         let (arrived, Some(sent)) = self.settle(until, again) else { return };
         let (trip, next, flying) = (now.since(sent), self.next(), self.flying());
         self.silences = 0;
-        self.deviation = Span(self.deviation.0 / 4 * 3 + self.smoothed.0.abs_diff(trip.0) / 4);
-        self.smoothed = Span(self.smoothed.0 / 8 * 7 + trip.0 / 8);
+        self.trips.measured(trip);
+        if until > self.round_until {
+            self.trips.end_round();
+            self.round_until = next;
+        }
         self.cubic.measured(now, trip, until, next);
-        let Cubic { window, threshold, .. } = self.cubic;
+        let threshold = self.cubic.threshold;
         if self.recovery.take_if(|recovery| until >= recovery.until).is_some() {
             self.cubic.window = threshold;
         }
@@ -201,9 +181,8 @@ impl Sender {
                 recovery.arrived.saturating_sub(sent).max(arrived).min(threshold - flying)
             };
             self.cubic.window = flying + more.max(u64::from(sent == 0));
-        } else if self.used.was_full || (self.cubic.is_in_slow_start() && window < 2 * self.used.most) {
+        } else if self.used.allows(&self.cubic) > 0 {
             self.cubic.grow(now, arrived);
-            self.cubic.window = self.cubic.window.min(SOCKET);
         }
     }
 
@@ -211,8 +190,10 @@ impl Sender {
     /// which the receiver might be slow to acknowledge (RFC 8985, section 7.2); then time-outs that double.
     pub(super) fn patience(&self) -> Option<Span> {
         (self.dropped > 0 && self.dropped == self.flying()).then(|| match self.silences {
-            0 if self.recovery.is_none() && self.dropped > 1 => self.smoothed.times(2).min(self.timeout()),
-            silences => self.timeout().times(1 << silences.saturating_sub(1).min(10)).min(TIMEOUT_MOST),
+            0 if self.recovery.is_none() && self.dropped > 1 => {
+                self.trips.smoothed.times(2).min(self.trips.timeout())
+            }
+            silences => self.trips.timeout().times(1 << silences.saturating_sub(1).min(10)).min(TIMEOUT_MOST),
         })
     }
 

@@ -1,7 +1,7 @@
 //! In a large network no cache holds a flow from one of its events to the next, so the memory of the coming events is asked for ahead.
 //! No result depends on it.
 
-use super::{NextEvent, Tcp};
+use super::Tcp;
 use crate::domain::cache::prefetch;
 use crate::net::FlowId;
 
@@ -40,6 +40,6 @@ impl Tcp {
     /// See [`crate::net::Fabric::likely_next`].
     pub(super) fn ends_soon(&self) -> Option<(FlowId, u64)> {
         let mut flows = (1..WAY).filter_map(|before| self.flows.at(self.events.ahead(before)?.2));
-        flows.find(|(_, flow)| flow.next == NextEvent::Ends).map(|(id, flow)| (*id, flow.spec.way.connection))
+        flows.find(|(_, flow)| flow.missing == 0).map(|(id, flow)| (*id, flow.spec.way.connection))
     }
 }

@@ -1,7 +1,9 @@
 //! What happens to flows from outside: they start, are asked for, are cancelled, and their lines change.
 
-use super::{Connection, Flow, Losses, NextEvent, Tcp, Window};
-use crate::domain::{Span, Stream, Time};
+use super::flow::{Flow, State};
+use super::loss::Losses;
+use super::{Connection, Tcp, Window};
+use crate::domain::{Span, Time};
 use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId};
 use smallvec::SmallVec;
 
@@ -9,32 +11,11 @@ impl Fabric for Tcp {
     fn start(&mut self, now: Time, id: FlowId, spec: FlowSpec) {
         let (seed, congestion, key) = (self.seed, self.settings.congestion, spec.way.connection);
         let connection = self.connections.slot(&key).unwrap_or_else(|| {
-            let window = Window::new(congestion, &mut Stream::new(seed, "tcp", key, 0));
+            let window = Window::new(congestion, now, spec.way.round_trip, seed, key);
             self.connections.insert(key, Connection { window, messages: SmallVec::new() })
         });
         let losses = Losses::new(self.seed, id, spec.way.loss);
-        let flow = Flow {
-            left: spec.bytes,
-            spec,
-            connection,
-            next: NextEvent::Waits,
-            at: Time::ZERO,
-            number: 0,
-            held_by: None,
-            train: 0,
-            before: 0,
-            lost: 0,
-            told: true,
-            losses,
-            limited: false,
-            in_card: 0,
-            launched: now,
-            waited: Span::ZERO,
-            own: Span::ZERO,
-            end: now,
-            end_before: now,
-        };
-        let slot = self.flows.insert(id, flow);
+        let slot = self.flows.insert(id, Flow::new(now, spec, connection, losses));
         let messages = &mut self.connections[connection].messages;
         messages.push(slot);
         if messages.len() == 1 {
@@ -49,15 +30,11 @@ impl Fabric for Tcp {
     fn next_before(&mut self, horizon: Time) -> Option<(Time, FlowId)> {
         loop {
             let (at, id, slot) = self.first(horizon)?;
-            let next = self.flows[slot].next;
-            if next == NextEvent::Ends {
+            if self.flows[slot].missing == 0 {
                 return Some((at, id));
             }
             self.pop();
-            match next {
-                NextEvent::Arrives(hop) => self.arrive(at, slot, hop),
-                _ => self.launch(at, slot),
-            }
+            self.advance(at, slot);
         }
     }
 
@@ -66,66 +43,42 @@ impl Fabric for Tcp {
     }
 
     fn complete(&mut self, now: Time, id: FlowId) {
-        self.account(now, self.flows.slot(&id).expect("only a running flow completes"));
-        let flow = self.remove(now, id).expect("only a running flow completes");
-        debug_assert_eq!(flow.left, 0, "{id:?} is not done");
+        let slot = self.flows.slot(&id).expect("only a running flow completes");
+        let (flow, mut around) = self.around(now, slot);
+        debug_assert_eq!(flow.missing, 0, "{id:?} is not done");
+        while !flow.trains.is_empty() {
+            flow.acknowledge(&mut around);
+        }
+        self.remove(now, id);
     }
 
     fn cancel(&mut self, now: Time, id: FlowId) -> Option<u64> {
         let flow = self.remove(now, id)?;
-        let under_way =
-            flow.train.min((flow.end.max(now).since(now).seconds() * self.narrowest(&flow.spec)) as u64);
+        let in_trains = flow.trains.iter().map(|train| train.bytes).sum::<u64>();
+        let takes = flow.end.max(now).since(now).seconds();
+        let queued = in_trains.min((takes * flow.narrowest(&self.ports)) as u64);
         for port in &flow.spec.ports {
-            self.ports[port.0 as usize].take_back(now, flow.end, flow.train);
+            let last = flow.trains.last().map_or(0, |train| train.bytes);
+            self.ports[port.0 as usize].take_back(now, flow.end, last);
         }
-        Some(flow.left + under_way)
+        Some(flow.missing.max(flow.left + queued))
     }
 
     fn set_capacity(&mut self, now: Time, port: PortId, bytes_per_second: f64) {
-        let was_stopped = self.ports[port.0 as usize].is_stopped();
         let stretch = self.ports[port.0 as usize].set_capacity(now, bytes_per_second);
-        let stops = self.ports[port.0 as usize].is_stopped();
-        let concerned = |flow: &Flow| match flow.held_by {
-            Some(holder) => holder == port,
-            None => {
-                !was_stopped
-                    && flow.next != NextEvent::Waits
-                    && flow.at > now
-                    && flow.spec.ports.contains(&port)
-            }
-        };
-        for id in self.flows.keys_where(concerned) {
+        let is_concerned = |flow: &Flow| flow.spec.ports.contains(&port) && !flow.has_ended(now);
+        for id in self.flows.keys_where(is_concerned) {
             let slot = self.flows.slot(&id).expect("just found");
             let flow = &mut self.flows[slot];
-            flow.number = 0;
-            flow.held_by = stops.then_some(port);
-            if stops {
-                continue;
+            if flow.state != State::Waits {
+                flow.number = 0;
+                flow.stretch(now, port, stretch, &self.ports);
+                if flow.state == State::Runs {
+                    self.advance(now, slot);
+                }
+            } else if self.connections[flow.connection].messages[0] == slot {
+                self.begin(now, slot);
             }
-            // What came while nothing moved has nothing in the queue yet.
-            let is_new = flow.at == Time::ZERO && flow.before == 0;
-            let (was, mut at, mut end) = (flow.at, stretch.moved(flow.at), stretch.moved(flow.end));
-            if is_new {
-                end = now;
-            }
-            let others = || flow.spec.ports.iter().filter(|other| **other != port);
-            if let Some(since) = others().find_map(|other| self.ports[other.0 as usize].stopped_since()) {
-                // Another line on its way stands still: what is left waits for that one, as if it had stopped it first.
-                let holder = others().find(|other| self.ports[other.0 as usize].is_stopped());
-                flow.held_by = holder.copied();
-                flow.at = if was == Time::ZERO { Time::ZERO } else { since + at.since(now) };
-                flow.end = since + end.since(now);
-                continue;
-            }
-            if flow.next == NextEvent::Ends && at < was {
-                // A line that speeds up does not speed up the others.
-                let least = others().map(|other| now + self.ports[other.0 as usize].wait(now)).max();
-                at = at.max(least.unwrap_or(now).min(was));
-                end = end.max(at);
-            }
-            flow.end = end;
-            let next = flow.next;
-            self.schedule(at, slot, next);
         }
     }
 

@@ -38,11 +38,6 @@ impl Port {
         self.stopped.is_some()
     }
 
-    /// Since when nothing moves, if nothing does.
-    pub(super) fn stopped_since(&self) -> Option<Time> {
-        self.stopped.map(|(since, _)| since)
-    }
-
     /// How long a train that comes now waits.
     pub(super) fn wait(&self, now: Time) -> Span {
         self.free.max(now).since(now)
@@ -91,18 +86,18 @@ impl Port {
         }
     }
 
-    /// Changes the capacity; returns how moments after `now` that lie within its queue move: see [`Stretch`].
+    /// Changes the capacity; returns what that does to those who wait. While it is zero their time stands still.
     pub(super) fn set_capacity(&mut self, now: Time, capacity: f64) -> Stretch {
-        let queue = self.wait(self.stopped.map_or(now, |(since, _)| since));
         let (since, before) = self.stopped.take().unwrap_or((now, self.capacity));
+        let queue = self.wait(since);
         self.capacity = Bits(capacity);
         if capacity <= 0.0 {
             self.stopped = Some((since, before));
-            return Stretch { since, now, queue, factor: f64::INFINITY };
+            return Stretch { queue, factor: 1.0 };
         }
         let factor = before.0 / capacity;
-        let stretch = Stretch { since, now, queue, factor: if factor.is_nan() { 1.0 } else { factor } };
-        self.free = stretch.moved(self.free.max(since));
+        let stretch = Stretch { queue, factor: if factor.is_nan() { 1.0 } else { factor } };
+        self.free = now + stretch.of(queue);
         stretch
     }
 }
@@ -110,17 +105,14 @@ impl Port {
 /// How a change of capacity moves what waits.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stretch {
-    since: Time,
-    now: Time,
     queue: Span,
     factor: f64,
 }
 
 impl Stretch {
-    /// Where a moment lies after the change.
-    pub(super) fn moved(&self, at: Time) -> Time {
-        let ahead = at.max(self.since).since(self.since);
+    /// How far ahead a moment lies after the change.
+    pub(super) fn of(self, ahead: Span) -> Span {
         let inside = ahead.min(self.queue);
-        self.now + inside.scale(self.factor) + Span(ahead.0 - inside.0)
+        inside.scale(self.factor) + Span(ahead.0 - inside.0)
     }
 }

@@ -1,9 +1,8 @@
 //! What queues and windows must do whatever the constants are.
 
 use super::*;
-use crate::net::Fabric;
-use crate::net::Way;
 use crate::net::tests::contention::drain;
+use crate::net::{Fabric, FlowSpec, PortId, Way};
 
 /// Lines 0 to 3, of `rate` bytes per second each, with a queue of 300 ms.
 fn lines(rate: f64) -> Tcp {
@@ -274,4 +273,118 @@ fn events_that_a_changing_rate_makes_void_do_not_pile_up() {
     assert!((end.seconds() - 10_000.0 / 1999.0).abs() < 1e-3, "{end}");
     tcp.complete(end, flow);
     assert_eq!(tcp.next(), None);
+}
+
+/// Seconds that a message of so many segments takes, from `from` on.
+fn took(tcp: &mut Tcp, from: Time, segments: u64, round_trip_ms: u64, loss: f64) -> f64 {
+    let mut spec = message(segments * SEGMENT_BYTES, 1, &[0, 1], &[2, 3]);
+    (spec.way.round_trip, spec.way.loss) = (Span::from_millis(round_trip_ms), loss);
+    tcp.start(from, FlowId(from.0), spec);
+    Time(drain(tcp)[0].0).since(from).seconds()
+}
+
+/// A train that waits for its last line has not arrived, so its acknowledgements cannot hold anybody up yet.
+#[test]
+fn acknowledgements_do_not_block_the_way_back_before_they_are_sent() {
+    let mut tcp = Tcp::new(TcpSettings::default(), 1, &[1e6; 6]);
+    (0..8).for_each(|id| tcp.start(Time(0), FlowId(id), message(15_000, id, &[1], &[3])));
+    tcp.start(Time(0), FlowId(8), message(1_000, 8, &[3], &[]));
+    let (end, id) = drain(&mut tcp)[0];
+    assert!(id == 8 && end < 4_000_000, "flow {id} ended first, after {end} ns");
+}
+
+/// Linux lets slow start go on to twice what is used, so that a window which a pause has halved still holds the message.
+#[test]
+fn a_window_grows_to_twice_the_message() {
+    let mut tcp = lines(1e9);
+    let second = |n: u64| Time::ZERO + Span::from_millis(1000 * n);
+    assert!(took(&mut tcp, second(0), 15, 100, 0.0) > 0.1);
+    assert!(took(&mut tcp, Time::ZERO + Span::from_millis(300), 15, 100, 0.0) < 0.1);
+    assert!(took(&mut tcp, Time::ZERO + Span::from_millis(750), 15, 100, 0.0) < 0.1, "halved once");
+    assert!(took(&mut tcp, second(10), 15, 100, 0.0) > 0.1, "back at ten segments");
+}
+
+/// Small windows of CUBIC are those of Reno: C / sqrt(p) segments in a round trip, where C lies between .87 and 1.31
+/// (M. Mathis et al., CCR 27:3, 1997). BBR takes no notice, and needs about 10 s for what the line passes in 10 s.
+#[test]
+fn loss_slows_cubic_by_the_square_root_law_and_not_bbr() {
+    let rate = 2_500.0 * SEGMENT_BYTES as f64;
+    let seconds = |congestion, loss| {
+        let mut tcp = Tcp::new(TcpSettings { congestion, ..TcpSettings::default() }, 1, &[rate; 4]);
+        took(&mut tcp, Time::ZERO, 25_000, 40, loss)
+    };
+    let c = 25_000.0 / seconds(Congestion::Cubic, 0.01) * 0.04 * 0.01_f64.sqrt();
+    assert!((0.87..1.31).contains(&c), "C = {c}");
+    for loss in [0.0, 0.01] {
+        let found = seconds(Congestion::Bbr, loss);
+        assert!((10.0..11.2).contains(&found), "{found} s at a loss of {loss}");
+    }
+}
+
+/// The longest and the mean time that a few bytes wait at a line which one connection has for itself.
+fn queue_under(congestion: Congestion) -> (u64, u64) {
+    let settings = TcpSettings { congestion, bottleneck: Bottleneck::Line, ..TcpSettings::default() };
+    let mut tcp = Tcp::new(settings, 1, &[2_500.0 * SEGMENT_BYTES as f64]);
+    let mut spec = message(1 << 30, 1, &[0], &[]);
+    spec.way.round_trip = Span::from_millis(40);
+    tcp.start(Time::ZERO, FlowId(1), spec);
+    let wait = |at: u64| {
+        assert_eq!(tcp.next_before(Time(at * 10_000_000)), None);
+        tcp.wait(Time(at * 10_000_000), PortId(0)).0 / 1_000_000
+    };
+    let waits: Vec<u64> = (500..3500).map(wait).collect();
+    (*waits.iter().max().unwrap(), waits.iter().sum::<u64>() / 3000)
+}
+
+#[test]
+fn cubic_fills_a_queue_and_bbr_does_not() {
+    let (cubic, bbr) = (queue_under(Congestion::Cubic), queue_under(Congestion::Bbr));
+    assert!(cubic.1 > 150 && bbr.0 < 80, "longest and mean wait in ms: {cubic:?}, {bbr:?}");
+}
+
+/// Whatever happens to lines while several trains are on their way, all arrives, and no sooner than the lines allow.
+#[test]
+fn long_messages_outlast_changes_of_rates_and_stops() {
+    for seed in 0..200 {
+        let mut draws = crate::domain::Stream::new(seed, "test", 0, 0);
+        let congestion = if seed % 4 == 0 { Congestion::Bbr } else { Congestion::Cubic };
+        let bottleneck = if seed % 2 == 1 { Bottleneck::Line } else { Bottleneck::Card };
+        let settings =
+            TcpSettings { congestion, bottleneck, queue: Span::from_millis(20), ..Default::default() };
+        let mut tcp = Tcp::new(settings, seed, &[1e6; 4]);
+        for id in 0..4 {
+            let mut spec = message(300_000, id % 3, &[id as u32 % 3, 3], &[(id as u32 + 1) % 3]);
+            spec.way.loss = if seed % 3 == 0 { 0.05 } else { 0.0 };
+            tcp.start(Time::ZERO, FlowId(id), spec);
+        }
+        let (mut now, mut done) = (Time::ZERO, 0);
+        for change in 0..44 {
+            now = now + Span::from_seconds(0.02 * draws.uniform());
+            while let Some((at, id)) = tcp.next_before(now) {
+                tcp.complete(at, id);
+                done += 1;
+            }
+            let rate = [0.0, 1e5, 1e6][(3.0 * draws.uniform()) as usize];
+            let (port, rate) =
+                if change < 40 { ((4.0 * draws.uniform()) as u32, rate) } else { (change - 40, 1e6) };
+            tcp.set_capacity(now, PortId(port), rate);
+        }
+        let rest = drain(&mut tcp);
+        assert_eq!(done + rest.len(), 4, "seed {seed}");
+        assert!(rest.last().unwrap().0 >= 1_200_000_000, "seed {seed}: {rest:?}");
+    }
+}
+
+/// Lines that nobody uses make the network large enough for it.
+#[test]
+fn looking_ahead_changes_nothing() {
+    let ends = |lines: usize| {
+        let mut tcp = Tcp::new(TcpSettings::default(), 1, &vec![1e7; lines]);
+        for id in 0..600 {
+            let (own, hub) = (id as u32 + 10, id as u32 % 10);
+            tcp.start(Time(0), FlowId(id), message(30_000 + 100 * id, id, &[own, hub], &[hub, own]));
+        }
+        drain(&mut tcp)
+    };
+    assert_eq!(ends(10_000), ends(610));
 }

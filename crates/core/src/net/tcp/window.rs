@@ -1,95 +1,168 @@
-//! The congestion window of one direction of a connection, by what controls it.
+//! The sending end of a connection: how many segments may be on their way, by what became of the trains before.
 
+use super::Congestion;
 use super::bbr::Bbr;
 use super::cubic::Cubic;
+use super::sender::{RoundTrips, Use, buffer, in_a_millisecond};
 use crate::domain::{Span, Stream, Time};
 use serde::{Deserialize, Serialize};
 
-/// What decides how much may be on its way.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Congestion {
-    /// CUBIC, the usual one of Linux, Windows and macOS: a window that grows until something gets lost.
-    #[default]
-    Cubic,
-    /// BBR, version 1 of Linux: the rate that arrives, whatever gets lost.
-    Bbr,
-}
+/// Acknowledgements of a train whose round trips are measured: after so many the estimator has forgotten the others.
+const SAMPLES: u64 = 16;
+/// So many segments of a new connection are acknowledged one by one, while the receiver opens its window; later ones in pairs.
+/// The kernel's first slow start ends at 49 or 89 segments, which is nine single acknowledgements into a round.
+pub(in crate::net) const OPENING: u64 = 128;
 
-/// What one round of a window met.
-pub(super) struct Round {
-    /// When its acknowledgements come.
-    pub now: Time,
-    /// Segments that are acknowledged.
-    pub acked: f64,
-    /// Whether there was more to send than the window allowed.
-    pub limited: bool,
+/// What a train met.
+pub(super) struct Report {
+    /// When its first acknowledgement comes, and how long after it was sent.
+    pub at: Time,
+    pub trip: Span,
+    /// Its segments, and all that were on their way once it was sent.
+    pub segments: u64,
+    pub flying: u64,
     /// Whether some of it was dropped.
     pub lost: bool,
-    /// Round trip without queues.
-    pub base: Span,
-    /// Time in queues, those of its acknowledgements included.
-    pub waited: Span,
-    /// How long the whole round keeps the narrowest line busy.
-    pub train: Span,
-    /// How long two segments do.
+    /// Whether its message has more to send.
+    pub is_limited: bool,
+    /// How long a segment keeps the narrowest line busy.
     pub gap: Span,
-    /// Segments that pass at once when the line was idle.
-    pub burst: f64,
+    /// Its first segments, which a shaper let pass at once.
+    pub burst: u64,
+}
+
+impl Report {
+    /// How long after the first one the acknowledgement of a segment comes.
+    pub fn delay(&self, segment: u64) -> Span {
+        self.gap.times(segment.saturating_sub(self.burst))
+    }
 }
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Window {
+pub(super) struct Window {
+    control: Control,
+    trips: RoundTrips,
+    used: Use,
+    /// Segments so far, those sent again included: that were sent, and that are acknowledged or known to be lost.
+    sent: u64,
+    acked: u64,
+    /// The segments with which this round ends, and with which a recovery from loss does.
+    round_until: u64,
+    recovers_until: u64,
+    last_sent: Time,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Control {
     Cubic(Cubic),
-    Bbr(Bbr),
+    Bbr(Box<Bbr>),
 }
 
 impl Window {
-    /// Of a new connection.
-    pub(super) fn new(congestion: Congestion, stream: &mut Stream) -> Self {
-        match congestion {
-            Congestion::Cubic => Self::Cubic(Cubic::new(stream)),
-            Congestion::Bbr => Self::Bbr(Bbr::new(stream)),
-        }
+    /// Of a new connection whose handshake took `round_trip`.
+    pub(super) fn new(congestion: Congestion, now: Time, round_trip: Span, seed: u64, key: u64) -> Self {
+        let control = match congestion {
+            Congestion::Cubic => Control::Cubic(Cubic::new()),
+            Congestion::Bbr => Control::Bbr(Box::new(Bbr::new(&mut Stream::new(seed, "tcp", key, 0)))),
+        };
+        let (trips, used) = (RoundTrips::new(round_trip), Use::default());
+        Self { control, trips, used, sent: 0, acked: 0, round_until: 0, recovers_until: 0, last_sent: now }
     }
 
     /// How many segments may be on their way.
     pub(super) fn segments(&self) -> u64 {
-        match self {
-            Self::Cubic(cubic) => cubic.segments(),
-            Self::Bbr(bbr) => bbr.segments(),
+        match &self.control {
+            Control::Cubic(cubic) => cubic.window,
+            Control::Bbr(bbr) => bbr.segments(),
         }
     }
 
-    /// How long the sender takes for so many of them, so that the line can pass them as they come.
-    pub(super) fn sends(&self, segments: f64) -> Span {
-        match self {
-            Self::Cubic(_) => Span::ZERO,
-            Self::Bbr(bbr) => bbr.sends(segments),
-        }
+    /// How many are.
+    pub(super) fn flying(&self) -> u64 {
+        self.sent - self.acked
     }
 
-    /// Notes when the last segment of a message was sent.
-    pub(super) fn sent(&mut self, at: Time) {
-        if let Self::Cubic(cubic) = self {
-            cubic.sent(at);
-        }
+    /// Segments of a full train. Linux keeps two buffers on their way at least (`tcp_cwnd_test`); BBR fills half of its window.
+    pub(super) fn train(&self) -> u64 {
+        self.segments() / if matches!(self.control, Control::Bbr(_)) { 4 } else { 2 }
+    }
+
+    /// Segments that its card is handed at once.
+    pub(super) fn buffer(&self, round_trip: Span) -> u64 {
+        let in_a_millisecond = match &self.control {
+            Control::Cubic(cubic) => in_a_millisecond(cubic, &self.trips),
+            Control::Bbr(bbr) => return bbr.burst() as u64,
+        };
+        buffer(in_a_millisecond, round_trip)
     }
 
     /// A new message begins.
     pub(super) fn wake(&mut self, now: Time) {
-        match self {
-            Self::Cubic(cubic) => cubic.wake(now),
-            Self::Bbr(bbr) => bbr.wake(),
+        match &mut self.control {
+            Control::Cubic(cubic) => cubic.wake(now, now.since(self.last_sent), self.trips.timeout()),
+            Control::Bbr(bbr) => bbr.wake(),
         }
     }
 
-    /// A round is over.
-    pub(super) fn round(&mut self, round: &Round) {
-        match self {
-            Self::Cubic(cubic) => cubic.round(round),
-            Self::Bbr(bbr) => bbr.round(round),
+    /// So many segments go. Returns how long the sender takes for them, if it paces them.
+    pub(super) fn send(&mut self, now: Time, segments: u64) -> Span {
+        (self.sent, self.last_sent) = (self.sent + segments, now);
+        self.used.note(self.acked, self.flying(), self.flying() >= self.segments());
+        match &self.control {
+            Control::Cubic(_) => Span::ZERO,
+            Control::Bbr(bbr) => bbr.sends(segments as f64),
         }
+    }
+
+    /// The window keeps the sender from sending more.
+    pub(super) fn hold_back(&mut self) {
+        self.used.note(self.acked, self.flying(), true);
+    }
+
+    /// A message is over; what is still on its way is given up.
+    pub(super) fn rest(&mut self) {
+        self.acked = self.sent;
+        if let Control::Cubic(cubic) = &mut self.control {
+            cubic.rest();
+        }
+    }
+
+    /// The oldest train is acknowledged.
+    pub(super) fn acknowledged(&mut self, report: &Report) {
+        let (first, segments) = (self.acked, report.segments);
+        let acks = if first < OPENING { segments } else { segments.div_ceil(2) }.min(SAMPLES);
+        let apart = report.delay(segments).0 / acks;
+        (0..acks).for_each(|ack| self.trips.measured(report.trip + Span(apart * ack)));
+        self.acked += segments;
+        let ends_round = self.acked > self.round_until;
+        if ends_round {
+            self.trips.end_round();
+            self.round_until = self.sent;
+        }
+        let cubic = match &mut self.control {
+            Control::Cubic(cubic) => cubic,
+            Control::Bbr(bbr) => return bbr.acknowledged(report, ends_round),
+        };
+        if first < self.recovers_until {
+            return;
+        }
+        if report.lost {
+            cubic.loss();
+            (cubic.window, self.recovers_until) = (cubic.threshold, self.sent);
+            return;
+        }
+        let mut done = 0;
+        // HyStart looks at each acknowledgement.
+        while done < segments && cubic.is_near_its_end(segments) && self.used.allows(cubic) > 0 {
+            let delay = report.delay(done);
+            done += 1;
+            // Each one before it has let two segments go.
+            let sent = self.sent + 2 * done * u64::from(report.is_limited);
+            cubic.measured(report.at + delay, report.trip + delay, first + done, sent);
+            cubic.grow(report.at, 1);
+        }
+        cubic.shortest = cubic.shortest.min(report.trip);
+        cubic.grow(report.at, (segments - done).min(self.used.allows(cubic)));
     }
 }
