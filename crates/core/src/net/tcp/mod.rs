@@ -72,7 +72,7 @@ struct Connection {
 }
 
 impl Tcp {
-    /// No flows yet; capacities in bytes per second, in order of [`PortId`].
+    /// No flows yet; capacities in bytes per second, in order of [`super::PortId`].
     #[must_use]
     pub fn new(settings: TcpSettings, seed: u64, capacities: &[f64]) -> Self {
         let ports = capacities.iter().map(|c| Port::new(*c)).collect();
