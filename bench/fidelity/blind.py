@@ -16,7 +16,6 @@ The accuracy whose time is compared comes from the simulations alone: nine tenth
 import argparse
 import csv
 import itertools
-import json
 import math
 import os
 import pathlib
@@ -97,10 +96,8 @@ def accuracies(run):
 
 
 def time_to(target, run):
-    """Seconds from the start of the root's process, and from the first training job: a simulation begins with open connections."""
-    reached = next((time for time, accuracy in accuracies(run) if accuracy >= target), math.inf)
-    events = json.loads((run / "timeline.json").read_text())
-    return reached, reached - min(event["ts"] for event in events if event["name"] == "train") / 1e6
+    """Seconds from the root's beginning."""
+    return next((time for time, accuracy in accuracies(run) if accuracy >= target), math.inf)
 
 
 def ticks():
@@ -182,15 +179,16 @@ def compare(args, folder, name, case, profile):
             subprocess.run([args.hcddl, "sim", file, "--set", seed, "--out", run, "-q"], check=True, stdout=subprocess.DEVNULL)
         target = 0.9 * min(max(a for time, a in accuracies(run) if time <= args.seconds * 2 / 3) for run in simulated)
         deployed = [folder / f"{name}-{again}" for again in range(args.runs)]
-        real, model = (list(zip(*((*figures(run), *time_to(target, run)) for run in runs))) for runs in (deployed, simulated))
-    commit, stale, reach, training = ((statistics.mean(a), statistics.mean(b)) for a, b in zip(real, model))
+        real, model = (list(zip(*((*figures(run), time_to(target, run)) for run in runs))) for runs in (deployed, simulated))
+    commit, stale, reach = ((statistics.mean(a), statistics.mean(b)) for a, b in zip(real, model))
     print(
         f"| {' | '.join(case)} | {commit[0]:.0f} ({min(real[0]):.0f}-{max(real[0]):.0f}) | {error(*commit):+.0%} | {target:.2f} "
-        f"| {reach[0]:.1f} ({min(real[2]):.1f}-{max(real[2]):.1f}) | {error(*reach):+.0%} | {error(*training):+.0%} "
+        f"| {reach[0]:.1f} ({min(real[2]):.1f}-{max(real[2]):.1f}) | {error(*reach):+.0%} "
         f"| {stale[0]:.1f} / {stale[1]:.1f} |",
         flush=True,
     )
-    return commit, reach, training, stale
+    doubts = [statistics.stdev(real[i]) / math.sqrt(args.runs) / statistics.mean(real[i]) if args.runs > 1 and math.inf not in real[i] else math.nan for i in (0, 2)]
+    return commit, reach, stale, doubts
 
 
 def error(real, predicted):
@@ -216,10 +214,11 @@ def main():
     if args.contention:
         profile = re.sub(r"contention:.*(\n    .*)*", f"contention: {args.contention}", profile)
     print(profile, (folder / "profile/certificate.txt").read_text(), sep="\n")
-    print("| topology | who does what | model | deployed, ms a commit | error | accuracy | reached after s | error | from the first job | staleness p99 |")
-    print("|---|---|---|---|---|---|---|---|---|---|")
+    print("| topology | who does what | model | deployed, ms a commit | error | accuracy | reached after s | error | staleness p99 |")
+    print("|---|---|---|---|---|---|---|---|---|")
     rows = [compare(args, folder, name, case, profile) for name, case in cases.items()]
-    for what, pairs in zip(("time per commit", "time to accuracy", "the same from the first job", "staleness"), zip(*rows)):
+    *columns, doubts = zip(*rows)
+    for what, pairs in zip(("time per commit", "time to accuracy", "staleness"), columns):
         # Synchronous runs have no staleness to predict.
         pairs = [pair for pair in pairs if any(pair)]
         if len(pairs) > 1:
@@ -227,6 +226,10 @@ def main():
             orders = [(a[0] - b[0]) * (a[1] - b[1]) for a, b in itertools.combinations(pairs, 2)]
             tau = statistics.mean((order > 0) - (order < 0) for order in orders)
             print(f"{what}: median error {statistics.median(sizes):.1%}, worst {max(sizes):.1%} of {len(sizes)}; Kendall's tau {tau:.2f}")
+    for what, of in zip(("time per commit", "time to accuracy"), zip(*doubts)):
+        of = [doubt for doubt in of if not math.isnan(doubt)]
+        if of:
+            print(f"{what}: the deployed means have a standard error of {statistics.median(of):.1%} in the median, {max(of):.1%} at most")
 
 
 main()
