@@ -121,7 +121,7 @@ pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wi
         _ => true,
     };
     let alike = links.values().filter(|link| is_usual(&link.latencies));
-    let pooled: Vec<f64> = alike.flat_map(|link| link.latencies.iter().copied()).collect();
+    let pooled = sent_once(alike.flat_map(|link| link.latencies.iter().copied()).collect(), loss);
     let mut lan = json!({});
     if let Some(latency) = fit(&pooled) {
         lan["latency"] = latency.written;
@@ -140,7 +140,8 @@ pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wi
         let known = link.rate.zip(usual_rate).filter(|_| loss.is_none());
         let unusual = known.filter(|(own, usual)| (own - usual).abs() > UNUSUAL.0 * usual);
         let rate = unusual.and_then(|(own, _)| bits(own));
-        let latency = if is_usual(&link.latencies) { None } else { fit(&link.latencies) };
+        let latency =
+            if is_usual(&link.latencies) { None } else { fit(&sent_once(link.latencies.clone(), loss)) };
         if latency.is_some() || rate.is_some() {
             latency.into_iter().for_each(|latency| own["latency"] = latency.written);
             rate.into_iter().for_each(|rate| own["rate"] = rate);
@@ -152,6 +153,16 @@ pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wi
         section["links"] = json!(named);
     }
     section
+}
+
+/// Latencies without those of messages that were sent again, since `loss` delays such messages in a simulation too. They took a
+/// round trip longer at least. A loss also holds up the message behind it, so twice its share may go.
+fn sent_once(mut latencies: Vec<f64>, loss: Option<f64>) -> Vec<f64> {
+    let (Some(loss), Some(usual)) = (loss, median(latencies.clone())) else { return latencies };
+    latencies.sort_by(f64::total_cmp);
+    let least = latencies.len().saturating_sub((2.0 * loss * latencies.len() as f64).ceil() as usize);
+    latencies.truncate(latencies.partition_point(|latency| *latency <= 3.0 * usual).max(least));
+    latencies
 }
 
 /// The probability that a packet gets lost, by how many segments were sent, and sent again; nothing where these are so few that
@@ -329,6 +340,14 @@ mod tests {
     fn packets_that_get_lost_are_told_from_full_queues() {
         assert_eq!(loss((100_000, 512)), Some(0.0051));
         assert_eq!([loss((100_000, 50)), loss((500, 20)), loss((0, 0)), loss((9_000, 9_000))], [None; 4]);
+    }
+
+    #[test]
+    fn messages_that_were_sent_again_tell_nothing_of_latency() {
+        let kept =
+            |late: usize, loss| sent_once([vec![300.0; late], vec![45.0; 1000 - late]].concat(), loss).len();
+        assert_eq!([kept(7, Some(0.005)), kept(7, None), kept(0, Some(0.005))], [993, 1000, 1000]);
+        assert_eq!(kept(100, Some(0.005)), 990, "loss does not explain a tenth");
     }
 
     /// Most messages lose packets and take a second, few lose none.
