@@ -27,7 +27,7 @@ pub(super) struct Flow {
     /// When the last byte so far leaves the last line.
     pub end: Time,
     pub state: State,
-    /// Bytes that it has in its card at most; 0 where cards are no bottleneck.
+    /// Bytes that it has in its card at most; 0 under [`Bottleneck::Line`].
     pub in_card: u64,
     /// When its last train has left that card.
     pub leaves_card: Time,

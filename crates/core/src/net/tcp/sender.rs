@@ -31,7 +31,7 @@ impl RoundTrips {
 
     pub(in crate::net) fn measured(&mut self, trip: Span) {
         let (off, deviation) = (trip.0.abs_diff(self.smoothed.0), self.deviation.0);
-        // A round trip that falls is no reason to wait longer.
+        // A falling round trip should not lengthen the time-out, so it counts less.
         let shift = if trip < self.smoothed && off > deviation { 5 } else { 2 };
         self.deviation = Span(deviation - (deviation >> shift) + (off >> shift));
         self.smoothed = Span(self.smoothed.0 - self.smoothed.0 / 8 + trip.0 / 8);
