@@ -1,36 +1,52 @@
 //! One after the other, so that all take part equally often.
 
 use super::{Selector, SelectorRow};
-use crate::domain::{Choice, NoOptions, NodeId, OptionError, Tables, options};
+use crate::domain::{Choice, NodeId, OptionError, Tables, options};
 use crate::policy::{ServerView, state_is_self};
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "round_robin",
-    summary: "one after the other, so that all take part equally often",
-    example: "{name: round_robin}",
-    positional: &[],
-    options: options::<NoOptions>,
+    summary: "one after the other, so that all take part equally often; a turn lasts so many rounds",
+    example: "{name: round_robin, rounds: 1}",
+    positional: &["rounds"],
+    options: options::<Options>,
     build,
 };
 
+#[derive(Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Options {
+    /// Rounds in a row that each child takes part in. Default: 1.
+    rounds: Option<NonZeroU64>,
+}
+
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionError> {
-    let NoOptions {} = choice.options()?;
-    Ok(Box::new(RoundRobin { next: NodeId(0) }))
+    let Options { rounds } = choice.options()?;
+    Ok(Box::new(RoundRobin { next: NodeId(0), rounds }))
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 struct RoundRobin {
     /// Whose turn it is, or that of the first one after it.
     next: NodeId,
+    rounds: Option<NonZeroU64>,
 }
 
 impl Selector for RoundRobin {
-    fn select(&mut self, wanted: usize, candidates: &[NodeId], _: u64, _: &ServerView<'_>) -> Vec<NodeId> {
+    fn select(
+        &mut self,
+        wanted: usize,
+        candidates: &[NodeId],
+        round: u64,
+        _: &ServerView<'_>,
+    ) -> Vec<NodeId> {
         let first = candidates.partition_point(|child| *child < self.next);
         let chosen: Vec<NodeId> =
             candidates.iter().cycle().skip(first).take(wanted.min(candidates.len())).copied().collect();
-        if let Some(last) = chosen.last() {
+        let is_over = self.rounds.is_none_or(|rounds| (round + 1) % rounds == 0);
+        if let Some(last) = chosen.last().filter(|_| is_over) {
             self.next = NodeId(last.0 + 1);
         }
         chosen

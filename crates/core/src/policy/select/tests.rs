@@ -102,6 +102,13 @@ fn uniform_and_round_robin_are_fair_and_by_samples_is_not() {
 }
 
 #[test]
+fn a_turn_of_round_robin_may_last_several_rounds() {
+    let mut server = Server::new("round_robin(3)");
+    let chosen: Vec<u32> = (0..8).map(|_| server.choose(1, &children(2))[0].0).collect();
+    assert_eq!(chosen, [1, 1, 1, 2, 2, 2, 1, 1]);
+}
+
+#[test]
 fn power_of_choice_prefers_high_losses() {
     let mut server = Server::new("power_of_choice(20)");
     // With everybody drawn these are the highest losses, once all have said theirs.
