@@ -245,3 +245,23 @@ fn two_cells_carry_twice_as_much() {
     let (case, two) = throughput("ring(4)", apart, "fair_share");
     assert!(two > 1.2 * one && two <= 2.0 * WIFI5, "{two} bytes/s, in one cell {one}: {}", case.line);
 }
+
+/// Four workers with lines of 10 Mb/s, and messages of 4 MB.
+#[test]
+fn a_server_with_a_faster_line_serves_its_workers_side_by_side() {
+    let seconds = |lines: &str| {
+        let text = format!(
+            "topology: flat(4)\ntiers: {{global: {{policy: sync}}}}\ntraining: {{rounds: 1}}\ndevices: {{default: instant}}\n\
+             network: {{contention: fair_share, lan: {{rate: 10mbit}}, lines: {{{lines}}}}}"
+        );
+        let (_, log) = custom(&text, |_| Arc::new(Million)).logged();
+        ["assign", "update"].map(|label| {
+            let sent = log.spans.iter().filter(|span| span.kind == SpanKind::Send && span.label == label);
+            let shortest = sent.map(|span| span.end.since(span.start)).min().expect("a message");
+            (shortest.seconds() * 10.0).round() / 10.0
+        })
+    };
+    assert_eq!(seconds(""), [12.8, 12.8]);
+    assert_eq!(seconds("global: {up: 20mbit}"), [6.4, 12.8]);
+    assert_eq!(seconds("global: {rate: 1gbit, up: 20mbit}"), [6.4, 3.2]);
+}

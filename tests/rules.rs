@@ -127,6 +127,9 @@ fn entries() -> Vec<Entry> {
             "network: {wan: {latency: 2ms, loss: 0.2}}",
         ),
         ("network.wan.shared", Acts, "network: {wan: {shared: 1mbit}}", "network: {wan: {shared: 2mbit}}"),
+        ("network.lines.NAME.rate", Acts, "", "network: {lines: {local1: {rate: 1mbit}}}"),
+        ("network.lines.NAME.up", Acts, "", "network: {lines: {local1: {up: 1mbit}}}"),
+        ("network.lines.NAME.down", Acts, "", "network: {lines: {local1: {down: 1mbit}}}"),
         (
             "network.cells",
             Acts,

@@ -250,6 +250,16 @@ class Link(TypedDict, total=False):
     it has a rate or a profile, that of `lan`."""
 
 
+class Line(TypedDict, total=False):
+    """The line of one machine, which all its transfers share. What is not set stays as it would be."""
+    rate: Union[Union[str, float], None]
+    """Rate in both directions, as in `1gbit`."""
+    up: Union[Union[str, float], None]
+    """Rate towards the network; wins over `rate`."""
+    down: Union[Union[str, float], None]
+    """Rate from the network; wins over `rate`."""
+
+
 class Matrix(TypedDict, total=False):
     """A quantity between each two of a number of places, and which node is at which place."""
     csv: Union[str, None]
@@ -311,6 +321,9 @@ class Network(TypedDict, total=False):
     wan: Link
     """Links between servers. What is not set is as in `lan`; a `rate`, `up` or `down` of its own, or a
     `profile`, gives each local server a separate access line to its parent."""
+    lines: dict[str, Line]
+    """Machines whose line is faster or slower than that of `lan`, by the name of a node on them: `{global:
+    {rate: 1gbit}}`."""
     cells: dict[str, list[str]]
     """Cells of WiFi by name, each with the nodes whose machines are stations of it: `{attic: [worker1,
     worker2]}`. All stations of a cell share its one medium, sending and receiving; what goes from station to

@@ -23,6 +23,8 @@ pub struct NetworkFile {
     /// Links between servers. What is not set is as in `lan`; a `rate`, `up` or `down` of its own, or a `profile`,
     /// gives each local server a separate access line to its parent.
     pub wan: LinkFile,
+    /// Machines whose line is faster or slower than that of `lan`, by the name of a node on them: `{global: {rate: 1gbit}}`.
+    pub lines: BTreeMap<String, LineFile>,
     /// Cells of WiFi by name, each with the nodes whose machines are stations of it: `{attic: [worker1, worker2]}`. All
     /// stations of a cell share its one medium, sending and receiving; what goes from station to station crosses it
     /// twice. Default: all machines with the same kind of WiFi card are one cell.
@@ -48,6 +50,7 @@ impl Default for NetworkFile {
             contention: Pick::text("tcp"),
             lan: LinkFile::default(),
             wan: LinkFile::default(),
+            lines: BTreeMap::new(),
             cells: BTreeMap::new(),
             latencies: None,
             rates: None,
@@ -78,6 +81,18 @@ pub struct LinkFile {
     /// Rate of one line that all these links share, as in `1gbit`. Default: no shared line; in `wan`, unless it has a rate or a
     /// profile, that of `lan`.
     pub shared: Option<Rate>,
+}
+
+/// The line of one machine, which all its transfers share. What is not set stays as it would be.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct LineFile {
+    /// Rate in both directions, as in `1gbit`.
+    pub rate: Option<Rate>,
+    /// Rate towards the network; wins over `rate`.
+    pub up: Option<Rate>,
+    /// Rate from the network; wins over `rate`.
+    pub down: Option<Rate>,
 }
 
 /// A link with settings of its own.

@@ -5,6 +5,7 @@ mod deploy;
 mod faults;
 mod injections;
 mod learning;
+mod lines;
 mod listed;
 mod machines;
 mod matrix;

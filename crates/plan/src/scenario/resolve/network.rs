@@ -3,7 +3,7 @@
 use super::machines::Machine;
 use super::names::Names;
 use super::platform::Placed;
-use super::{Resolver, matrix};
+use super::{Resolver, lines, matrix};
 use crate::plan::{HostPlan, LinkPlan, NetworkPlan, NodePlan, PortPlan, Role};
 use crate::scenario::file::{LinkFile, MessageRuleFile};
 use hcddl_core::domain::{HostId, NodeId, Pick, Seeds, Time, units::Rate};
@@ -27,6 +27,7 @@ pub(super) fn resolve(
     let mut net = Builder::default();
     let cells = cells(cx, names, nodes)?;
     let hosts = net.hosts(cx, machines, &cells)?;
+    lines::apply(cx, names, nodes, &hosts, &mut net.ports)?;
     net.lan_segment(cx);
     net.wan(cx, nodes)?;
     net.assign(nodes, &hosts);
@@ -101,7 +102,7 @@ fn check(cx: &Resolver<'_>, link: &LinkFile, path: &str) -> Result<(), UserError
     check_loss(cx, &format!("{path}.loss"), link.loss)
 }
 
-fn check_rate(cx: &Resolver<'_>, path: &str, rate: Rate) -> Result<(), UserError> {
+pub(super) fn check_rate(cx: &Resolver<'_>, path: &str, rate: Rate) -> Result<(), UserError> {
     cx.check(rate.0 > 0.0, path, rate, "above 0, as in `50mbit`")
 }
 

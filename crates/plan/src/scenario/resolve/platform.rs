@@ -38,6 +38,7 @@ pub(super) fn read(world: &World<'_>) -> Result<Option<Placed>, UserError> {
         ("devices.list", cx.file.devices.list.is_some()),
         ("network.lan", network.lan != lan),
         ("network.wan", network.wan != lan),
+        ("network.lines", !network.lines.is_empty()),
         ("network.cells", !network.cells.is_empty()),
         ("network.latencies", network.latencies.is_some()),
         ("network.rates", network.rates.is_some()),

@@ -1,0 +1,55 @@
+//! Machines with a line of their own: `network.lines`.
+
+use super::Resolver;
+use super::names::Names;
+use super::network::check_rate;
+use crate::plan::{HostPlan, NodePlan, PortPlan};
+use hcddl_core::error::UserError;
+use std::collections::BTreeMap;
+
+/// Sets the rates of their cards.
+pub(super) fn apply(
+    cx: &Resolver<'_>,
+    names: &Names<'_>,
+    nodes: &[NodePlan],
+    hosts: &[HostPlan],
+    ports: &mut [PortPlan],
+) -> Result<(), UserError> {
+    let mut named = BTreeMap::new();
+    for (name, line) in &cx.file.network.lines {
+        let path = format!("network.lines.{name}");
+        let id = nodes[names.find(cx.source, &path, name)?.index()].host;
+        let host = &hosts[id.index()];
+        if let Some(other) = named.insert(id, name) {
+            let message = format!("`{name}` and `{other}` are both on the machine `{}`", host.name);
+            return Err(cx.source.error(&path, message, "one line for each machine", "leave one out"));
+        }
+        if host.airtime > 0.0 {
+            let message =
+                format!("the machine of `{name}` is a station of WiFi, which has no line of its own");
+            return Err(cx.source.error(
+                &path,
+                message,
+                "machines with a cable",
+                "give its device another `nic`",
+            ));
+        }
+        if line.rate.or(line.up).or(line.down).is_none() {
+            return Err(cx.source.error(
+                &path,
+                "expected a rate",
+                "`rate`, `up` and `down`, as in `{rate: 1gbit}`",
+                "",
+            ));
+        }
+        for (key, rate) in [("rate", line.rate), ("up", line.up), ("down", line.down)] {
+            rate.map_or(Ok(()), |rate| check_rate(cx, &format!("{path}.{key}"), rate))?;
+        }
+        for (port, rate) in [(host.up, line.up), (host.down, line.down)] {
+            if let Some(rate) = rate.or(line.rate) {
+                ports[port.0 as usize].bytes_per_second = rate.0;
+            }
+        }
+    }
+    Ok(())
+}
