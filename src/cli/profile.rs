@@ -6,10 +6,11 @@ use super::session::Session;
 use super::{Ending, ScenarioArgs, Usage, output, session};
 use anyhow::Context;
 use clap::Args;
+use hcddl_core::domain::Time;
 use hcddl_core::yaml::block;
 use hcddl_deploy::deploy::trace::observed::Observed;
-use hcddl_deploy::profile::certificate::{Certificate, Course, Figures, Watch, can_hold_out, count};
-use hcddl_deploy::profile::{Profile, Rounds};
+use hcddl_deploy::profile::certificate::{Certificate, Course, Watch, can_hold_out, count};
+use hcddl_deploy::profile::{Profile, Rounds, Sample};
 use hcddl_files::atomic;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
 use hcddl_plan::plan::{Plan, Role};
@@ -45,6 +46,8 @@ struct Seen<'a> {
     data_dir: Option<PathBuf>,
     observed: Observed,
     course: Course,
+    /// The moments at which its rounds end.
+    ends: Vec<Time>,
 }
 
 /// Prints the sections `devices` and `network` of a scenario that behaves like some devices: those of a run, or those
@@ -69,13 +72,15 @@ pub fn execute(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending
 
 /// Rounds of the run with one worker at a time, for each child of the server that has most.
 const ROUNDS_ALONE: usize = 8;
+/// Rounds in a row of one child there. After a pause its first messages show a window that grows, not the line.
+const TURN: usize = 4;
 /// Commits of the run of all at once, for each child of the server that has most.
-const COMMITS_TOGETHER: usize = 24;
+const COMMITS_TOGETHER: usize = 32;
 /// Name of the profile beside its certificate.
 const PROFILE: &str = "profile.yml";
 
 /// Two short runs: one worker at a time, for steps, latencies and rates that nobody disturbs; then all at once, each at its own pace,
-/// which tells how well that predicts.
+/// which tells what lines carry together, and in its second half how well all that predicts.
 fn measure(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let scenario = &args.target.scenario;
     let session = session::load(args.target.file()?, scenario, registry)?;
@@ -84,17 +89,21 @@ fn measure(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let out = args.out.clone().unwrap_or(Path::new("runs").join(name));
     let most = plan.nodes.iter().map(|node| node.children.len()).max().unwrap_or(0).max(1);
     let alone = out.join("alone");
-    let rounds = (ROUNDS_ALONE * most) as u64;
-    deploy(args, plan, registry, &alone, "{name: sync, clients: 1}", rounds)?;
+    let workers = plan.nodes.iter().filter(|node| node.role == Role::Worker).count();
+    let rounds = (ROUNDS_ALONE * most).max(TURN * workers) as u64;
+    let one_by_one = format!("policy: {{name: sync, clients: 1}}, select: round_robin({TURN})");
+    deploy(args, plan, registry, &alone, &one_by_one, rounds)?;
     let alone = Seen::read(&alone, args, registry)?;
     let profile = if most > 1 && plan.peers.is_none() {
         let together = out.join("together");
-        deploy(args, plan, registry, &together, "async", (COMMITS_TOGETHER * most) as u64)?;
+        deploy(args, plan, registry, &together, "policy: async", (COMMITS_TOGETHER * most) as u64)?;
         let together = Seen::read(&together, args, registry)?;
-        let profile = Profile::fit(plan, &alone.observed, &alone.course.ends(), Rounds::All);
-        let fitted_to = "the run of one worker at a time, checked on the run of all at once";
-        together.check(&profile, Some(fitted_to), Rounds::All, &out, registry)?;
-        profile
+        let fit = |rounds| Profile::fit(plan, alone.sample(Rounds::All), Some(together.sample(rounds)));
+        let half = together.ends.len() / 2;
+        let fitted_to =
+            "one worker at a time and to half of the run of all at once, checked on its second half";
+        together.check(&fit(Rounds::Before(half)), Some(fitted_to), Rounds::From(half), &out, registry)?;
+        fit(Rounds::All)
     } else {
         alone.profiled(&out, registry)?
     };
@@ -125,13 +134,13 @@ fn put(path: &Path, text: &str) -> anyhow::Result<()> {
         .with_context(|| format!("cannot write `{}`", path.display()))
 }
 
-/// Deploys the scenario with this policy on all tiers for so many rounds.
+/// Deploys the scenario with these settings on all tiers for so many rounds.
 fn deploy(
     args: &ProfileArgs,
     plan: &Plan,
     registry: &Registry,
     out: &Path,
-    policy: &str,
+    settings: &str,
     rounds: u64,
 ) -> anyhow::Result<()> {
     let mut target = args.target.clone();
@@ -141,12 +150,12 @@ fn deploy(
     });
     let tiers: BTreeSet<&str> = servers.collect();
     let sets = &mut target.scenario.sets;
-    sets.extend(tiers.iter().map(|tier| format!("tiers.{tier}={{policy: {policy}}}")));
+    sets.extend(tiers.iter().map(|tier| format!("tiers.{tier}={{{settings}}}")));
     sets.push(format!("training.rounds={rounds}"));
     sets.push("training.target_accuracy=null".to_owned());
     sets.push("training.max_time=null".to_owned());
     sets.push("evaluation.every=0".to_owned());
-    output::note("measuring", &format!("{rounds} rounds with the policy `{policy}`"));
+    output::note("measuring", &format!("{rounds} rounds with `{settings}`"));
     match run_quietly(target, out, registry)? {
         Ending::Done => Ok(()),
         _ => anyhow::bail!("the run below `{}` did not come to its end; its logs say why", out.display()),
@@ -169,14 +178,17 @@ impl<'a> Seen<'a> {
         let course = Course::deployed(dir, &session.plan, &observed)
             .with_context(|| format!("cannot read `{}`", dir.join(file::COMMITS).display()))?;
         let data_dir = args.target.scenario.data_dir.clone();
-        Ok(Self { dir: dir.to_owned(), session, data_dir, observed, course })
+        Ok(Self { dir: dir.to_owned(), session, data_dir, observed, ends: course.ends(), course })
+    }
+
+    fn sample(&self, rounds: Rounds) -> Sample<'_> {
+        Sample { observed: &self.observed, commits: &self.ends, rounds }
     }
 
     /// The profile of the run, with the certificate of one that was fitted to half of its rounds.
     fn profiled(&self, out: &Path, registry: &Registry) -> anyhow::Result<Profile> {
-        let ends = self.course.ends();
-        let fitted = |rounds| Profile::fit(&self.session.plan, &self.observed, &ends, rounds);
-        if can_hold_out(ends.len()) {
+        let fitted = |rounds| Profile::fit(&self.session.plan, self.sample(rounds), None);
+        if can_hold_out(self.ends.len()) {
             let fitted_to = Some("half of the rounds, checked on the others");
             self.check(&fitted(Rounds::Fitted), fitted_to, Rounds::HeldOut, out, registry)?;
         } else {
@@ -195,7 +207,7 @@ impl<'a> Seen<'a> {
         registry: &Registry,
     ) -> anyhow::Result<()> {
         let plan = &self.session.plan;
-        let commits = self.course.ends().len();
+        let commits = self.ends.len();
         if !plan.injections.is_empty() {
             output::note(
                 "warning",
@@ -203,6 +215,8 @@ impl<'a> Seen<'a> {
             );
         }
         let predicted = self.simulated(&profile.sections(), commits, registry)?;
+        // Every other round of a simulation is any of its rounds, but its beginning differs from the rest.
+        let predicted = predicted.figures(if rounds == Rounds::HeldOut { Rounds::All } else { rounds });
         let (Some(measured), Some(predicted)) = (self.course.figures(rounds), predicted) else {
             let why =
                 "none: the run, or its simulation, has fewer than two commits, so no round to check with";
@@ -218,12 +232,7 @@ impl<'a> Seen<'a> {
     }
 
     /// The run's scenario, simulated with other devices and another network; gradients take time and are not computed.
-    fn simulated(
-        &self,
-        sections: &Value,
-        commits: usize,
-        registry: &Registry,
-    ) -> anyhow::Result<Option<Figures>> {
+    fn simulated(&self, sections: &Value, commits: usize, registry: &Registry) -> anyhow::Result<Course> {
         let sets = vec![
             format!("devices={}", sections["devices"]),
             format!("network={}", sections["network"]),
@@ -243,6 +252,6 @@ impl<'a> Seen<'a> {
         let mut watch = Watch::default();
         let interrupt = Arc::new(AtomicBool::new(false));
         session.run(session.learner()?, &options, &mut watch, interrupt, None)?;
-        Ok(watch.0.figures(Rounds::All))
+        Ok(watch.0)
     }
 }

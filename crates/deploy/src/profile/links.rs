@@ -2,13 +2,11 @@
 //!
 //! Latency is what small messages took on one clock, there and back: its mean is half of a round trip, whatever the
 //! clocks. Those that met a large message in the card of an end would show its queue, so they are left out where enough are left.
-//! The rate is that of large messages beyond the latency; of those that had their ends for themselves if there are some,
-//! else each one counts for as many as shared with it. Where packets get lost, TCP is slower than its line most of the time: what the
-//! line can do is the fastest that a kernel saw payload delivered, as BBR takes it (N. Cardwell et al., BBR: congestion-based
-//! congestion control, ACM Queue 14:5, 2016), or the fastest message where kernels do not tell.
+//! Rates are found in `lines`.
 
 use super::Interval;
 use super::distribution::{fit, median};
+use super::lines::{Line, Lines, Traffic};
 use crate::deploy::trace::observed::{Observed, Ping, Sent};
 use hcddl_core::domain::{NodeId, Time};
 use hcddl_plan::plan::Plan;
@@ -18,44 +16,26 @@ use std::collections::BTreeMap;
 /// Messages of fewer bytes show latency.
 const SMALL: u64 = 1024;
 /// Messages of so many bytes or more show the rate.
-const LARGE: u64 = 8 << 10;
+pub(super) const LARGE: u64 = 8 << 10;
 /// Samples that are enough to leave disturbed ones out.
 const ENOUGH: usize = 10;
-/// A link is named where it differs by this share, and by so many nanoseconds of latency, from the usual one.
+/// A link is named where its latency differs by this share, and by so many nanoseconds, from the usual one.
 const UNUSUAL: (f64, f64) = (0.2, 50_000.0);
+/// A line has one rate where that of one direction is this share of the other or more.
+const SYMMETRIC: f64 = 0.95;
 /// Bits per second beyond which a rate is no limit.
-const NO_LIMIT: f64 = 100e9;
-/// Of messages that had a line for themselves so many are slower than the one that shows its rate.
-const FAST: f64 = 0.9;
-/// A rate can be told from latency where large messages take so many times as long as small ones.
-const CLEAR: f64 = 1.5;
+pub(super) const NO_LIMIT: f64 = 100e9;
 
 /// Segments that are enough to tell how often they get lost.
 const SEGMENTS: u64 = 2_000;
 /// A smaller share may come from queues that overflow now and then, which `tcp` models by itself.
 const LOSSY: f64 = 0.001;
 
-type Link = (NodeId, NodeId);
+/// Two nodes, the lower number first.
+pub(super) type Link = (NodeId, NodeId);
 
-/// What a link does.
-struct Measured {
-    /// Nanoseconds.
-    latencies: Vec<f64>,
-    /// Bytes per second.
-    rate: Option<f64>,
-}
-
-fn link(from: NodeId, to: NodeId) -> Link {
+pub(super) fn link(from: NodeId, to: NodeId) -> Link {
     (from.min(to), from.max(to))
-}
-
-/// A transfer: begin, end, bytes, and how many shared its ends, itself included.
-#[derive(Clone, Copy, Debug)]
-struct Transfer {
-    begin: u64,
-    end: u64,
-    bytes: u64,
-    sharing: f64,
 }
 
 /// Nominal rates of Ethernet cards, in bits per second, and the share of them that is payload (frames of 1,500 bytes).
@@ -91,27 +71,29 @@ pub(super) struct Wire {
     loss: Option<f64>,
     /// Whether most was sent under BBR.
     is_bbr: bool,
-    /// The fastest that payload was delivered, in bytes per second.
-    rate: Option<f64>,
 }
 
 impl Wire {
-    pub fn of(observed: &Observed) -> Self {
-        // A device may say anything.
-        let is_rate = |rate: &f64| (1.0..NO_LIMIT / 8.0).contains(rate);
-        let rate = observed.rates.iter().copied().filter(is_rate).reduce(f64::max);
-        Self { loss: loss(observed.segments), is_bbr: observed.by_bbr > observed.segments.0 / 2, rate }
+    /// Of a run and further ones. The first alone decides whether lines lose packets, since queues may overflow in the others.
+    pub fn of(runs: &[&Observed]) -> Self {
+        let sum = |of: fn(&Observed) -> u64| runs.iter().map(|run| of(run)).fold(0, u64::saturating_add);
+        let segments = (sum(|run| run.segments.0), sum(|run| run.segments.1));
+        let first = runs.first().and_then(|run| loss(run.segments));
+        Self { loss: first.and(loss(segments).or(first)), is_bbr: sum(|run| run.by_bbr) > segments.0 / 2 }
     }
 }
 
 /// The section.
-pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wire) -> Value {
-    let Wire { loss, is_bbr, rate: delivered } = wire;
-    let links = measured(&latencies(messages, pings), &transfers(messages), loss.is_some());
-    let usual_latency = median(links.values().filter_map(|link| median(link.latencies.clone())).collect());
-    let rates = links.values().filter_map(|link| link.rate);
-    let usual_rate =
-        if loss.is_some() { rates.chain(delivered).reduce(f64::max) } else { median(rates.collect()) };
+pub(super) fn section(plan: &Plan, traffic: &Traffic<'_>, pings: &[&Ping], wire: Wire) -> Value {
+    let Wire { loss, is_bbr } = wire;
+    let nanoseconds =
+        |(link, small): (Link, Vec<Interval>)| (link, small.iter().map(|one| one.nanoseconds()).collect());
+    let links: BTreeMap<Link, Vec<f64>> =
+        latencies(&traffic.calm, pings).into_iter().map(nanoseconds).collect();
+    let medians: BTreeMap<Link, f64> =
+        links.iter().filter_map(|(link, latencies)| Some((*link, median(latencies.clone())?))).collect();
+    let usual_latency = median(medians.values().copied().collect());
+    let lines = Lines::fit(plan, traffic, &medians, loss.is_some());
     let is_usual = |latencies: &[f64]| match (median(latencies.to_vec()), usual_latency) {
         (Some(own), Some(usual)) => {
             // Where latencies vary much, so do their medians.
@@ -120,39 +102,48 @@ pub(super) fn section(plan: &Plan, messages: &[&Sent], pings: &[&Ping], wire: Wi
         }
         _ => true,
     };
-    let alike = links.values().filter(|link| is_usual(&link.latencies));
-    let pooled = sent_once(alike.flat_map(|link| link.latencies.iter().copied()).collect(), loss);
+    let alike = links.values().filter(|latencies| is_usual(latencies));
     let mut lan = json!({});
-    if let Some(latency) = fit(&pooled) {
-        lan["latency"] = latency.written;
-    }
-    if let Some(rate) = usual_rate.and_then(bits) {
+    if let Some(line) = lines.usual.and_then(written) {
+        lan = line;
         lan["profile"] = json!({"name": "lan-gige", "efficiency": EFFICIENCY});
-        lan["rate"] = rate;
+    }
+    if let Some(latency) = fit(&sent_once(alike.flatten().copied().collect(), loss)) {
+        lan["latency"] = latency.written;
     }
     if let Some(loss) = loss {
         lan["loss"] = json!(loss);
     }
-    let mut named = Vec::new();
-    for ((a, b), link) in &links {
-        let name = |node: &NodeId| plan.nodes[node.index()].name.to_string();
-        let mut own = json!({"between": [name(a), name(b)]});
-        let known = link.rate.zip(usual_rate).filter(|_| loss.is_none());
-        let unusual = known.filter(|(own, usual)| (own - usual).abs() > UNUSUAL.0 * usual);
-        let rate = unusual.and_then(|(own, _)| bits(own));
-        let latency =
-            if is_usual(&link.latencies) { None } else { fit(&sent_once(link.latencies.clone(), loss)) };
-        if latency.is_some() || rate.is_some() {
-            latency.into_iter().for_each(|latency| own["latency"] = latency.written);
-            rate.into_iter().for_each(|rate| own["rate"] = rate);
-            named.push(own);
-        }
+    let name = |node: &NodeId| plan.nodes[node.index()].name.to_string();
+    let mut named: BTreeMap<Link, Value> = BTreeMap::new();
+    let mut set = |link: &Link, key: &str, value: Value| {
+        named.entry(*link).or_insert_with(|| json!({"between": [name(&link.0), name(&link.1)]}))[key] = value;
+    };
+    for (link, latencies) in links.iter().filter(|(_, latencies)| !is_usual(latencies)) {
+        fit(&sent_once(latencies.clone(), loss))
+            .into_iter()
+            .for_each(|own| set(link, "latency", own.written));
     }
-    let mut section = json!({"lan": lan, "contention": contention(usual_rate, is_bbr)});
+    for (link, rate) in &lines.narrow {
+        bits(*rate).into_iter().for_each(|rate| set(link, "rate", rate));
+    }
+    let narrowest = lines.usual.map(|line| line.up.min(line.down));
+    let mut section = json!({"lan": lan, "contention": contention(narrowest, is_bbr)});
+    for (node, line) in &lines.own {
+        written(*line).into_iter().for_each(|line| section["lines"][name(node)] = line);
+    }
     if !named.is_empty() {
-        section["links"] = json!(named);
+        section["links"] = named.into_values().collect();
     }
     section
+}
+
+/// A line as a scenario writes it; nothing where it is no limit.
+fn written(Line { up, down }: Line) -> Option<Value> {
+    Some(match up.min(down) >= SYMMETRIC * up.max(down) {
+        true => json!({"rate": bits(up.max(down))?}),
+        false => json!({"up": bits(up)?, "down": bits(down)?}),
+    })
 }
 
 /// Latencies without those of messages that were sent again, since `loss` delays such messages in a simulation too. They took a
@@ -199,23 +190,6 @@ pub(super) fn latencies(messages: &[&Sent], pings: &[&Ping]) -> BTreeMap<Link, V
     small.into_iter().map(|(link, small)| (link, quiet(&small))).collect()
 }
 
-fn measured(
-    small: &BTreeMap<Link, Vec<Interval>>,
-    transfers: &BTreeMap<Link, Vec<Transfer>>,
-    is_lossy: bool,
-) -> BTreeMap<Link, Measured> {
-    let all = small.keys().chain(transfers.keys()).copied().collect::<std::collections::BTreeSet<Link>>();
-    all.into_iter()
-        .map(|link| {
-            let of_link = transfers.get(&link).map_or(&[][..], Vec::as_slice);
-            let latencies: Vec<f64> =
-                small.get(&link).into_iter().flatten().map(|one| one.nanoseconds()).collect();
-            let rate = rate(of_link, median(latencies.clone()).unwrap_or(0.0), is_lossy);
-            (link, Measured { latencies, rate })
-        })
-        .collect()
-}
-
 /// When large messages leave and reach each node: begin, and the latest end of those that have begun by then.
 struct Busy(BTreeMap<(NodeId, bool), Vec<(u64, u64)>>);
 
@@ -254,81 +228,6 @@ fn quiet(small: &[(Interval, bool)]) -> Vec<Interval> {
     if alone.len() >= ENOUGH { alone } else { small.iter().map(|(took, _)| *took).collect() }
 }
 
-/// Bytes per second beyond the latency; nothing where large messages took hardly longer than small ones, so that the
-/// difference is mostly chance.
-fn rate(transfers: &[Transfer], latency: f64, is_lossy: bool) -> Option<f64> {
-    let mut used: Vec<&Transfer> = transfers.iter().filter(|transfer| transfer.sharing < 1.1).collect();
-    let is_alone = used.len() >= ENOUGH;
-    if !is_alone {
-        used = transfers.iter().collect();
-    }
-    let took = |transfer: &&Transfer| (transfer.end - transfer.begin) as f64;
-    if median(used.iter().map(took).collect())? < CLEAR * latency {
-        return None;
-    }
-    let of = |transfer: &&Transfer| {
-        let beyond = took(transfer) - latency;
-        (beyond > 0.0).then(|| transfer.bytes as f64 * 1e9 / beyond)
-    };
-    if is_lossy {
-        // Whoever else uses the line takes less than a share of it.
-        return transfers.iter().filter_map(|transfer| of(&transfer)).reduce(f64::max);
-    }
-    let shared = |transfer: &&Transfer| Some(of(transfer)? * transfer.sharing);
-    let mut rates: Vec<f64> = used.iter().filter_map(shared).collect();
-    if !is_alone {
-        return median(rates);
-    }
-    // After a pause a window has to grow again, whatever the line can do: the fast ones show that.
-    rates.sort_by(f64::total_cmp);
-    rates.get((FAST * rates.len() as f64) as usize).copied()
-}
-
-/// The large messages of each link with how many shared their ends.
-fn transfers(messages: &[&Sent]) -> BTreeMap<Link, Vec<Transfer>> {
-    let large: Vec<(Link, Link, Transfer)> = messages
-        .iter()
-        .filter(|message| message.bytes >= LARGE)
-        .filter_map(|message| {
-            let (begin, end) = (message.at.0, message.heard?.0);
-            let transfer = Transfer { begin, end, bytes: message.bytes, sharing: 1.0 };
-            (end > begin).then_some((link(message.from, message.to), (message.from, message.to), transfer))
-        })
-        .collect();
-    // Of each end of a line, in each direction: positions by begin.
-    let mut ends: BTreeMap<(NodeId, bool), Vec<usize>> = BTreeMap::new();
-    for (i, (_, (from, to), _)) in large.iter().enumerate() {
-        ends.entry((*from, true)).or_default().push(i);
-        ends.entry((*to, false)).or_default().push(i);
-    }
-    let mut sharing = vec![1.0f64; large.len()];
-    for mut at_end in ends.into_values() {
-        at_end.sort_by_key(|i| (large[*i].2.begin, *i));
-        let mut together = vec![0.0; at_end.len()];
-        for (position, i) in at_end.iter().enumerate() {
-            let own = large[*i].2;
-            for (further, j) in at_end.iter().enumerate().skip(position + 1) {
-                let other = large[*j].2;
-                if other.begin >= own.end {
-                    break;
-                }
-                let common = (own.end.min(other.end) - other.begin) as f64;
-                let length = |transfer: &Transfer| (transfer.end - transfer.begin) as f64;
-                together[position] += common / length(&own);
-                together[further] += common / length(&other);
-            }
-        }
-        for (i, together) in at_end.iter().zip(together) {
-            sharing[*i] = sharing[*i].max(1.0 + together);
-        }
-    }
-    let mut of_link: BTreeMap<Link, Vec<Transfer>> = BTreeMap::new();
-    for ((link, _, transfer), sharing) in large.into_iter().zip(sharing) {
-        of_link.entry(link).or_default().push(Transfer { sharing, ..transfer });
-    }
-    of_link
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -339,6 +238,10 @@ mod tests {
     #[test]
     fn packets_that_get_lost_are_told_from_full_queues() {
         assert_eq!(loss((100_000, 512)), Some(0.0051));
+        let of = |runs: [(u64, u64); 2]| {
+            Wire::of(&runs.map(|segments| Observed { segments, ..Observed::default() }).each_ref()).loss
+        };
+        assert_eq!([of([(2_000, 14), (2_000, 6)]), of([(2_000, 0), (2_000, 20)])], [Some(0.005), None]);
         assert_eq!([loss((100_000, 50)), loss((500, 20)), loss((0, 0)), loss((9_000, 9_000))], [None; 4]);
     }
 
@@ -362,14 +265,22 @@ mod tests {
         };
         let pings: Vec<_> = (0..20).map(ping).collect();
         let (messages, pings): (Vec<_>, Vec<_>) = (messages.iter().collect(), pings.iter().collect());
-        let of = |loss| section(&plan, &messages, &pings, Wire { loss, ..Wire::default() });
+        let mut traffic = Traffic { calm: messages, ..Traffic::default() };
+        let of = |loss| section(&plan, &traffic, &pings, Wire { loss, is_bbr: false });
         let rate = |loss| of(loss)["lan"]["rate"].clone();
         assert_eq!([rate(Some(0.005)), rate(None)], [json!("8368201bit"), json!("836820bit")]);
         assert_eq!(of(Some(0.005))["lan"]["loss"], 0.005);
-        let told = Wire { loss: Some(0.005), rate: Some(1_200_000.0), is_bbr: false };
-        assert_eq!(section(&plan, &messages, &pings, told)["lan"]["rate"], "10041841bit");
-        let observed = Observed { rates: vec![0.0, 1_200_000.0, u64::MAX as f64], ..Observed::default() };
-        assert_eq!(Wire::of(&observed).rate, Some(1_200_000.0));
+        // A device may say anything.
+        traffic.delivered = [0.0, 1_200_000.0, u64::MAX as f64].map(|rate| (NodeId(2), rate)).into();
+        let wire = Wire { loss: Some(0.005), is_bbr: false };
+        assert_eq!(section(&plan, &traffic, &pings, wire)["lan"]["rate"], "10041841bit");
+    }
+
+    #[test]
+    fn a_line_has_two_rates_where_they_differ() {
+        let of = |down: f64| written(Line { up: 119_500.0, down: 119_500.0 * down }).unwrap();
+        assert_eq!(of(1.02), json!({"rate": "1020000bit"}));
+        assert_eq!(of(1.1), json!({"up": "1000000bit", "down": "1100000bit"}));
     }
 
     /// Payload of gigabit Ethernet, of a shaped line, and of no limit at all.
@@ -408,7 +319,8 @@ mod tests {
             }
         }
         let (messages, pings): (Vec<_>, Vec<_>) = (messages.iter().collect(), pings.iter().collect());
-        let section = section(&plan, &messages, &pings, Wire::default());
+        let section =
+            section(&plan, &Traffic { calm: messages, ..Traffic::default() }, &pings, Wire::default());
         assert_eq!(section["lan"]["latency"], "5000000ns", "{section}");
         let rate = section["lan"]["rate"].as_str().unwrap().trim_end_matches("bit").parse::<f64>().unwrap();
         assert!((rate * EFFICIENCY / 8e6 - 1.0).abs() < 0.05, "{section}");

@@ -4,6 +4,7 @@
 pub mod certificate;
 mod devices;
 mod distribution;
+mod lines;
 mod links;
 mod pause;
 
@@ -24,6 +25,10 @@ pub enum Rounds {
     Fitted,
     /// The others.
     HeldOut,
+    /// Those before one.
+    Before(usize),
+    /// That one and all after it.
+    From(usize),
 }
 
 impl Rounds {
@@ -34,7 +39,32 @@ impl Rounds {
             Self::All => round > 0,
             Self::Fitted => round.count_ones() % 2 == 1,
             Self::HeldOut => round > 0 && round.count_ones().is_multiple_of(2),
+            Self::Before(first) => (1..first).contains(&round),
+            Self::From(first) => round >= first.max(1),
         }
+    }
+}
+
+/// Some rounds of a deployed run.
+#[derive(Clone, Copy, Debug)]
+pub struct Sample<'a> {
+    /// What its nodes wrote down.
+    pub observed: &'a Observed,
+    /// The moments at which its rounds end.
+    pub commits: &'a [Time],
+    /// Which of them.
+    pub rounds: Rounds,
+}
+
+impl Sample<'_> {
+    /// The round of a moment.
+    fn round(&self, at: Time) -> usize {
+        self.commits.partition_point(|end| *end <= at)
+    }
+
+    /// A run without commits is one round.
+    fn has(&self, at: Time) -> bool {
+        self.commits.is_empty() || self.rounds.has(self.round(at))
     }
 }
 
@@ -50,11 +80,11 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Fitted to what happened in some rounds of a run; `commits` are the moments at which they end.
+    /// Fitted to what happened in `run`. Another one with the same nodes, in which all worked at once, tells what lines carry at most; and,
+    /// if all its rounds are given, more of lost packets.
     #[must_use]
-    pub fn fit(plan: &Plan, observed: &Observed, commits: &[Time], rounds: Rounds) -> Self {
-        // A run without commits is one round.
-        let of = |at: Time| commits.is_empty() || rounds.has(commits.partition_point(|end| *end <= at));
+    pub fn fit(plan: &Plan, run: Sample<'_>, crowded: Option<Sample<'_>>) -> Self {
+        let (observed, of) = (run.observed, |at| run.has(at));
         let mut jobs: Vec<_> = observed.jobs.iter().filter(|job| of(job.begin)).collect();
         let mut messages: Vec<_> = observed.messages.iter().filter(|message| of(message.at)).collect();
         let mut pings: Vec<_> = observed.pings.iter().filter(|ping| of(ping.sent)).collect();
@@ -64,8 +94,18 @@ impl Profile {
         jobs.retain(|job| is_calm(job.begin, job.end));
         messages.retain(|message| is_calm(message.at, message.heard.unwrap_or(message.at)));
         pings.retain(|ping| is_calm(ping.sent, ping.back));
-        let wire = links::Wire::of(observed);
-        let network = links::section(plan, &messages, &pings, wire);
+        // Kernels count for a whole run.
+        let whole = crowded.filter(|other| other.rounds == Rounds::All).map(|other| other.observed);
+        let runs: Vec<&Observed> = [observed].into_iter().chain(whole).collect();
+        // In the first round a server sends to all at once, whatever its policy.
+        let crowded = crowded.unwrap_or(run);
+        let is_used = |at| crowded.has(at) || crowded.round(at) == 0;
+        let traffic = lines::Traffic {
+            calm: messages,
+            crowded: crowded.observed.messages.iter().filter(|message| is_used(message.at)).collect(),
+            delivered: runs.iter().flat_map(|run| run.rates.iter().copied()).collect(),
+        };
+        let network = links::section(plan, &traffic, &pings, links::Wire::of(&runs));
         Self { devices: devices::section(plan, &jobs), network, pauses }
     }
 

@@ -57,7 +57,7 @@ pub(super) fn find(groups: impl Iterator<Item = Vec<Interval>>) -> Option<Interv
 #[cfg(test)]
 mod tests {
     use crate::deploy::trace::observed::{Job, Observed, Ping};
-    use crate::profile::{Profile, Rounds};
+    use crate::profile::{Profile, Rounds, Sample};
     use hcddl_core::domain::{NodeId, Time};
     use hcddl_plan::fixture;
 
@@ -73,7 +73,11 @@ mod tests {
             let (begin, end) = (at(500, &[]), at(520, steps_pause));
             observed.jobs.push(Job { node, begin, end, label: "train".to_owned(), count: 1, bytes: 400 });
         }
-        Profile::fit(&fixture::tree(1, 2), &observed, &[], Rounds::All)
+        Profile::fit(
+            &fixture::tree(1, 2),
+            Sample { observed: &observed, commits: &[], rounds: Rounds::All },
+            None,
+        )
     }
 
     #[test]

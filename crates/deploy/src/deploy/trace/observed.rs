@@ -72,8 +72,8 @@ pub struct Observed {
     pub segments: (u64, u64),
     /// How many of them were sent where BBR controls congestion.
     pub by_bbr: u64,
-    /// The fastest that each life saw payload delivered, in bytes per second.
-    pub rates: Vec<f64>,
+    /// The fastest that each life of a node saw its payload delivered, in bytes per second.
+    pub rates: Vec<(NodeId, f64)>,
     /// Between two lives: node, from, to.
     pub down: Vec<(NodeId, Time, Time)>,
     /// How each life's clock is read.
@@ -185,7 +185,7 @@ impl Observed {
                         self.segments = (all.saturating_add(segments), repeated.saturating_add(again));
                         self.by_bbr = self.by_bbr.saturating_add(by_bbr);
                     }
-                    Row::Rate { bytes_per_second, .. } => self.rates.push(bytes_per_second as f64),
+                    Row::Rate { bytes_per_second, .. } => self.rates.push((node, bytes_per_second as f64)),
                 }
             }
             before = Some((me, on(last)));
