@@ -1,10 +1,10 @@
 //! Steps of every model, predicted and measured: `cargo bench --bench device`.
 //!
-//! Measures this machine as `hcddl profile --device` does, then a step of plain SGD of each model of the table on one thread
+//! Measures this machine as `hcddl profile --device` does, and meanwhile a step of plain SGD of each model of the table on one thread
 //! with batches of 1, 8, 32 and 128, and prints what the table predicts. Options, after `--`: `--models a,b` (only these),
-//! `--seconds 0.4` (for each step, in each of three passes). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
+//! `--seconds 0.05` (for each step, in each of eight passes). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
 
-use hcddl::learn::calibrate::{self, Timer, check};
+use hcddl::learn::calibrate::{self, check};
 use hcddl::learn::kernels::Isa;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use std::time::Duration;
 mod allocator;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let (mut models, mut seconds): (Option<Vec<String>>, f64) = (None, 0.4);
+    let (mut models, mut seconds): (Option<Vec<String>>, f64) = (None, 0.05);
     let mut rest = std::env::args().skip(1);
     while let Some(argument) = rest.next() {
         let mut value = || rest.next().ok_or(format!("{argument} needs a value"));
@@ -25,27 +25,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             other => return Err(format!("{other}: there are --models, --seconds").into()),
         }
     }
-    let mut timer = Timer::new(Isa::best());
-    let found = calibrate::measure(&mut timer);
+    let mut cases = check::cases();
+    cases.retain(|case| models.as_ref().is_none_or(|models| models.iter().any(|name| name == case.model)));
+    let steps = cases.iter().flat_map(|case| check::BATCHES.map(|batch| (case, batch)));
+    let mut steps = check::Steps::new(steps, Duration::from_secs_f64(seconds));
+    let found = calibrate::measure(&mut steps);
     let (gflops, memory) = (found.flops_per_second / 1e9, found.memory_bytes_per_second / 1e9);
     println!("{}: {gflops:.1} Gflop/s, memory {memory:.1} GB/s", Isa::best().name());
     println!("{:>12} {:>6} {:>12} {:>12} {:>8}", "model", "batch", "predicted us", "measured us", "error");
-    let mut cases = check::cases();
-    cases.retain(|case| models.as_ref().is_none_or(|models| models.iter().any(|name| name == case.model)));
-    let steps: Vec<_> = cases.iter().flat_map(|case| check::BATCHES.map(|batch| (case, batch))).collect();
-    // As for the table, the median of passes that lie apart in time.
-    let mut pass = || -> Vec<f64> {
-        steps
-            .iter()
-            .map(|(case, batch)| case.measured(&mut timer, *batch, Duration::from_secs_f64(seconds)))
-            .collect()
-    };
-    let passes = [pass(), pass(), pass()];
     let mut errors = Vec::new();
-    for (i, (case, batch)) in steps.iter().enumerate() {
-        let mut measured = passes.each_ref().map(|pass| pass[i]);
-        measured.sort_by(f64::total_cmp);
-        let (predicted, measured) = (found.seconds(&case.operations(*batch)) * 1e6, measured[1] * 1e6);
+    for (case, batch, measured) in steps.all {
+        let (predicted, measured) = (found.seconds(&case.operations(batch)) * 1e6, measured * 1e6);
         let error = 100.0 * (predicted / measured - 1.0);
         errors.push(error.abs());
         println!("{:>12} {batch:>6} {predicted:>12.1} {measured:>12.1} {error:>+6.1} %", case.model);
@@ -54,6 +44,5 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     if let Some(worst) = errors.last() {
         println!("median error {:.1} %, worst {worst:.1} %", errors[errors.len() / 2]);
     }
-    println!("the machine was {:.2} times as slow as at its best, which is divided out", timer.slowness());
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::{Ending, Usage, output};
 use hcddl_core::domain::operation::Kind;
 use hcddl_core::yaml::block;
 use hcddl_files::atomic;
-use hcddl_learn::calibrate::{self, Found, Timer, check};
+use hcddl_learn::calibrate::{self, Found, check};
 use hcddl_learn::kernels::Isa;
 use serde_json::json;
 use std::path::Path;
@@ -13,8 +13,8 @@ use std::time::Duration;
 /// Models of the self check, and its batches.
 const CHECKED: [&str; 5] = ["mlp", "lenet", "cnn", "gru_tagger", "resnet18_gn"];
 const BATCHES: [usize; 2] = [8, 32];
-/// Time of a step of the self check.
-const TIME: Duration = Duration::from_millis(300);
+/// Time of a step of the self check in a pass.
+const TIME: Duration = Duration::from_millis(50);
 
 /// What is in the file until the result is there.
 const NOTHING: &[u8] = b"{}\n";
@@ -31,8 +31,10 @@ pub fn measure(out: Option<&Path>) -> anyhow::Result<Ending> {
     atomic::replace(path, NOTHING)?;
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     output::note("measuring", &format!("kernels for {}, about two minutes", Isa::best().name()));
-    let mut timer = Timer::new(Isa::best());
-    let found = calibrate::measure(&mut timer);
+    let mut cases = check::cases();
+    cases.retain(|case| CHECKED.contains(&case.model));
+    let mut steps = check::Steps::new(cases.iter().flat_map(|case| BATCHES.map(|batch| (case, batch))), TIME);
+    let found = calibrate::measure(&mut steps);
     let speedup = calibrate::speedup(threads);
     let mut text = serde_json::to_string(&found.efficiency)?;
     text.push('\n');
@@ -40,9 +42,7 @@ pub fn measure(out: Option<&Path>) -> anyhow::Result<Ending> {
     for line in kinds(&found) {
         output::note("efficiency", &line);
     }
-    let slower = 100.0 * (timer.slowness() - 1.0);
-    output::note("machine", &format!("{slower:.0} % slower than at its best, which is divided out"));
-    self_check(&mut timer, &found);
+    self_check(&found, &steps);
     // A thread of a large step has what remains when all compute.
     let gflops = found.flops_per_second * speedup / 1e9;
     let device = json!({
@@ -75,21 +75,18 @@ fn kinds(found: &Found) -> Vec<String> {
 }
 
 /// Steps of some models, predicted by the table and measured.
-fn self_check(timer: &mut Timer, found: &Found) {
+fn self_check(found: &Found, steps: &check::Steps<'_>) {
     let mut errors = Vec::new();
-    for case in check::cases().iter().filter(|case| CHECKED.contains(&case.model)) {
-        for batch in BATCHES {
-            let (predicted, measured) =
-                (found.seconds(&case.operations(batch)), case.measured(timer, batch, TIME));
-            let error = 100.0 * (predicted / measured - 1.0);
-            errors.push(error.abs());
-            let step = format!("{} with batches of {batch}", case.model);
-            let (predicted, measured) = (predicted * 1e3, measured * 1e3);
-            output::note(
-                "check",
-                &format!("{step}: {predicted:.3} ms, measured {measured:.3} ms, {error:+.1} %"),
-            );
-        }
+    for (case, batch, measured) in &steps.all {
+        let predicted = found.seconds(&case.operations(*batch));
+        let error = 100.0 * (predicted / measured - 1.0);
+        errors.push(error.abs());
+        let step = format!("{} with batches of {batch}", case.model);
+        let (predicted, measured) = (predicted * 1e3, measured * 1e3);
+        output::note(
+            "check",
+            &format!("{step}: {predicted:.3} ms, measured {measured:.3} ms, {error:+.1} %"),
+        );
     }
     errors.sort_by(f64::total_cmp);
     let (median, worst) = (errors[errors.len() / 2], errors[errors.len() - 1]);

@@ -260,7 +260,7 @@ struct Warm {
     hard_clock: Option<f64>,
 }
 
-/// The table of the program, measured on a PC.
+/// The table of the program, measured on a PC. Its `gather` is of another one, and its `unfold_strips` are its `unfold`.
 fn shipped() -> Arc<Efficiency> {
     static TABLE: OnceLock<Arc<Efficiency>> = OnceLock::new();
     let read = || {

@@ -25,12 +25,16 @@ pub enum Kind {
     Unfold,
     /// The same where windows are more than a pixel apart.
     UnfoldStrided,
+    /// The strips of windows at every place of an image without padding: as [`Kind::Unfold`].
+    UnfoldStrips,
     /// Columns added back to an image: as [`Kind::Unfold`].
     Fold,
     /// The same where windows are more than a pixel apart.
     FoldStrided,
     /// Transposition: rows, columns.
     Transpose,
+    /// One weight of each window of 3 x 3, copied: values that are copied.
+    Gather,
     /// Values set to one value: values.
     Fill,
     /// Values copied: values of a run, runs.
@@ -114,7 +118,7 @@ const TRANSCENDENTAL: f64 = 20.0;
 
 impl Kind {
     /// Every kind, in order.
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 51] = [
         Self::Product,
         Self::ProductLeft,
         Self::ProductRight,
@@ -123,9 +127,11 @@ impl Kind {
         Self::ProductDotStrips,
         Self::Unfold,
         Self::UnfoldStrided,
+        Self::UnfoldStrips,
         Self::Fold,
         Self::FoldStrided,
         Self::Transpose,
+        Self::Gather,
         Self::Fill,
         Self::Copy,
         Self::Add,
@@ -229,6 +235,7 @@ impl Kind {
             }
             Self::Depthwise | Self::DepthwiseBackward => 8.0 * 16.0 * a * a * b.min(512.0),
             Self::LstmGates | Self::LstmGatesBackward | Self::GruGates | Self::GruGatesBackward => 32.0 * a,
+            Self::Gather => 36.0 * a,
             _ => 8.0 * a * b,
         }
     }

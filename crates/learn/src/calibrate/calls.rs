@@ -10,10 +10,12 @@ use crate::optimizer::{self, LocalOptimizer, Step};
 use hcddl_core::domain::Stream;
 use hcddl_core::domain::operation::Kind;
 use hcddl_kernels::dropout::drop_out;
-use hcddl_kernels::{Isa, View, elementwise, gates, gemm, gemm_dot, transpose};
+use hcddl_kernels::fold::fold;
+use hcddl_kernels::unfold::{Strips, unfold, unfold_strips};
+use hcddl_kernels::{Isa, View, Window, elementwise, gates, gemm, gemm_dot, transpose};
 use std::hint::black_box;
 use std::ops::{Deref, DerefMut};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 type Call = Box<dyn FnMut()>;
 
@@ -22,16 +24,6 @@ struct Values {
     all: Vec<f32>,
     start: usize,
     len: usize,
-}
-
-impl Values {
-    fn new(len: usize, value: impl Fn(usize) -> f32) -> Self {
-        let mut all = vec![0f32; len + 32];
-        let at = all.as_ptr().addr() / 4 % 16;
-        let start = (16 - at) % 16;
-        all[start..start + len].iter_mut().enumerate().for_each(|(i, to)| *to = value(i));
-        Self { all, start, len }
-    }
 }
 
 impl Deref for Values {
@@ -49,13 +41,18 @@ impl DerefMut for Values {
 
 /// Values around 0, so that no branch is always taken.
 fn values(len: usize) -> Values {
-    let mut stream = Stream::new(1, "calibrate", len as u64, 0);
-    let some: Vec<f32> = (0..len.min(65_537)).map(|_| stream.uniform() as f32 - 0.5).collect();
-    Values::new(len, |i| some[i % some.len()])
+    static SOME: LazyLock<Vec<f32>> = LazyLock::new(|| {
+        let mut stream = Stream::new(1, "calibrate", 0, 0);
+        (0..65_537).map(|_| stream.uniform() as f32 - 0.5).collect()
+    });
+    let mut values = zeros(len);
+    values.chunks_mut(SOME.len()).for_each(|part| part.copy_from_slice(&SOME[..part.len()]));
+    values
 }
 
 fn zeros(len: usize) -> Values {
-    Values::new(len, |_| 0.0)
+    let all = vec![0f32; len + 32];
+    Values { start: (16 - all.as_ptr().addr() / 4 % 16) % 16, all, len }
 }
 
 /// The call of a kind at a size.
@@ -65,6 +62,8 @@ pub(super) fn of(isa: Isa, kind: Kind, size: [usize; 3]) -> Call {
         Kind::Product | Kind::ProductLeft | Kind::ProductRight | Kind::ProductDot => product(isa, kind, size),
         Kind::ProductStrips | Kind::ProductDotStrips => strips(isa, kind, size),
         Kind::Unfold | Kind::UnfoldStrided | Kind::Fold | Kind::FoldStrided => columns(isa, kind, a, b),
+        Kind::UnfoldStrips => plain_strips(isa, a, b),
+        Kind::Gather => gather(a),
         Kind::Transpose | Kind::Copy | Kind::FillRows | Kind::SumRows => rows(isa, kind, a, b),
         Kind::BatchNorm => forward(isa, batch_norm(size), b),
         Kind::BatchNormBackward => backward(isa, batch_norm(size), b),
@@ -133,13 +132,35 @@ fn columns(isa: Isa, kind: Kind, run: usize, runs: usize) -> Call {
     let (mut image, mut to) = (values(values_in), values(values_out));
     // What the sizes really are may be a little less than what is asked for.
     let calls = (run * runs) as f64 / values_out as f64;
-    let mut owed = 0.0;
+    let (window, mut owed) = (Window { height, width, size: 3, stride, padding: 1 }, 0.0);
     Box::new(move || {
         owed += calls;
         while owed >= 1.0 {
             owed -= 1.0;
             let (image, to) = (black_box(&mut image[..]), black_box(&mut to[..]));
-            layer::columns_of_three(isa, [height, width, stride], image, to, back);
+            if back { fold(isa, window, 1, to, image) } else { unfold(isa, window, 1, image, to) }
+        }
+    })
+}
+
+/// Strips of windows of 3 x 3. Images of eight rows give 24 runs each, so `runs` is a multiple of that.
+fn plain_strips(isa: Isa, run: usize, runs: usize) -> Call {
+    let height = 8;
+    let (window, channels) =
+        (Window { height, width: run + 2, size: 3, stride: 1, padding: 0 }, runs / 3 / height);
+    let strips = Strips::new(window);
+    let (image, mut to) = (values(channels * height * window.width), zeros(channels * strips.channel_len()));
+    Box::new(move || unfold_strips(isa, strips, black_box(&image), black_box(&mut to)))
+}
+
+/// As weights are packed for images of one pixel: 32 filters side by side.
+fn gather(len: usize) -> Call {
+    const LANES: usize = 32;
+    let (weights, mut packed) = (values(9 * len), zeros(9 * 64 * LANES));
+    Box::new(move || {
+        for (filter, weights) in black_box(&weights[..]).chunks(9 * 64).enumerate() {
+            let packed = black_box(&mut packed[filter % LANES..]);
+            (4..weights.len()).step_by(9).for_each(|weight| packed[weight * LANES] = weights[weight]);
         }
     })
 }

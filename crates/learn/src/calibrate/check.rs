@@ -1,6 +1,6 @@
 //! Steps of models, measured and predicted: what a table of efficiencies is worth.
 
-use super::Timer;
+use super::timer;
 use crate::batch::{Batch, Targets};
 use crate::model::{self, DataShape, Input, Network, Output, Workspace};
 use crate::optimizer::{self, Step};
@@ -20,9 +20,6 @@ pub struct Case {
     /// Time steps of a sample.
     steps: usize,
 }
-
-/// Places in memory that a step is measured in.
-const PLACES: usize = 4;
 
 /// Sizes of batches to check with.
 pub const BATCHES: [usize; 4] = [1, 8, 32, 128];
@@ -61,6 +58,27 @@ pub fn cases() -> Vec<Case> {
     model::table().rows().iter().filter(|row| row.name != "llm").map(case).collect()
 }
 
+/// Steps that are measured again and again; as for the table, the fastest pass counts.
+pub struct Steps<'a> {
+    /// Of each: its case, the size of its batch, and the shortest seconds so far.
+    pub all: Vec<(&'a Case, usize, f64)>,
+    time: Duration,
+}
+
+impl<'a> Steps<'a> {
+    /// Cases with sizes of batches, each of which gets so much time in a pass.
+    pub fn new(steps: impl IntoIterator<Item = (&'a Case, usize)>, time: Duration) -> Self {
+        Self { all: steps.into_iter().map(|(case, batch)| (case, batch, f64::INFINITY)).collect(), time }
+    }
+
+    /// A pass over all of them.
+    pub fn improve(&mut self) {
+        for (case, batch, seconds) in &mut self.all {
+            *seconds = seconds.min(case.measured(*batch, self.time));
+        }
+    }
+}
+
 impl Case {
     /// A model of the table with these options, on samples of a shape and of so many time steps.
     ///
@@ -85,21 +103,9 @@ impl Case {
         all
     }
 
-    /// Seconds of such a step on one thread of this machine, in the timer's sense: the median over so much time, a part of
-    /// it each in other memory.
-    #[must_use]
-    pub fn measured(&self, timer: &mut Timer, samples: usize, time: Duration) -> f64 {
-        let batch = self.batch(samples);
-        let mut held = Vec::new();
-        let mut parts = [0usize; PLACES].map(|_| {
-            held.push(vec![1f32; 1000 * held.len() + 7]);
-            self.step(timer, &batch, time / PLACES as u32)
-        });
-        parts.sort_by(f64::total_cmp);
-        (parts[(PLACES - 1) / 2] + parts[PLACES / 2]) / 2.0
-    }
-
-    fn step(&self, timer: &mut Timer, batch: &Batch, time: Duration) -> f64 {
+    /// Seconds of such a step on one thread of this machine, the fastest within so much time.
+    fn measured(&self, samples: usize, time: Duration) -> f64 {
+        let batch = &self.batch(samples);
         let rule = optimizer::sgd(0.1);
         let (mut work, mut params) = (Workspace::default(), self.network.init(1));
         let start = params.clone();
@@ -111,7 +117,7 @@ impl Case {
             let (isa, x, gradient, start) = (work.isa, &mut params[..], &gradient[..], &start[..]);
             rule.step(Step { isa, lr: 1e-4, number: key, proximal: 0.0, x, gradient, start, moments });
         };
-        timer.seconds(step, time)
+        timer::seconds(step, time)
     }
 
     fn batch(&self, samples: usize) -> Batch {

@@ -13,6 +13,8 @@ const K: &[u32] = &[1, 4, 8, 16, 32, 64, 120, 128, 136, 248, 256, 264, 504, 512,
 const M_LEFT: &[u32] =
     &[1, 2, 4, 8, 16, 32, 64, 120, 128, 136, 248, 256, 264, 504, 512, 520, 1016, 1024, 1032];
 const K_LEFT: &[u32] = &[1, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 4096];
+/// Of transpositions, which go in blocks of eight: windows have 9 and 25 weights.
+const SIDES: &[u32] = &[1, 2, 4, 8, 9, 16, 25, 32, 64, 128, 512, 4096];
 const RUNS: &[u32] = &[1, 4, 32, 256, 2048, 16_384];
 
 /// The measured sizes of each of the first sides of a kind.
@@ -33,9 +35,11 @@ pub(super) fn axes(kind: Kind) -> Vec<&'static [u32]> {
         Kind::Unfold | Kind::UnfoldStrided | Kind::Fold | Kind::FoldStrided => {
             vec![&[1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 64, 128, 512], &[8, 64, 512, 4096, 32_768]]
         }
-        Kind::Transpose => {
-            vec![&[1, 2, 4, 8, 16, 32, 64, 128, 512, 4096], &[1, 2, 4, 8, 16, 32, 64, 128, 512, 4096]]
+        Kind::UnfoldStrips => {
+            vec![&[1, 4, 8, 9, 12, 16, 17, 24, 25, 32, 33, 64, 512], &[24, 192, 1536, 12_288]]
         }
+        Kind::Transpose => vec![SIDES, SIDES],
+        Kind::Gather => vec![&[64, 1024, 16_384, 65_536, 262_144, 1_048_576]],
         Kind::Copy => vec![&[1, 4, 16, 64, 256, 1024, 4096, 65_536, 1_048_576, 4_194_304], &[1, 8, 64, 512]],
         Kind::FillRows | Kind::SumRows | Kind::LayerNorm | Kind::LayerNormBackward => {
             vec![&[1, 4, 10, 16, 32, 64, 128, 256, 1024, 4096], &[1, 4, 8, 32, 128, 1024, 4096]]

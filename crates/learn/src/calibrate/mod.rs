@@ -1,7 +1,7 @@
 //! Efficiencies of our kernels on this machine, measured: the table that devices' times are predicted from.
 //!
-//! Each kind of kernel is called over a grid of sizes with its data at hand, for a millisecond or two in each of three passes; all of them
-//! take under two minutes on a PC. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
+//! Each kind of kernel is called over a grid of sizes with its data at hand, for a fraction of a millisecond in each of several passes; all
+//! of them take about two minutes on a PC. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
 
 mod calls;
 pub mod check;
@@ -16,7 +16,6 @@ use hcddl_kernels::Isa;
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
-pub use timer::Timer;
 
 /// What was found.
 #[derive(Clone, Debug)]
@@ -59,27 +58,31 @@ pub fn speedup(threads: usize) -> f64 {
     (together / alone).clamp(1.0, threads as f64)
 }
 
-/// Passes over all points. A neighbour disturbs for seconds, so the median of passes tells more than as many samples in a row.
-const PASSES: usize = 3;
-/// Time of a point in a pass, unless its samples take longer.
-const POINT: Duration = Duration::from_millis(1);
-/// Seconds of a call that is measured in the first pass only.
+/// Passes over everything, of which the fastest counts. A neighbour disturbs for seconds, so passes tell more than as many samples in a row.
+const PASSES: usize = 8;
+/// Time of a point in a pass, unless a call takes longer.
+const POINT: Duration = Duration::from_micros(300);
+/// Seconds of a call that is measured in every other pass only.
 const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
 const LARGEST: f64 = 7e8;
 
-/// Measures every kind of kernel, memory, and what whole steps add.
-pub fn measure(timer: &mut Timer) -> Found {
-    let isa = Isa::best();
-    let mut passes: BTreeMap<Kind, Vec<Grid>> = BTreeMap::new();
-    for kind in (0..PASSES).flat_map(|_| Kind::ALL) {
-        let own = passes.entry(kind).or_default();
-        own.push(of_kind(timer, isa, kind, own.first()));
+/// Measures every kind of kernel, memory, and what whole steps add. The steps `beside` are measured in the same passes, so that they
+/// meet the machine as the table does; it learns nothing from them.
+pub fn measure(beside: &mut check::Steps<'_>) -> Found {
+    let mut rates: BTreeMap<Kind, Grid> = Kind::ALL.map(|kind| (kind, unmeasured(kind))).into();
+    let mut reach: Vec<(f64, f64)> = (15..=28).map(|power| (f64::from(1 << power), 0.0)).collect();
+    let networks = context::cases();
+    let mut steps = context::steps(&networks);
+    for pass in 0..PASSES {
+        for (kind, grid) in &mut rates {
+            improve(*kind, grid, pass % 2 == 0);
+        }
+        reach.iter_mut().for_each(|(bytes, rate)| *rate = rate.max(copied(*bytes as usize)));
+        steps.improve();
+        beside.improve();
     }
-    let rates: BTreeMap<Kind, Grid> =
-        passes.into_iter().map(|(kind, passes)| (kind, median(&passes))).collect();
     let flops_per_second = peak(&rates[&Kind::Product].efficiency);
-    let reach = reach(timer);
     let memory_bytes_per_second = reach.last().map_or(1.0, |last| last.1);
     let kinds = rates.into_iter().map(|(kind, grid)| {
         let efficiency = grid.efficiency.iter().map(|rate| rounded(rate / flops_per_second)).collect();
@@ -91,7 +94,7 @@ pub fn measure(timer: &mut Timer) -> Found {
     let cache = reach.iter().rev().find(|(_, rate)| *rate >= 2.0).map_or(reach[0].0, |(bytes, _)| *bytes);
     let efficiency = Efficiency { kinds: kinds.collect(), reach, cache, context: [1.0; 2] };
     let mut found = Found { flops_per_second, memory_bytes_per_second, efficiency };
-    found.efficiency.context = context::measured(timer, &found);
+    found.efficiency.context = context::over_kernels(&steps, &found);
     found
 }
 
@@ -100,29 +103,22 @@ fn rounded(value: f64) -> f64 {
     format!("{value:.2e}").parse().expect("a number that was just written")
 }
 
-/// The fastest of these rates but for a hundredth: among so many, one is too high because only the looks around it were disturbed.
+/// The fastest of these rates but for a hundredth: among so many, one is too high by chance.
 fn peak(rates: &[f64]) -> f64 {
     let mut rates = rates.to_vec();
     rates.sort_by(f64::total_cmp);
     rates[(rates.len() - 1) * 99 / 100]
 }
 
-/// Point by point.
-fn median(passes: &[Grid]) -> Grid {
-    let at = |point: usize| {
-        let mut rates: Vec<f64> = passes.iter().map(|grid| grid.efficiency[point]).collect();
-        rates.sort_by(f64::total_cmp);
-        rates[rates.len() / 2]
-    };
-    Grid { axes: passes[0].axes.clone(), efficiency: (0..passes[0].efficiency.len()).map(at).collect() }
+/// The grid of a kind, with rates of 0.
+fn unmeasured(kind: Kind) -> Grid {
+    let axes: Vec<Vec<u32>> = grids::axes(kind).iter().map(|axis| axis.to_vec()).collect();
+    Grid { efficiency: vec![0.0; axes.iter().map(Vec::len).product()], axes }
 }
 
-/// Rates of a kind over its grid, in operations per second.
-fn of_kind(timer: &mut Timer, isa: Isa, kind: Kind, first: Option<&Grid>) -> Grid {
-    let axes: Vec<Vec<u32>> = grids::axes(kind).iter().map(|axis| axis.to_vec()).collect();
-    let points: usize = axes.iter().map(Vec::len).product();
-    let mut efficiency: Vec<f64> = Vec::with_capacity(points);
-    for point in 0..points {
+/// A pass over the rates of a kind, in operations per second: keeps the higher ones.
+fn improve(kind: Kind, Grid { axes, efficiency: rates }: &mut Grid, with_long: bool) {
+    for point in 0..rates.len() {
         let (mut size, mut rest, mut stride, mut before) = (grids::rest(kind), point, 1, None);
         for (side, axis) in axes.iter().enumerate().rev() {
             let at = rest % axis.len();
@@ -134,25 +130,22 @@ fn of_kind(timer: &mut Timer, isa: Isa, kind: Kind, first: Option<&Grid>) -> Gri
             (rest, stride) = (rest / axis.len(), stride * axis.len());
         }
         let flops = kind.flops(size);
-        let rate = match (before, first.map(|grid| grid.efficiency[point])) {
-            (_, Some(rate)) if flops / rate > LONG => rate,
-            (Some((neighbour, _)), _) if flops > LARGEST => efficiency[neighbour],
-            _ => flops / timer.seconds(calls::of(isa, kind, size.map(|side| side as usize)), POINT),
+        rates[point] = match before {
+            Some((neighbour, _)) if flops > LARGEST => rates[neighbour],
+            _ if !with_long && flops / rates[point] > LONG => rates[point],
+            _ => {
+                let call = calls::of(Isa::best(), kind, size.map(|side| side as usize));
+                rates[point].max(flops / timer::seconds(call, POINT))
+            }
         };
-        efficiency.push(rate);
     }
-    Grid { axes, efficiency }
 }
 
-/// Bytes of a set, and bytes per second that are copied from one half of it to the other again and again.
-fn reach(timer: &mut Timer) -> Vec<(f64, f64)> {
-    let sizes = (15..=28).map(|power| 1usize << power);
-    let mut of = |bytes: usize| {
-        let (x, mut y) = (vec![1f32; bytes / 8], vec![1f32; bytes / 8]);
-        let call = || black_box(&mut y[..]).copy_from_slice(black_box(&x));
-        (bytes as f64, bytes as f64 / 2.0 / timer.seconds(call, Duration::from_millis(30)))
-    };
-    sizes.map(&mut of).collect()
+/// Bytes per second that are copied from one half of a set of so many bytes to the other again and again.
+fn copied(bytes: usize) -> f64 {
+    let (x, mut y) = (vec![1f32; bytes / 8], vec![1f32; bytes / 8]);
+    let call = || black_box(&mut y[..]).copy_from_slice(black_box(&x));
+    bytes as f64 / 2.0 / timer::seconds(call, Duration::from_millis(15))
 }
 
 #[cfg(test)]
@@ -160,9 +153,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_disturbed_measurement_decides_neither_a_point_nor_the_peak() {
-        let pass = |efficiency: [f64; 2]| Grid { axes: vec![vec![1, 2]], efficiency: efficiency.into() };
-        assert_eq!(median(&[pass([5.0, 90.0]), pass([1.0, 8.0]), pass([6.0, 7.0])]), pass([5.0, 8.0]));
+    fn a_slower_pass_changes_no_rate() {
+        let mut grid = unmeasured(Kind::LstmGates);
+        grid.efficiency[1] = 1e15;
+        improve(Kind::LstmGates, &mut grid, true);
+        assert!(grid.efficiency[1] == 1e15 && grid.efficiency.iter().all(|rate| *rate > 0.0), "{grid:?}");
+    }
+
+    #[test]
+    fn one_disturbed_measurement_does_not_decide_the_peak() {
         let rates: Vec<f64> = [180.0].into_iter().chain((0..500).map(|i| f64::from(i.min(120)))).collect();
         assert_eq!(peak(&rates), 120.0);
     }

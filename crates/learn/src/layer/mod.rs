@@ -218,23 +218,6 @@ pub trait Layer: Any + Send + Sync + Debug {
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>);
 }
 
-/// Makes the columns of windows of 3 x 3 over images `[height, width, stride]` with a frame of one pixel, or adds them
-/// `back`: as convolutions do, to be measured.
-pub(crate) fn columns_of_three(
-    isa: Isa,
-    [height, width, stride]: [usize; 3],
-    image: &mut [f32],
-    columns: &mut [f32],
-    back: bool,
-) {
-    let window = hcddl_kernels::Window { height, width, size: 3, stride, padding: 1 };
-    if back {
-        hcddl_kernels::fold::fold(isa, window, 1, columns, image)
-    } else {
-        hcddl_kernels::unfold::unfold(isa, window, 1, image, columns)
-    }
-}
-
 /// What the forward pass of a layer reads and writes.
 #[derive(Debug)]
 pub struct Forward<'a> {

@@ -22,6 +22,7 @@ impl Conv2d {
         let apart = self.stride > 1;
         let (run, runs) = if apart && samples > 1 { (samples, runs * places) } else { (run, runs) };
         let kind = match (back, apart && samples == 1) {
+            (false, false) if strips && self.padding == 0 => Kind::UnfoldStrips,
             (false, false) => Kind::Unfold,
             (false, true) => Kind::UnfoldStrided,
             (true, false) => Kind::Fold,
@@ -102,14 +103,18 @@ impl Conv2d {
         };
         let (values_in, values_out) = (rows * self.input_len(), rows * self.output_len());
         if self.is_direct(rows) {
-            let (parts, unused) = (rows.div_ceil(SAMPLES), self.only_tap().map_or(1, |_| self.taps()));
-            all.push(transposes(PANEL, depth / unused, parts * filters.div_ceil(PANEL)).far(weights));
-            let terms = channels * inside / self.pixels() / depth.div_ceil(K_BLOCK);
+            let (parts, blocks) = (rows.div_ceil(SAMPLES), depth.div_ceil(K_BLOCK));
+            let gathered =
+                |times| self.only_tap().map(|_| Operation::new(Kind::Gather, [channels * filters], times));
+            let packed = transposes(PANEL, depth.div_ceil(blocks), parts * blocks * filters.div_ceil(PANEL));
+            all.push(gathered(parts).unwrap_or(packed).far(weights));
+            let terms = channels * inside / self.pixels() / blocks;
             all.push(product(rows.div_ceil(parts), PANEL, terms).near(values_in));
             all.push(count::rows(transposes(self.pixels(), filters, rows)).near(values_out));
             count::activation(self.activation, values_out, 1, all);
             if !first {
-                all.push(transposes(channels, self.taps() / unused, filters).far(weights));
+                let packed = transposes(PANEL, self.taps(), filters * channels.div_ceil(PANEL));
+                all.push(gathered(1).unwrap_or(packed).far(weights));
                 all.push(product(rows.div_ceil(parts), PANEL, filters));
                 all.push(count::rows(transposes(self.plane(), channels, rows)).near(values_in));
             }
@@ -119,6 +124,7 @@ impl Conv2d {
             all.push(transposes(channels, self.plane(), rows).far(values_in));
             let taps = self.only_tap().map_or(self.taps(), |_| 1);
             all.push(product(filters, channels, self.together(rows) * inside / taps).near(values_out));
+            all.push(Operation::new(Kind::Copy, [depth], filters));
             all.push(count::rows(transposes(self.taps(), channels, filters)).near(weights));
         }
     }
