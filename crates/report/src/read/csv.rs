@@ -25,6 +25,8 @@ impl Csv {
     /// [`UserError`] when it is missing or a row has other fields than the header.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let (mut text, mut ends) = (String::new(), Vec::new());
+        // A text that grows leaves as much again behind, which the allocator keeps for a while.
+        let _ = text.try_reserve_exact(path.metadata().map_or(0, |file| file.len() as usize));
         let end = Self::each(path, next_step, |row| {
             ends.extend(row.ends.iter().map(|end| text.len() + end));
             text.push_str(&row.text);

@@ -10,15 +10,18 @@ use std::collections::BTreeMap;
 /// Nodes that a figure has room for.
 const NODES: usize = 32;
 
+/// How many updates had each staleness.
+type Counts = BTreeMap<u64, usize>;
+
 pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
-    let mut by_node: Vec<(String, Vec<f64>)> = Vec::new();
+    let mut by_node: Vec<(String, Counts)> = Vec::new();
     let mut position: BTreeMap<&str, usize> = BTreeMap::new();
     for (name, stale) in cx.run.commits.iter().flat_map(|commit| commit.contributors()) {
         let at = *position.entry(name).or_insert_with(|| {
-            by_node.push((name.to_owned(), Vec::new()));
+            by_node.push((name.to_owned(), Counts::new()));
             by_node.len() - 1
         });
-        by_node[at].1.push(stale as f64);
+        *by_node[at].1.entry(stale).or_default() += 1;
     }
     if by_node.is_empty() {
         return None;
@@ -36,10 +39,10 @@ fn natural(name: &str) -> (String, u64) {
     (stem.to_owned(), name[stem.len()..].parse().unwrap_or(0))
 }
 
-fn histogram(cx: &Cx<'_>, by_node: &[(String, Vec<f64>)], section: &mut Section) {
+fn histogram(cx: &Cx<'_>, by_node: &[(String, Counts)], section: &mut Section) {
     let mut counts: BTreeMap<u64, f64> = BTreeMap::new();
-    for stale in by_node.iter().flat_map(|(_, values)| values) {
-        *counts.entry(*stale as u64).or_default() += 1.0;
+    for (stale, count) in by_node.iter().flat_map(|(_, counts)| counts) {
+        *counts.entry(*stale).or_default() += *count as f64;
     }
     let total: f64 = counts.values().sum();
     let bars =
@@ -66,13 +69,18 @@ fn histogram(cx: &Cx<'_>, by_node: &[(String, Vec<f64>)], section: &mut Section)
     section.figure(&cx.name("staleness"), drawing, caption);
 }
 
-fn workers(cx: &mut Cx<'_>, by_node: &[(String, Vec<f64>)], section: &mut Section) {
-    let total: f64 = by_node.iter().map(|(_, values)| values.len() as f64).sum();
-    let spreads: Vec<Spread> = by_node.iter().filter_map(|(_, values)| Spread::of(values)).collect();
-    let rows = by_node.iter().zip(&spreads).take(NODES).map(|((name, values), spread)| Row {
+fn workers(cx: &mut Cx<'_>, by_node: &[(String, Counts)], section: &mut Section) {
+    let updates = |counts: &Counts| counts.values().sum::<usize>() as f64;
+    let total: f64 = by_node.iter().map(|(_, counts)| updates(counts)).sum();
+    let spread = |(_, counts): &(String, Counts)| {
+        let all = counts.iter().flat_map(|(stale, count)| std::iter::repeat_n(*stale as f64, *count));
+        Spread::of(&all.collect::<Vec<_>>())
+    };
+    let spreads: Vec<Spread> = by_node.iter().filter_map(spread).collect();
+    let rows = by_node.iter().zip(&spreads).take(NODES).map(|((name, counts), spread)| Row {
         label: name.clone(),
         marks: vec![RowMark::Box(0, [spread.p5, spread.q1, spread.median, spread.q3, spread.p95])],
-        note: format!("mean {:.2}, {} updates", spread.mean, values.len()),
+        note: format!("mean {:.2}, {} updates", spread.mean, updates(counts)),
     });
     let x = Axis::from_zero("staleness, in versions", Quantity::Plain);
     let title = "staleness of each node's updates".to_owned();
@@ -90,8 +98,8 @@ fn workers(cx: &mut Cx<'_>, by_node: &[(String, Vec<f64>)], section: &mut Sectio
     section.figure(&cx.name("staleness-nodes"), drawing, caption);
     let sheet = Sheet::new("contributors")
         .text("node", by_node.iter().map(|(name, _)| name.clone()))
-        .float("updates", by_node.iter().map(|(_, values)| values.len() as f64))
-        .float("share", by_node.iter().map(|(_, values)| values.len() as f64 / total))
+        .float("updates", by_node.iter().map(|(_, counts)| updates(counts)))
+        .float("share", by_node.iter().map(|(_, counts)| updates(counts) / total))
         .float("staleness_mean", spreads.iter().map(|spread| spread.mean))
         .float("staleness_p95", spreads.iter().map(|spread| spread.p95));
     cx.sheet(sheet);
