@@ -191,3 +191,34 @@ impl Bbr {
         if self.flat < FLAT_ROUNDS { Phase::StartUp(turn) } else { Phase::Drain(turn) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The window after each round of 50 ms on a line of 1,000 segments per second, whose round trip is a little longer after the first.
+    fn windows(rounds: u64, wakes_at: u64) -> Vec<u64> {
+        let mut bbr = Bbr::new(&mut Stream::new(1, "tcp", 0, 0));
+        let of = |round: u64| {
+            if round == wakes_at {
+                bbr.wake();
+            }
+            let (at, trip) =
+                (Time::ZERO + Span::from_millis(50 * round), Span::from_millis(49 + round.min(1)));
+            let (segments, gap) = (bbr.segments(), Span::from_millis(1));
+            let report =
+                Report { at, trip, segments, flying: segments, lost: false, is_limited: true, gap, burst: 0 };
+            bbr.acknowledged(&report, true);
+            bbr.segments()
+        };
+        (0..rounds).map(of).collect()
+    }
+
+    #[test]
+    fn every_ten_seconds_the_window_is_emptied_to_measure_the_shortest_round_trip() {
+        let emptied =
+            |windows: Vec<u64>| -> Vec<usize> { (0..windows.len()).filter(|i| windows[*i] == 4).collect() };
+        assert_eq!(emptied(windows(450, 0)), [201, 202, 203, 204, 402, 403, 404, 405]);
+        assert_eq!(emptied(windows(450, 201)), [402, 403, 404, 405], "a pause has emptied the line already");
+    }
+}
