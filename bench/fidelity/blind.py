@@ -3,13 +3,15 @@
 
 Seven hosts of tests/lab/lab.sh (namespaces of this machine; needs root, openssh-server, iproute2, nftables and rustc). `hcddl profile`
 looks at one scenario; then each of the others is simulated with that profile and deployed. Prints a table (docs/fidelity.md).
-The accuracy whose time is compared comes from the simulations alone: nine tenths of what all of them reach in two thirds of the time.
+The accuracy whose time is compared comes from the simulations alone: nine tenths of what all of them reach in two thirds of the time,
+and .8 at most. Batches are large and that bound low, so that accuracy still rises there: where it has levelled off, chance decides when it is reached.
 
     bench/fidelity/blind.py [--hcddl FILE] [--rate MBIT] [--delay MS] [--loss PERCENT] [--runs 5] [--seconds 12] [--only REGEX]
     --rate 8/20        Mb/s from a host and to it; --delay 20~5: between 20 and 25 ms each way
     --labs N           so many labs side by side; the processors should stay below 60 % busy, which is printed
     --out DIR          keeps the runs there, and deploys nothing again that is there
     LAB_CONGESTION=bbr in the environment: hosts whose TCP is BBR
+    --deploy-only      predicts nothing yet, which would keep the processors busy
     --contention NAME  predicts with this network.contention in the place of the profile's
 """
 
@@ -37,14 +39,14 @@ PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 SIZES = {"120 kB": 400, "400 kB": 1333, "1.2 MB": 4000}
 
 TREE = "{name: tree, fanout: [2, 2]}"
-SEEN = ("flat(3)", "tiers: {global: {policy: async}}", "400 kB")
+SEEN = ("flat(6)", "tiers: {global: {policy: async}}", "400 kB")
 # Topology, who does what, size of the model.
 OTHERS = [
     ("flat(1)", "tiers: {global: {policy: async}}", "400 kB"),
     ("flat(2)", "tiers: {global: {policy: async}}", "400 kB"),
     ("flat(3)", "tiers: {global: {policy: async}}", "120 kB"),
     ("flat(6)", "tiers: {global: {policy: async}}", "120 kB"),
-    ("flat(6)", "tiers: {global: {policy: async}}", "400 kB"),
+    ("flat(3)", "tiers: {global: {policy: async}}", "400 kB"),
     ("flat(4)", "tiers: {global: {policy: async}}", "1.2 MB"),
     ("flat(6)", "tiers: {global: {policy: async, compression: {up: fp16, down: fp16}}}", "400 kB"),
     ("flat(6)", "tiers: {global: {policy: ssp(2)}}", "400 kB"),
@@ -67,10 +69,10 @@ def scenario(topology, who, size, seconds, devices):
     """A scenario; `devices` has its sections `devices` and `network`."""
     return f"""name: blind
 topology: {topology}
-data: {{name: digits, limit_test: 120}}
+data: {{name: digits, limit_test: 360}}
 model: {{name: mlp, hidden: [{SIZES[size]}]}}
 {who}
-training: {{max_time: {seconds}s, batch: 16, local: {{steps: 1}}}}
+training: {{max_time: {seconds}s, batch: 128, local: {{steps: 1}}}}
 evaluation: {{every: 1{", per_node: true" if "peers" in who else ""}}}
 deploy: {{paced: true, checkpoint_every: 0}}
 {devices}
@@ -177,7 +179,8 @@ def compare(args, folder, name, case, profile):
             # Data and first weights stay those of the deployed runs.
             seed = f"seeds.interleaving={run.name}"
             subprocess.run([args.hcddl, "sim", file, "--set", seed, "--out", run, "-q"], check=True, stdout=subprocess.DEVNULL)
-        target = 0.9 * min(max(a for time, a in accuracies(run) if time <= args.seconds * 2 / 3) for run in simulated)
+        reached = min(max(a for time, a in accuracies(run) if time <= args.seconds * 2 / 3) for run in simulated)
+        target = min(0.9 * reached, 0.8)
         deployed = [folder / f"{name}-{again}" for again in range(args.runs)]
         real, model = (list(zip(*((*figures(run), time_to(target, run)) for run in runs))) for runs in (deployed, simulated))
     commit, stale, reach = ((statistics.mean(a), statistics.mean(b)) for a, b in zip(real, model))
@@ -205,11 +208,14 @@ def main():
     parser.add_argument("--only", default="")
     parser.add_argument("--out", type=pathlib.Path)
     parser.add_argument("--contention")
+    parser.add_argument("--deploy-only", action="store_true")
     args = parser.parse_args()
     folder = (args.out or pathlib.Path(tempfile.mkdtemp(prefix="hcddl-blind-"))).resolve()
     folder.mkdir(parents=True, exist_ok=True)
     cases = {f"run{number}": case for number, case in enumerate(OTHERS) if re.search(args.only, " ".join(case))}
     deploy(args, folder, cases)
+    if args.deploy_only:
+        return
     profile = (folder / "profile/profile.yml").read_text()
     if args.contention:
         profile = re.sub(r"contention:.*(\n    .*)*", f"contention: {args.contention}", profile)
