@@ -4,7 +4,6 @@ use super::{Selector, SelectorRow};
 use crate::domain::{Choice, NodeId, OptionError, Tables, options};
 use crate::policy::{ServerView, state_is_self};
 use serde::{Deserialize, Serialize};
-use std::num::NonZeroU64;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "round_robin",
@@ -19,11 +18,14 @@ pub(super) const ROW: SelectorRow = SelectorRow {
 #[serde(deny_unknown_fields)]
 struct Options {
     /// Rounds in a row that each child takes part in. Default: 1.
-    rounds: Option<NonZeroU64>,
+    rounds: Option<u64>,
 }
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionError> {
     let Options { rounds } = choice.options()?;
+    if rounds == Some(0) {
+        return Err(OptionError::new("rounds", "a turn would last no round", "1 or more"));
+    }
     Ok(Box::new(RoundRobin { next: NodeId(0), rounds }))
 }
 
@@ -31,7 +33,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionErr
 struct RoundRobin {
     /// Whose turn it is, or that of the first one after it.
     next: NodeId,
-    rounds: Option<NonZeroU64>,
+    rounds: Option<u64>,
 }
 
 impl Selector for RoundRobin {
@@ -45,7 +47,7 @@ impl Selector for RoundRobin {
         let first = candidates.partition_point(|child| *child < self.next);
         let chosen: Vec<NodeId> =
             candidates.iter().cycle().skip(first).take(wanted.min(candidates.len())).copied().collect();
-        let is_over = self.rounds.is_none_or(|rounds| (round + 1) % rounds == 0);
+        let is_over = self.rounds.is_none_or(|rounds| (round + 1).is_multiple_of(rounds));
         if let Some(last) = chosen.last().filter(|_| is_over) {
             self.next = NodeId(last.0 + 1);
         }
