@@ -138,7 +138,7 @@ pub(super) fn section(plan: &Plan, traffic: &Traffic<'_>, pings: &[&Ping], wire:
     section
 }
 
-/// A line as a scenario writes it; nothing where it is no limit.
+/// A line as a scenario writes it; `None` for rates from [`NO_LIMIT`] on.
 fn written(Line { up, down }: Line) -> Option<Value> {
     Some(match up.min(down) >= SYMMETRIC * up.max(down) {
         true => json!({"rate": bits(up.max(down))?}),

@@ -67,9 +67,9 @@ const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
 const LARGEST: f64 = 7e8;
 
-/// Measures every kind of kernel, memory, and what whole steps add. The steps `beside` are measured in the same passes, so that they
+/// Measures every kind of kernel, memory, and what whole steps add. The steps `checked` are measured in the same passes, so that they
 /// meet the machine as the table does; it learns nothing from them.
-pub fn measure(beside: &mut check::Steps<'_>) -> Found {
+pub fn measure(checked: &mut check::Steps<'_>) -> Found {
     let mut rates: BTreeMap<Kind, Grid> = Kind::ALL.map(|kind| (kind, unmeasured(kind))).into();
     let mut reach: Vec<(f64, f64)> = (15..=28).map(|power| (f64::from(1 << power), 0.0)).collect();
     let networks = context::cases();
@@ -80,7 +80,7 @@ pub fn measure(beside: &mut check::Steps<'_>) -> Found {
         }
         reach.iter_mut().for_each(|(bytes, rate)| *rate = rate.max(copied(*bytes as usize)));
         steps.improve();
-        beside.improve();
+        checked.improve();
     }
     let flops_per_second = peak(&rates[&Kind::Product].efficiency);
     let memory_bytes_per_second = reach.last().map_or(1.0, |last| last.1);
