@@ -57,6 +57,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
             "privacy",
             "loss",
             "layer",
+            "group",
             "schedule",
             "optimizer",
             "local", //

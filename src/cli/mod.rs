@@ -61,7 +61,9 @@ pub struct Cli {
     kernels: Option<String>,
 }
 
+// The arguments of a subcommand are built only if it is the one asked for.
 #[derive(Debug, Subcommand)]
+#[command(defer = true)]
 enum Command {
     /// Run a scenario under virtual time
     Sim(Box<sim::SimArgs>),

@@ -166,14 +166,6 @@ fn leave_out_defaults(value: &mut Value, defaults: &Value, is_written: &dyn Fn(&
     });
 }
 
-/// Writes a model as named tensors.
-///
-/// # Errors
-/// When the file cannot be written.
-pub fn save_model(path: &Path, learner: &dyn Learner, values: &[f32]) -> anyhow::Result<()> {
-    Ok(hcddl_learn::safetensors::save(path, &learner.tensors(), values)?)
-}
-
 /// An episode as CSV, a row for each body at each step.
 pub fn episode(steps: &[Vec<Body>]) -> String {
     let mut text = "step,body,name,x,y,radius\n".to_owned();

@@ -7,7 +7,7 @@ use hcddl_core::domain::Params;
 use hcddl_core::domain::Span;
 use hcddl_core::domain::units::Duration;
 use hcddl_core::error::UserError;
-use hcddl_learn::Learner;
+use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::outcome::{Clock, Observer, RunnerKind, SimOptions};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::load::Base;
@@ -59,6 +59,10 @@ pub struct SimArgs {
 fn checkpoint_interval(nodes: usize) -> Span {
     if nodes > 100_000 { Span(u64::MAX) } else { Span::from_millis(30_000) }
 }
+
+/// Seconds of a run from which on the command waits until its results are on the disk. For a shorter one that would take much of its time,
+/// and after a power cut it is made again to the bit.
+const WORTH_SYNCING_S: f64 = 1.0;
 
 /// How the simulator runs; nothing here changes a result in virtual time.
 #[derive(Debug, Args)]
@@ -159,6 +163,7 @@ fn run(args: &SimArgs, session: &session::Session<'_>, out: Option<&Path>) -> an
         Some(dir) => RunDir::open(dir)?,
         None => RunDir::create(out, &session.plan.name)?,
     };
+    let dir = dir.synced_on_request();
     if args.resume.is_some() && dir.join(file::SUMMARY).is_file() && !dir.join(checkpoint::FILE).is_file() {
         let file = dir.path().display().to_string();
         return Err(UserError::in_file(
@@ -201,6 +206,9 @@ fn run(args: &SimArgs, session: &session::Session<'_>, out: Option<&Path>) -> an
     }
     if session.plan.evaluation.per_node {
         save_peers(&dir, &session.plan.name)?;
+    }
+    if args.resume.is_some() || result.summary.wall_time_s >= WORTH_SYNCING_S {
+        dir.sync()?;
     }
     if !quiet {
         output::note("run directory", &dir.path().display().to_string());
@@ -265,11 +273,15 @@ pub(super) fn finish(
     learner: &dyn Learner,
     result: &RunResult,
 ) -> anyhow::Result<Vec<String>> {
+    let save = |file: &str, values: &[f32]| -> anyhow::Result<()> {
+        let bytes = safetensors::to_bytes(&learner.tensors(), values).map_err(anyhow::Error::msg)?;
+        Ok(dir.write(file, &bytes)?)
+    };
     let warnings = recorder.finish(&result.summary)?;
     repeat.finish(&result.summary);
     dir.write(file::REPEAT, &repeat.to_json())?;
     if let Some(values) = result.model.values() {
-        session::save_model(&dir.join(file::MODEL), learner, values)?;
+        save(file::MODEL, values)?;
     }
     let names = learner.names();
     if !names.is_empty() {
@@ -281,7 +293,7 @@ pub(super) fn finish(
         dir.write(file::EPISODE, &session::episode(&episode))?;
     }
     if let Some(values) = result.best.as_ref().and_then(Params::values) {
-        session::save_model(&dir.join(file::BEST), learner, values)?;
+        save(file::BEST, values)?;
     }
     Ok(warnings)
 }

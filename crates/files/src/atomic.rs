@@ -1,7 +1,7 @@
 //! Files that are never half-written: whatever is killed, a file is as it was or as it is to be.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 /// A file that takes the place of another one when it is whole.
@@ -31,10 +31,7 @@ impl Replacement {
     pub fn keep(self) -> io::Result<()> {
         self.file.sync_all()?;
         self.rename()?;
-        // The name is durable once the folder is synced; systems that cannot open one do without.
-        if let Some(Ok(folder)) = self.path.parent().map(File::open) {
-            let _ = folder.sync_all();
-        }
+        self.path.parent().into_iter().for_each(sync_names);
         Ok(())
     }
 
@@ -78,6 +75,33 @@ pub fn refresh(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = Replacement::create(path)?;
     file.write_all(bytes)?;
     file.rename()
+}
+
+/// Makes the files of a folder durable, and their names; not those in its folders.
+///
+/// # Errors
+/// When one cannot be opened or written.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            match File::open(entry.path()) {
+                Ok(file) => file.sync_all()?,
+                // Of somebody else, as a user's editor.
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    sync_names(folder);
+    Ok(())
+}
+
+/// Names are durable once their folder is synced; systems that cannot open one do without.
+fn sync_names(folder: &Path) {
+    if let Ok(folder) = File::open(folder) {
+        let _ = folder.sync_all();
+    }
 }
 
 #[cfg(test)]

@@ -20,6 +20,20 @@ pub fn replace(to: &mut Vec<f32>, from: &[f32]) {
     unsafe { to.set_len(from.len()) };
 }
 
+/// factor x + y as a new vector, or with `change` how far that lies from y: the bits of a copy, [`add_scaled`] and [`subtract`], in one pass.
+///
+/// # Panics
+/// If x and y differ in length.
+#[must_use]
+pub fn stepped(isa: Isa, y: &[f32], factor: f32, x: &[f32], change: bool) -> Vec<f32> {
+    assert_eq!(x.len(), y.len(), "a step is as long as what it moves");
+    let mut to = Vec::with_capacity(y.len());
+    write_stepped(isa, to.spare_capacity_mut(), y, factor, x, change);
+    // SAFETY: so many values were just written.
+    unsafe { to.set_len(y.len()) };
+    to
+}
+
 multiversion! {
     fn write(to: &mut [MaybeUninit<f32>], from: &[f32]) {
         let keep = all_bits();
@@ -148,14 +162,17 @@ multiversion! {
         lanes[0]
     }
 
-    /// Whether no value is NaN or infinite.
-    pub fn all_finite(values: &[f32]) -> bool {
-        const EXPONENT: u32 = 0x7f80_0000;
-        let mut largest = 0;
-        for value in values {
-            largest = largest.max(value.to_bits() & EXPONENT);
+    /// The largest magnitude, 0 of no values; NaN if a value is.
+    pub fn largest(values: &[f32]) -> f32 {
+        // Magnitudes have the order of their bits, and NaN lies above infinity.
+        f32::from_bits(values.iter().fold(0, |largest, value| largest.max(value.abs().to_bits())))
+    }
+
+    fn write_stepped(to: &mut [MaybeUninit<f32>], y: &[f32], factor: f32, x: &[f32], change: bool) {
+        for ((to, y), x) in to.iter_mut().zip(y).zip(x) {
+            let after = factor.mul_add(*x, *y);
+            to.write(if change { after - y } else { after });
         }
-        largest != EXPONENT
     }
 
     /// y = (1 - share) y + share x.
@@ -244,12 +261,15 @@ mod tests {
         let values: Vec<f32> = (1..=100).map(|i| i as f32).collect();
         assert_eq!(sum(isa, &values), 5050.0);
         assert_eq!(sum_squares(isa, &values), 338_350.0);
-        assert!(all_finite(isa, &values) && all_finite(isa, &[]));
+        assert_eq!(
+            [&values[..], &[], &[-3.0, 2.0, -0.0]].map(|values| largest(isa, values)),
+            [100.0, 0.0, 3.0]
+        );
         for broken in [f32::NAN, -f32::NAN, f32::INFINITY, f32::NEG_INFINITY] {
             let with = [&values[..], &[broken]].concat();
-            assert!(!all_finite(isa, &with) && !all_finite(isa, &[broken]), "{broken}");
+            assert!(!largest(isa, &with).is_finite() && !largest(isa, &[broken]).is_finite(), "{broken}");
         }
-        assert!(all_finite(isa, &[f32::MAX, f32::MIN, f32::MIN_POSITIVE, -0.0]));
+        assert_eq!(largest(isa, &[f32::MIN, f32::MIN_POSITIVE]), f32::MAX);
         let mut sums = [9.0; 3];
         sum_rows(isa, &[1.0, 2.0, 3.0, 4.0, 5.0, 6.0], &mut sums);
         assert_eq!(sums, [5.0, 7.0, 9.0]);

@@ -5,6 +5,7 @@
 mod batches;
 mod halves;
 mod inverted;
+mod jobs;
 mod notes;
 mod outputs;
 mod private;
@@ -13,9 +14,11 @@ mod sliced;
 use super::augment::Pipeline;
 use super::batch::Batch;
 use super::data::{Average, DataSet, Names, Order, Samples};
+use super::group::{Groups, Member};
 use super::halves::HalfSizes;
 use super::invert::{Effort, Inversion, Seen};
-use super::local::{Buffers, LocalRule, Site, StepLoss, run};
+use super::layer::Linear;
+use super::local::{Buffers, LocalRule};
 use super::model::{Network, Output, Workspace};
 use super::poison::Poisoned;
 use super::privacy::Alone;
@@ -23,17 +26,16 @@ use super::shard::Shard;
 use super::slices::{SliceSize, Slices};
 use super::split::Holdings;
 use super::tables::LearnError;
-use super::team::{self, Sharing};
+use super::team::Sharing;
 use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
 use crate::plan::LearningPlan;
 use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::rng::derived;
 use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
-use hcddl_core::domain::{NodeId, OptionError, Seeds, Stream, Tables};
+use hcddl_core::domain::{NodeId, OptionError, Seeds, Tables};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// Samples of one evaluation part.
 pub const EVAL_PART_SAMPLES: usize = 500;
@@ -69,6 +71,8 @@ fn statistics_in_gradients() -> OptionError {
 #[derive(Debug)]
 pub struct Engine {
     network: Network,
+    /// Its layers if all are fully connected, else none.
+    dense: Vec<Linear>,
     data: DataSet,
     augment: Pipeline,
     shards: Vec<Shard>,
@@ -110,6 +114,8 @@ struct Work {
     batch: Batch,
     image: Vec<f32>,
     alone: Alone,
+    /// The batches of a group.
+    members: Vec<Batch>,
 }
 
 impl Engine {
@@ -168,6 +174,11 @@ impl Engine {
             rule: plan.rule.clone(),
             own_rules: plan.own_rules().collect(),
             data_seed: seeds.data,
+            dense: network
+                .layers()
+                .map(|layer| layer.as_linear().cloned())
+                .collect::<Option<_>>()
+                .unwrap_or_default(),
             network,
             data,
             augment,
@@ -234,55 +245,6 @@ impl Engine {
         batches.max(1) as u64
     }
 
-    fn sharing(&self) -> MutexGuard<'_, Sharing> {
-        self.sharing.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Runs a job, on this thread and its team.
-    fn fit(&self, index: u32, shard: &Shard, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let (mut work, mut sharing) = (WORK.take(), *self.sharing());
-        let threads = sharing.threads();
-        let Work { network, buffers, batch, image, alone } = &mut work;
-        let isa = network.isa;
-        let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.samples.len()));
-        let site = Site { isa, params_len: self.params_len(), statistics, epoch, threads };
-        let rule = self.own_rules.get(&index).unwrap_or(&self.rule);
-        let trained = run(site, job, rule, buffers, go_on, |at, cursor, out| {
-            self.prepare(isa, (index, shard), (cursor, job.version), batch, image);
-            let key = Stream::new(self.data_seed, "batch", u64::from(index), cursor).word();
-            let mut gradient = |batch: &Batch, key: u64, out: &mut [f32]| {
-                sharing.step(batch.rows(), |threads| {
-                    network.threads = threads;
-                    self.network.gradient(network, at, batch, key, out)
-                })
-            };
-            if let Some(privacy) = &self.rule.privacy {
-                let mut noise = Stream::new(self.data_seed, "privacy", u64::from(index), cursor);
-                let expected = self.batches[index as usize].min(shard.samples.len());
-                // Each sample has draws of its own, as rows of a batch have.
-                let mut keys = (0..).map(|i| derived(key, i));
-                let of_one = |one: &Batch, out: &mut [f32]| {
-                    gradient(one, keys.next().expect("numbers do not end"), out)
-                };
-                let loss = privacy.gradient(isa, (&*batch, expected), alone, &mut noise, out, of_one);
-                // How many there really were is private too.
-                return Ok(StepLoss { loss: loss.mean(), samples: expected as u64, empty: loss.count == 0 });
-            }
-            let loss = gradient(batch, key, out);
-            Ok(StepLoss { loss: loss.mean(), samples: batch.samples as u64, empty: batch.samples == 0 })
-        });
-        WORK.set(work);
-        if sharing.team() > 1 {
-            team::dismiss();
-            // Unless other threads were offered meanwhile, as to a learner that several runs use.
-            let mut kept = self.sharing();
-            if kept.team() == sharing.team() {
-                *kept = sharing;
-            }
-        }
-        trained
-    }
-
     /// Samples of one part of an evaluation.
     fn eval_part(&self) -> usize {
         match self.data.average {
@@ -321,10 +283,15 @@ impl Learner for Engine {
     }
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let Some((index, shard)) = self.shard(node).filter(|(_, shard)| !shard.samples.is_empty()) else {
-            return Err(format!("{node} holds no training samples"));
-        };
-        self.fit(index, shard, job, go_on)
+        self.fit(node, job, go_on, None)
+    }
+
+    fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {
+        self.joined(groups, node, job)
+    }
+
+    fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String> {
+        self.fit(node, job, &|| true, Some(member))
     }
 
     /// Fewer nodes than threads, and large steps: then a step is made by a team.

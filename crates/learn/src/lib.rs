@@ -18,6 +18,7 @@ pub mod columns;
 pub mod data;
 pub mod engine;
 pub mod environment;
+pub mod group;
 pub mod halves;
 pub mod invert;
 pub mod layer;
@@ -75,6 +76,17 @@ pub trait Learner: Send + Sync {
     /// As [`Learner::train`].
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
         let _ = go_on;
+        self.train(node, job)
+    }
+    /// Puts a job that is about to begin into a group, if it would gain from that.
+    fn join(&self, _groups: &mut group::Groups, _node: NodeId, _job: &Train) -> Option<group::Member> {
+        None
+    }
+    /// As [`Learner::train`], with the same result, of the job that has joined a group.
+    ///
+    /// # Errors
+    /// As [`Learner::train`].
+    fn train_in(&self, _member: &group::Member, node: NodeId, job: &Train) -> Result<Trained, String> {
         self.train(node, job)
     }
     /// Tells how many threads compute the jobs of this run. Where jobs are few and large, a learner may then compute

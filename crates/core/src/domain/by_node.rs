@@ -82,6 +82,27 @@ impl<T> ByNode<T> {
         self.0.len()
     }
 
+    /// Whether there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// All nodes, ascending.
+    pub fn keys(&self) -> impl Iterator<Item = &NodeId> {
+        self.0.iter().map(|entry| &entry.0)
+    }
+
+    /// All nodes and their values, ascending, to be changed.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&NodeId, &mut T)> {
+        self.0.iter_mut().map(|(node, value)| (&*node, value))
+    }
+
+    /// All values, in order of their nodes, to be changed.
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.iter_mut().map(|entry| &mut entry.1)
+    }
+
     /// All values, in order of their nodes.
     pub fn values(&self) -> impl Iterator<Item = &T> {
         self.0.iter().map(|entry| &entry.1)
@@ -98,8 +119,35 @@ impl<T> Index<&NodeId> for ByNode<T> {
 impl<T> FromIterator<(NodeId, T)> for ByNode<T> {
     fn from_iter<I: IntoIterator<Item = (NodeId, T)>>(entries: I) -> Self {
         let mut map = Self::default();
-        entries.into_iter().for_each(|(node, value)| map.insert(node, value));
+        map.extend(entries);
         map
+    }
+}
+
+/// In any order; of two values of a node the later one stays.
+impl<T> Extend<(NodeId, T)> for ByNode<T> {
+    fn extend<I: IntoIterator<Item = (NodeId, T)>>(&mut self, entries: I) {
+        let last = self.0.len().saturating_sub(1);
+        self.0.extend(entries);
+        if !self.0[last..].is_sorted_by(|a, b| a.0 < b.0) {
+            self.0.sort_by_key(|entry| entry.0);
+            self.0.dedup_by(|later, earlier| {
+                let is_same = later.0 == earlier.0;
+                if is_same {
+                    std::mem::swap(later, earlier);
+                }
+                is_same
+            });
+        }
+    }
+}
+
+impl<T> IntoIterator for ByNode<T> {
+    type Item = (NodeId, T);
+    type IntoIter = std::vec::IntoIter<(NodeId, T)>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
     }
 }
 

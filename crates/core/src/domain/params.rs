@@ -53,6 +53,19 @@ impl Params {
         self.values.as_deref().map(Values::as_slice)
     }
 
+    /// The largest magnitude of its values, which is finite if all of them are; 0 if there are none. They are read for the first one who
+    /// asks: in a simulation that is who made them, while they are in a near cache.
+    #[must_use]
+    pub fn largest(&self) -> f32 {
+        self.values.as_deref().map_or(0.0, Values::largest)
+    }
+
+    /// Whether both share the very same values, as clones do.
+    #[must_use]
+    pub fn shares_with(&self, other: &Self) -> bool {
+        self.values.as_ref().zip(other.values.as_ref()).is_some_and(|(one, other)| Arc::ptr_eq(one, other))
+    }
+
     /// Takes the values out, copying only when somebody else still holds them.
     #[must_use]
     pub fn into_values(self) -> Option<Vec<f32>> {

@@ -1,8 +1,9 @@
 //! Memory of long vectors that nobody holds any more, for those that come over the network. The kernel clears the pages of new memory,
 //! which takes longer than to fill them. Nothing is kept where nothing comes, as in a simulation, and no result depends on it.
 
+use hcddl_kernels::{Isa, elementwise};
 use serde::{Deserialize, Serialize};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Shorter vectors are had anew: 4 MiB.
@@ -35,12 +36,31 @@ pub(super) fn vector(len: usize) -> Vec<f32> {
 }
 
 /// Values of a vector, whose memory may be used again.
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Values(Vec<f32>);
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Values(Vec<f32>, #[serde(skip)] Largest);
+
+/// The bits of the largest magnitude, inverted; 0 until somebody has asked. It is never stored or sent, so nobody can claim one.
+type Largest = AtomicU32;
+
+impl PartialEq for Values {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
 
 impl Values {
     pub fn new(values: Vec<f32>) -> Self {
-        Self(values)
+        Self(values, Largest::default())
+    }
+
+    pub fn largest(&self) -> f32 {
+        let mut inverted = self.1.load(Ordering::Relaxed);
+        if inverted == 0 {
+            inverted = !elementwise::largest(Isa::best(), &self.0).to_bits();
+            self.1.store(inverted, Ordering::Relaxed);
+        }
+        f32::from_bits(!inverted)
     }
 
     pub fn as_slice(&self) -> &[f32] {

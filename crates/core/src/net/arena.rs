@@ -10,6 +10,15 @@ use std::ops::{Index, IndexMut};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Slot(u32);
 
+/// How far ahead memory is asked for: what tells where a value lies has to be there before the value can be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// First.
+    Place,
+    /// Some events later.
+    Value,
+}
+
 /// The end of a chain.
 const END: u32 = u32::MAX;
 
@@ -104,7 +113,8 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
             Slot(self.entries.len() as u32 - 1)
         });
         self.link(key, slot.0);
-        self.entries[slot.0 as usize] = Some((key, value));
+        // Writing only: the old entry is `None`, and to look at it would wait for memory.
+        std::mem::forget(self.entries[slot.0 as usize].replace((key, value)));
         // Values come in bursts, and the slots that were freed before one lie anywhere.
         self.free.last().into_iter().for_each(|next| self.prefetch(*next));
         slot
@@ -124,6 +134,7 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
     }
 
     /// Where the value of a key lies.
+    #[inline]
     pub fn slot(&self, key: &K) -> Option<Slot> {
         let mut slot = self.heads[self.bucket(*key)];
         while slot != END && self.at(Slot(slot)).is_none_or(|(own, _)| own != key) {
@@ -138,11 +149,14 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
         prefetch(&self.links[slot.0 as usize]);
     }
 
-    /// Asks for the memory in which the value of a key most likely lies.
-    pub fn prefetch_key(&self, key: K) {
-        let first = self.heads[self.bucket(key)];
-        if first != END {
-            self.prefetch(Slot(first));
+    /// Asks for the memory that a look at a key will most likely read.
+    #[inline]
+    pub fn expect(&self, key: K, stage: Stage) {
+        let first = &self.heads[self.bucket(key)];
+        match stage {
+            Stage::Place => prefetch(first),
+            Stage::Value if *first != END => self.prefetch(Slot(*first)),
+            Stage::Value => {}
         }
     }
 

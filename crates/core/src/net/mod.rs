@@ -14,7 +14,7 @@ pub mod tcp;
 pub mod transfer;
 
 use crate::domain::{Span, Time};
-pub use arena::{Arena, Slot};
+pub use arena::{Arena, Slot, Stage};
 pub use mix::MixHasher;
 pub use tcp::{Bottleneck, Congestion, Resolution, TcpSettings};
 
@@ -120,10 +120,15 @@ pub trait Fabric: Send {
     fn next_before(&mut self, horizon: Time) -> Option<(Time, FlowId)> {
         self.next().filter(|(at, _)| *at < horizon)
     }
-    /// A flow that is likely to complete after the announced one, and its [`Way::connection`]: what a caller may prefetch for.
-    fn likely_next(&self) -> Option<(FlowId, u64)> {
+    /// The flow that ends after so many other events of the fabric, and its connection, if that is cheap to say: for those who ask for memory
+    /// ahead. No result may depend on it.
+    fn likely_end(&self, _before: usize) -> Option<(FlowId, u64)> {
         None
     }
+    /// A hint that a flow will soon start on a connection.
+    fn expect_connection(&self, _connection: u64, _stage: Stage) {}
+    /// The same of the constraints on its way.
+    fn expect_ports(&self, _ports: &[PortId]) {}
     /// How long a few bytes wait at a constraint, behind what is there already.
     fn wait(&self, _now: Time, _port: PortId) -> Span {
         Span::ZERO

@@ -103,7 +103,7 @@ impl Policy for Dynamic {
             _ => {}
         }
         let mut verdict = self.updates.on(event, view);
-        for (child, assignment) in &mut verdict.replies {
+        for (child, assignment) in verdict.replies.iter_mut() {
             self.given.insert(*child, view.now);
             if self.dylu {
                 *assignment = self.assignment(*child);

@@ -175,7 +175,7 @@ mod tests {
         let mut told = Vec::new();
         for (begun, asks) in [(0, &[(1, 1), (2, 4)][..]), (4, &[(1, 5), (1, 6), (1, 7), (2, 8)])] {
             let replies = at(begun, false, &mut |view| policy.on(PolicyEvent::Folded, view)).replies;
-            assert_eq!(replies.len(), 2);
+            assert_eq!(replies.count(), 2);
             for (child, now) in asks {
                 let orders = at(*now, true, &mut |view| policy.asked(NodeId(*child), view)).orders;
                 told.push(orders[&NodeId(*child)]);

@@ -42,6 +42,7 @@ mod q_fedavg;
 mod ranking;
 mod rennala;
 mod ringmaster;
+mod roll;
 mod scaffold;
 pub mod select;
 mod ssp;
@@ -217,7 +218,7 @@ pub struct Verdict {
     /// Pending updates that will never be folded.
     pub dropped: Vec<(UpdateId, Why)>,
     /// Children that get the current model and shall train on it.
-    pub replies: BTreeMap<NodeId, Assignment>,
+    pub replies: ByNode<Assignment>,
     /// Children whose running work is not wanted any more; they are free at once.
     pub cancel: BTreeSet<NodeId>,
     /// Answers to children that [ask](Policy::asked).

@@ -6,6 +6,7 @@
 //! answered by then is told to stop. With `timeout`, a round also ends after a while, with those who have answered
 //! (Bonawitz et al., Towards Federated Learning at Scale, arXiv 1902.01046).
 
+use super::roll::Roll;
 use super::select::{Answer, Selector, Uniform};
 use super::{
     Assignment, Claims, Composition, Local, Policy, PolicyEvent, PolicyRow, ServerView, TimerRequest,
@@ -147,7 +148,7 @@ struct Rounds {
     /// Rounds begun; names the sampling stream.
     round: u64,
     /// Children of this round that have not answered.
-    waiting: BTreeSet<NodeId>,
+    waiting: Roll,
     /// Selected children that are still busy with an older round; they get this round's model on return.
     behind: BTreeSet<NodeId>,
     /// Updates of this round.
@@ -208,17 +209,14 @@ impl Sync {
         state.needed =
             self.options.wait_for.unwrap_or_else(|| selected.len().saturating_sub(self.options.backup));
         state.needed = state.needed.clamp(1, selected.len().max(1));
-        // Collected, a tree is built in one pass; extended, it is searched for every child.
-        let (behind, waiting): (Vec<_>, Vec<_>) =
-            selected.into_iter().partition(|child| view.children[child].busy);
-        (state.behind, state.waiting) = (behind.into_iter().collect(), waiting.iter().copied().collect());
-        let replies = waiting.iter().map(|child| (*child, Assignment::default())).collect();
-        let mut verdict = Verdict { replies, ..Verdict::nothing() };
+        state.waiting.begin(selected.iter().map(|child| (*child, !view.children[child].busy)));
+        state.behind = selected.iter().copied().filter(|child| view.children[child].busy).collect();
+        let mut verdict = Verdict::nothing().reply(state.waiting.iter());
         if let Some(Duration(timeout)) = self.options.timeout {
             state.until = Some(view.now + timeout);
             verdict.timer = Some(TimerRequest::After(timeout));
         }
-        waiting.iter().for_each(|child| self.gives(*child, view));
+        verdict.replies.keys().for_each(|child| self.gives(*child, view));
         verdict
     }
 

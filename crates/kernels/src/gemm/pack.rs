@@ -86,14 +86,11 @@ pub(super) unsafe fn rows<L: Lanes, const M: usize>(
 
 /// This thread's memory for a block of A and, behind it, panels of B.
 pub(super) fn memory() -> *mut f32 {
-    #[derive(Clone)]
-    #[repr(align(64))]
-    struct Line(#[allow(dead_code)] [f32; LANES]);
+    const LEN: usize = M_BLOCK * K_BLOCK + 2 * PANELS * K_BLOCK * LANES;
     thread_local! {
-        static MEMORY: RefCell<Vec<Line>> = const { RefCell::new(Vec::new()) };
+        // Zeros come from the system as they are, so small products touch only the pages that they use.
+        static MEMORY: RefCell<Vec<f32>> = RefCell::new(vec![0.0; LEN + LANES]);
     }
-    MEMORY.with_borrow_mut(|memory| {
-        memory.resize(M_BLOCK * K_BLOCK / LANES + 2 * PANELS * K_BLOCK, Line([0.0; LANES]));
-        memory.as_mut_ptr().cast()
-    })
+    let start = MEMORY.with_borrow_mut(Vec::as_mut_ptr);
+    start.wrapping_add(start.align_offset(LANES * size_of::<f32>()).min(LANES))
 }

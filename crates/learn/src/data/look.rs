@@ -51,7 +51,8 @@ impl DataSet {
         }
         let _ = match samples.features() {
             Features::Bytes { pixels, .. } => {
-                write!(text, ", bytes {}", range(pixels.iter().map(|v| f32::from(*v))))
+                let ends = [pixels.iter().copied().min(), pixels.iter().copied().max()];
+                write!(text, ", bytes {}", range(ends.into_iter().flatten().map(f32::from)))
             }
             Features::Floats(values) => write!(text, ", numbers {}", range(values.iter().copied())),
             Features::Tokens(tokens) => write!(text, ", tokens {}", range(tokens.iter().map(|v| *v as f32))),

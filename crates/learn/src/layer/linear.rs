@@ -17,6 +17,35 @@ pub struct Linear {
     pub activation: Activation,
 }
 
+// The two halves of the way back; `dy` is the gradient with respect to what goes into the activation.
+impl Linear {
+    /// Number of parameters.
+    pub(crate) fn params_len(&self) -> usize {
+        (self.inputs + 1) * self.outputs
+    }
+
+    /// The gradient with respect to the parameters: a sum over the rows.
+    pub(crate) fn gradient(&self, pass: Pass, x: &[f32], dy: &[f32], gradient: &mut [f32]) {
+        let Self { inputs, outputs, .. } = *self;
+        let (weight, bias) = gradient.split_at_mut(inputs * outputs);
+        product(
+            pass,
+            [inputs, outputs, pass.rows()],
+            View::transposed(x, inputs),
+            View::rows(dy, outputs),
+            weight,
+        );
+        elementwise::sum_rows(pass.isa, dy, bias);
+    }
+
+    /// The gradient with respect to the input: each row by itself.
+    pub(crate) fn slopes(&self, pass: Pass, params: &[f32], dy: &[f32], dx: &mut [f32]) {
+        let Self { inputs, outputs, .. } = *self;
+        let weight = View::transposed(&params[..inputs * outputs], outputs);
+        product(pass, [pass.rows(), inputs, outputs], View::rows(dy, outputs), weight, dx);
+    }
+}
+
 impl Layer for Linear {
     fn kind(&self) -> &'static str {
         "linear"
@@ -78,16 +107,8 @@ impl Layer for Linear {
     }
 
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>) {
-        let (isa, inputs, outputs) = (pass.isa, self.inputs, self.outputs);
         activation_backward(pass, self.activation, io.dy, io.y);
-        let dy = View::rows(io.dy, outputs);
-        let (weight_gradient, bias_gradient) = io.gradient.split_at_mut(inputs * outputs);
-        let x = View::transposed(io.x, inputs);
-        product(pass, [inputs, outputs, pass.rows()], x, dy, weight_gradient);
-        elementwise::sum_rows(isa, io.dy, bias_gradient);
-        if let Some(dx) = io.dx {
-            let weight = View::transposed(&params[..inputs * outputs], outputs);
-            product(pass, [pass.rows(), inputs, outputs], View::rows(io.dy, outputs), weight, dx);
-        }
+        self.gradient(pass, io.x, io.dy, io.gradient);
+        io.dx.into_iter().for_each(|dx| self.slopes(pass, params, io.dy, dx));
     }
 }

@@ -32,6 +32,10 @@ pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
     fn is_elementwise(&self) -> bool {
         false
     }
+    /// Whether a step without a proximal term is x = fma(-lr, gradient, x) in f32 and nothing else, which may then be done in other ways.
+    fn is_plain(&self) -> bool {
+        false
+    }
     /// One step.
     fn step(&self, step: Step<'_>);
 }

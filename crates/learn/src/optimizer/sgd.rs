@@ -79,6 +79,10 @@ impl LocalOptimizer for Sgd {
         true
     }
 
+    fn is_plain(&self) -> bool {
+        self.momentum == 0.0 && self.weight_decay == 0.0
+    }
+
     fn step(&self, step: Step<'_>) {
         let Step { isa, x, gradient, start, proximal, moments: [velocity, _], .. } = step;
         let (lr, decay, momentum) = (step.lr as f32, self.weight_decay as f32, self.momentum as f32);

@@ -123,19 +123,21 @@ impl Recorder {
         })
     }
 
-    /// Where the files stand; everything before has been handed to the operating system.
+    /// Where the files stand. Everything before is on the disk: a checkpoint that outlives a power cut is of no use without that.
     ///
     /// # Errors
     /// The first error since the start.
     pub fn position(&mut self) -> Result<RecorderPosition, RecordError> {
         self.take_error()?;
         self.flush()?;
-        Ok(RecorderPosition {
+        let position = RecorderPosition {
             metrics_rows: self.metrics.rows(),
             metrics_columns: self.metrics.columns(),
             commits_bytes: self.commits.bytes(),
             timeline: self.timeline.as_mut().map(Timeline::state).transpose()?,
-        })
+        };
+        self.dir.sync()?;
+        Ok(position)
     }
 
     /// Writes summary.json and closes the timeline. Returns what the user should know, each a sentence.

@@ -1,6 +1,7 @@
 //! Where a run writes: a new directory that is never an old one.
 
 use super::{RecordError, utc};
+use hcddl_files::atomic;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -10,6 +11,8 @@ use std::time::SystemTime;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunDir {
     path: PathBuf,
+    /// Whether a file is on the disk when it has been written.
+    is_durable: bool,
 }
 
 /// File names in a run directory.
@@ -61,7 +64,7 @@ impl RunDir {
         } else if !path.join(file::PLAN).is_file() {
             "it holds no plan.yml, so it is not a run directory"
         } else {
-            return Ok(Self { path: path.to_owned() });
+            return Ok(Self::at(path));
         };
         Err(RecordError::Resume { dir: path.to_owned(), problem: problem.to_owned() })
     }
@@ -78,13 +81,32 @@ impl RunDir {
         self.path.join(file)
     }
 
+    /// The same, but files are only sure to be on the disk after [`RunDir::sync`]. They are whole all the same, whatever is killed.
+    #[must_use]
+    pub fn synced_on_request(self) -> Self {
+        Self { is_durable: false, ..self }
+    }
+
     /// Writes a whole file.
     ///
     /// # Errors
     /// [`RecordError::Io`].
-    pub fn write(&self, file: &str, text: &str) -> Result<(), RecordError> {
-        let path = self.join(file);
-        hcddl_files::atomic::replace(&path, text.as_bytes()).map_err(RecordError::io("write", &path))
+    pub fn write(&self, file: &str, content: &(impl AsRef<[u8]> + ?Sized)) -> Result<(), RecordError> {
+        let (path, write) =
+            (self.join(file), if self.is_durable { atomic::replace } else { atomic::refresh });
+        write(&path, content.as_ref()).map_err(RecordError::io("write", &path))
+    }
+
+    /// Waits until the files in it are on the disk, as far as they were handed to the operating system.
+    ///
+    /// # Errors
+    /// [`RecordError::Io`].
+    pub fn sync(&self) -> Result<(), RecordError> {
+        atomic::sync_folder(&self.path).map_err(RecordError::io("sync", &self.path))
+    }
+
+    fn at(path: &Path) -> Self {
+        Self { path: path.to_owned(), is_durable: true }
     }
 
     fn create_at(out: &Path) -> Result<Self, RecordError> {
@@ -93,7 +115,7 @@ impl RunDir {
         if entries.next().is_some() {
             return Err(RecordError::NotEmpty(out.to_owned()));
         }
-        Ok(Self { path: out.to_owned() })
+        Ok(Self::at(out))
     }
 
     fn create_below(base: &Path, stamp: &str, name: &str) -> Result<Self, RecordError> {
@@ -102,7 +124,7 @@ impl RunDir {
         for attempt in 1.. {
             let path = base.join(if attempt == 1 { stem.clone() } else { format!("{stem}-{attempt}") });
             match fs::create_dir(&path) {
-                Ok(()) => return Ok(Self { path }),
+                Ok(()) => return Ok(Self::at(&path)),
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(RecordError::io("create", &path)(error)),
             }

@@ -81,20 +81,28 @@ pub struct Actors {
     actors: Vec<Option<ActorRef<Call>>>,
     answers: UnboundedReceiver<Answer>,
     sender: UnboundedSender<Answer>,
+    /// Whose answer is due, and whether the call has reached its mailbox.
+    asked: Option<(NodeId, bool)>,
 }
 
 impl Default for Actors {
     /// No actors yet.
     fn default() -> Self {
         let (sender, answers) = unbounded_channel();
-        Self { actors: Vec::new(), answers, sender }
+        Self { actors: Vec::new(), answers, sender, asked: None }
     }
 }
 
 impl Actors {
-    async fn ask(&mut self, id: NodeId, call: Call) -> Result<Option<Answer>, RunError> {
-        let Some(Some(actor)) = self.actors.get(id.index()) else { return Ok(None) };
-        if actor.cast(call).is_err() {
+    fn ask(&mut self, id: NodeId, call: Call) {
+        let actor = self.actors.get(id.index()).and_then(Option::as_ref);
+        self.asked = actor.map(|actor| (id, actor.cast(call).is_ok()));
+    }
+
+    /// Nothing where there was no node to ask.
+    async fn hear(&mut self) -> Result<Option<Answer>, RunError> {
+        let Some((id, is_reached)) = self.asked.take() else { return Ok(None) };
+        if !is_reached {
             return Err(RunError::ActorDied(id));
         }
         match self.answers.recv().await {
@@ -105,9 +113,12 @@ impl Actors {
 }
 
 impl Runner for Actors {
-    async fn handle(&mut self, cx: Cx, event: Event, out: &mut Effects) -> Result<(), RunError> {
-        let call = Call::Handle(cx, event, std::mem::take(out));
-        if let Some(Answer::Effects(effects)) = self.ask(cx.me, call).await? {
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+        self.ask(cx.me, Call::Handle(*cx, event, std::mem::take(out)));
+    }
+
+    async fn answer(&mut self, out: &mut Effects) -> Result<(), RunError> {
+        if let Some(Answer::Effects(effects)) = self.hear().await? {
             *out = effects;
         }
         Ok(())
@@ -133,7 +144,8 @@ impl Runner for Actors {
     }
 
     async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
-        match self.ask(id, Call::Save).await? {
+        self.ask(id, Call::Save);
+        match self.hear().await? {
             Some(Answer::State(state)) => Ok(Some(*state)),
             _ => Ok(None),
         }

@@ -13,6 +13,8 @@ use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::vec::Drain;
 
 /// How a carrier calls its nodes: plainly, or through an actor for each ([`super::actors`]). The order of events is the
 /// carrier's business, so both give the same trace.
@@ -21,8 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
     reason = "a carrier stays on the thread of its loop: its futures need not be Send"
 )]
 pub trait Runner {
-    /// Hands an event to a node and takes its effects.
-    async fn handle(&mut self, cx: Cx, event: Event, out: &mut Effects) -> Result<(), RunError>;
+    /// Hands an event to a node. Its effects are in `out` after [`Runner::answer`].
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects);
+    /// Waits for the node that was handed an event.
+    async fn answer(&mut self, out: &mut Effects) -> Result<(), RunError>;
     /// Puts a node in its place, which must be empty.
     async fn place(&mut self, id: NodeId, node: Box<dyn Node>) -> Result<(), RunError>;
     /// Takes a node out, if it is there.
@@ -44,10 +48,14 @@ pub struct Direct {
 }
 
 impl Runner for Direct {
-    async fn handle(&mut self, cx: Cx, event: Event, out: &mut Effects) -> Result<(), RunError> {
+    #[inline]
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
         if let Some(Some(node)) = self.nodes.get_mut(cx.me.index()) {
-            node.on(&cx, event, out);
+            node.on(cx, event, out);
         }
+    }
+
+    async fn answer(&mut self, _: &mut Effects) -> Result<(), RunError> {
         Ok(())
     }
 
@@ -87,7 +95,7 @@ pub struct Core<'a, R> {
     pub plan: &'a Plan,
     pub factory: Factory<'a>,
     pub runner: R,
-    pub tools: Tools,
+    pub tools: Arc<Tools>,
     pub account: Account,
     /// The largest sequence number of an update that was counted as sent, by directed pair: what is sent again because
     /// it may have got lost is one update all the same.
@@ -100,7 +108,7 @@ impl<'a, R: Runner> Core<'a, R> {
     /// No nodes yet.
     pub fn new(plan: &'a Plan, factory: Factory<'a>, runner: R, tools: Tools) -> Self {
         let (account, counted, effects) = (Account::new(plan), BTreeMap::new(), Effects::default());
-        Self { plan, factory, runner, tools, account, counted, effects }
+        Self { plan, factory, runner, tools: Arc::new(tools), account, counted, effects }
     }
 
     /// A node of the plan.
@@ -129,6 +137,13 @@ impl<'a, R: Runner> Core<'a, R> {
     ) -> Result<(), RunError> {
         let node = self.factory.node(id, how, life, down).map_err(RunError::Build)?;
         self.runner.place(id, node).await
+    }
+
+    /// Hands one event to one node; [`Carrier::obey`] must follow.
+    #[inline]
+    pub fn hand(&mut self, now: Time, node: NodeId, event: Event) {
+        self.account.events += 1;
+        self.runner.hand(&Cx { now, me: node, seeds: self.plan.seeds }, event, &mut self.effects);
     }
 
     fn sent(&mut self, now: Time, from: NodeId, to: NodeId, message: &Message) {
@@ -206,11 +221,15 @@ pub trait Carrier<'a> {
 
     /// Hands one event to one node and does what it wants.
     async fn tell(&mut self, now: Time, node: NodeId, event: Event) -> Result<(), Self::Error> {
+        self.core().hand(now, node, event);
+        self.obey(now, node).await
+    }
+
+    /// Does what the node wants that was [handed](Core::hand) an event.
+    async fn obey(&mut self, now: Time, node: NodeId) -> Result<(), Self::Error> {
         let core = self.core();
-        core.account.events += 1;
-        let cx = Cx { now, me: node, seeds: core.plan.seeds };
+        core.runner.answer(&mut core.effects).await?;
         let mut effects = std::mem::take(&mut core.effects);
-        core.runner.handle(cx, event, &mut effects).await?;
         if let Some(why) = core.tools.problem() {
             effects.0.clear();
             core.effects = effects;
@@ -218,7 +237,23 @@ pub trait Carrier<'a> {
             return Ok(());
         }
         self.look(now, node, &effects.0);
-        for effect in effects.0.drain(..) {
+        let mut left = effects.0.drain(..);
+        while let Some(commit) = self.obey_until_commit(now, node, &mut left) {
+            self.commit(now, node, commit).await?;
+        }
+        drop(left);
+        self.core().effects = effects;
+        Ok(())
+    }
+
+    /// Only a commit may have to wait; the other effects need not be moved into a future.
+    fn obey_until_commit(
+        &mut self,
+        now: Time,
+        node: NodeId,
+        effects: &mut Drain<'_, Effect>,
+    ) -> Option<Commit> {
+        for effect in effects {
             match effect {
                 Effect::Run { job, work } => {
                     self.core().account.job_started(now, node);
@@ -231,7 +266,7 @@ pub trait Carrier<'a> {
                 }
                 Effect::SetTimer { after, token } => self.set_timer(now, node, after, token),
                 Effect::ClearTimer(token) => self.clear_timer(node, token),
-                Effect::Commit(commit) => self.commit(now, node, commit).await?,
+                Effect::Commit(commit) => return Some(commit),
                 Effect::Dropped { why, .. } => self.core().account.dropped(why),
                 Effect::Noticed { from, what } => {
                     let core = self.core();
@@ -244,7 +279,6 @@ pub trait Carrier<'a> {
                 Effect::Finish(reason) => self.finish(now, node, reason),
             }
         }
-        self.core().effects = effects;
-        Ok(())
+        None
     }
 }

@@ -35,14 +35,14 @@ pub struct ComputeState {
 pub struct Compute<'a> {
     plan: &'a Plan,
     cost: Cost,
-    /// Samples in a batch of each node.
-    batches: Vec<usize>,
+    /// Samples in a batch, and what tables of efficiencies say of a job: once for each kind of device and size of batch.
+    kinds: Vec<(usize, Option<Predicted>)>,
+    /// The place of each node among these.
+    kind_of: Vec<u32>,
     /// The parts of a network that is split.
     halves: Option<HalfSizes>,
     /// Each slice's share of a step, where workers compute one after the other.
     slices: Vec<f64>,
-    /// What tables of efficiencies say of each node's jobs.
-    predicted: Vec<Option<Predicted>>,
     /// Operations and bytes for each element, by codec.
     codecs: Vec<(f64, f64)>,
     /// Cores and memory as constraints, when jobs of some host can get in each other's way.
@@ -87,11 +87,11 @@ impl<'a> Compute<'a> {
         let largest = batches.iter().copied().max().unwrap_or(1);
         let without = plan.nodes.iter().zip(&mut batches).filter(|(node, _)| node.shard.is_none());
         without.for_each(|(_, batch)| *batch = largest);
-        let predicted = predictions(plan, learner, &batches);
+        let (kinds, kind_of) = predictions(plan, learner, &batches);
         let state = ComputeState { begun: vec![0; plan.nodes.len()], ..ComputeState::default() };
         let halves = learner.halves();
         let slices = learner.slices().iter().map(|slice| slice.share).collect();
-        Self { plan, cost, batches, halves, slices, predicted, codecs, cores, crowded, state }
+        Self { plan, cost, kinds, kind_of, halves, slices, codecs, cores, crowded, state }
     }
 
     /// Its state, with what the chain knows of nodes.
@@ -114,8 +114,7 @@ impl<'a> Compute<'a> {
 
     /// Asks for the memory that [`Self::duration`] reads of a node.
     pub fn prefetch(&self, node: NodeId) {
-        prefetch(&self.batches[node.index()]);
-        prefetch(&self.predicted[node.index()]);
+        prefetch(&self.kind_of[node.index()]);
         prefetch(&self.state.begun[node.index()]);
     }
 
@@ -143,7 +142,7 @@ impl<'a> Compute<'a> {
     fn job_cost(&self, node: NodeId, work: &Work) -> JobCost {
         match work {
             Work::Train(job) => {
-                let batch = self.batches[node.index()];
+                let batch = self.batch(node);
                 let seconds = |found: Predicted| found.step * job.extra.with(job.steps) as f64 + found.job;
                 let cost = JobCost::training(&Cost { batch, ..self.cost }, job.extra.with(job.steps));
                 let Around { kept, beside } = &job.around;
@@ -152,7 +151,7 @@ impl<'a> Compute<'a> {
                 let times = if kept.is_empty() && beside.is_empty() { 0.0 } else { job.steps as f64 };
                 let (flops, bytes) = (cost.flops + times * around.flops, cost.bytes + times * around.bytes);
                 let memory = self.device(node).memory_bytes_per_second;
-                let predicted = self.predicted[node.index()].map(seconds);
+                let predicted = self.predicted(node).map(seconds);
                 let predicted = predicted.map(|seconds| seconds + times * around.bytes / memory);
                 JobCost { predicted, flops, bytes, ..cost }
             }
@@ -190,12 +189,12 @@ impl<'a> Compute<'a> {
             HalfStep::Last { .. } => (last.map_or(top, |last| last.cost), node, 1.0),
             HalfStep::Backward { .. } => (front, node, 1.0),
         };
-        let batch = self.batches[whose.index()];
+        let batch = self.batch(whose);
         let whole = JobCost::training(&Cost { batch, ..cost }, 1);
         // Of a step of the whole network, by operations.
         let share = part * cost.forward_flops / self.cost.forward_flops.max(1.0);
-        let relative = batch as f64 / self.batches[node.index()] as f64;
-        let predicted = self.predicted[node.index()].map(|found| share * relative * found.step);
+        let relative = batch as f64 / self.batch(node) as f64;
+        let predicted = self.predicted(node).map(|found| share * relative * found.step);
         JobCost { flops: part * whole.flops, bytes: part * whole.bytes, share, predicted, ..whole }
     }
 
@@ -211,6 +210,14 @@ impl<'a> Compute<'a> {
         let share = part * self.slices.get(step.slice).copied().unwrap_or(0.0);
         let predicted = whole.predicted.map(|seconds| share * seconds);
         JobCost { flops: share * whole.flops, bytes: share * whole.bytes, share, predicted, ..whole }
+    }
+
+    fn batch(&self, node: NodeId) -> usize {
+        self.kinds[self.kind_of[node.index()] as usize].0
+    }
+
+    fn predicted(&self, node: NodeId) -> Option<Predicted> {
+        self.kinds[self.kind_of[node.index()] as usize].1
     }
 
     fn coding(&self, codec: u16, len: usize) -> JobCost {
@@ -233,7 +240,7 @@ impl<'a> Compute<'a> {
         if is_measured && matches!(work, Work::Train(_)) {
             return false;
         }
-        match (work, self.predicted[node.index()]) {
+        match (work, self.predicted(node)) {
             (Work::Train(_), Some(found)) => found.memory_share >= 0.5,
             _ => {
                 let JobCost { flops, bytes, .. } = self.job_cost(node, work);
@@ -278,24 +285,23 @@ impl<'a> Compute<'a> {
     }
 }
 
-/// What each node's device makes of a step on its batches: worked out once for each kind of device and size of batch.
-fn predictions(plan: &Plan, learner: &dyn Learner, batches: &[usize]) -> Vec<Option<Predicted>> {
-    let mut found: Vec<(&Profile, usize, Option<Predicted>)> = Vec::new();
-    let mut of_node = |(node, batch): (&NodePlan, &usize)| {
+/// What devices make of a step on their batches, once for each kind of device and size of batch; and the place of each node among these.
+fn predictions(
+    plan: &Plan,
+    learner: &dyn Learner,
+    batches: &[usize],
+) -> (Vec<(usize, Option<Predicted>)>, Vec<u32>) {
+    let (mut kinds, mut known) = (Vec::new(), BTreeMap::new());
+    let of_node = |(node, batch): (&NodePlan, &usize)| {
         let device = &plan.hosts[node.host.index()].device;
-        device.efficiency.as_ref()?;
-        let same = |one: &Profile| {
-            let numbers =
-                |d: &Profile| (d.flops_per_second, d.memory_bytes_per_second, d.cache_bytes, d.threads);
-            let tables = one.efficiency.as_ref().zip(device.efficiency.as_ref());
-            numbers(one) == numbers(device) && tables.is_some_and(|(one, other)| Arc::ptr_eq(one, other))
-        };
-        if let Some((.., known)) = found.iter().find(|(one, size, _)| size == batch && same(one)) {
-            return *known;
-        }
-        let predicted = device.predicted(&learner.operations(*batch));
-        found.push((device, *batch, predicted));
-        predicted
+        let numbers =
+            [device.flops_per_second, device.memory_bytes_per_second, device.cache_bytes].map(f64::to_bits);
+        let measured = device.efficiency.as_ref().map(|table| (Arc::as_ptr(table), numbers, device.threads));
+        *known.entry((*batch, measured)).or_insert_with(|| {
+            kinds.push((*batch, measured.and_then(|_| device.predicted(&learner.operations(*batch)))));
+            kinds.len() as u32 - 1
+        })
     };
-    plan.nodes.iter().zip(batches).map(&mut of_node).collect()
+    let kind_of = plan.nodes.iter().zip(batches).map(of_node).collect();
+    (kinds, kind_of)
 }

@@ -10,6 +10,7 @@ use hcddl_core::domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream
 use hcddl_core::node::parts::Cut;
 use hcddl_core::node::work::{Outcome, Train, Trained, Work};
 use hcddl_core::policy::{LocalMethod, fold, local};
+use hcddl_learn::group::{Groups, Member};
 use hcddl_learn::{GoOn, Learner, Made};
 use hcddl_plan::factory::codecs;
 use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
@@ -31,6 +32,8 @@ pub struct Tools {
     tensors: Arc<[usize]>,
     pub seeds: Seeds,
     pub timing_only: bool,
+    /// Samples of a full batch.
+    batch: usize,
     /// What several servers hold of the model, if they do.
     parts: Arc<[Part]>,
     /// What each node does around its training jobs.
@@ -59,6 +62,7 @@ impl Tools {
             tensors: tensors.iter().map(|(_, shape)| shape.iter().product()).collect(),
             methods: methods(plan, registry, &tensors)?,
             lies: plan.attacks.as_slice().into(),
+            batch: learner.cost().batch,
             learner,
             statistics: statistics.into(),
             codecs: Arc::new(codecs),
@@ -78,6 +82,27 @@ impl Tools {
         self.execute_while(node, work, &|| true)
     }
 
+    /// Puts a training job into a group with others, if that saves time.
+    pub fn join(&self, groups: &mut Groups, node: NodeId, work: &Work) -> Option<Member> {
+        let Work::Train(job) = work else { return None };
+        let is_plain = self.method(node).is_none() && self.fits(node, job) && job.model.values().is_some();
+        is_plain.then(|| self.learner.join(groups, node, job))?
+    }
+
+    /// As [`Tools::execute`], of a job that may have [joined](Tools::join) a group.
+    pub fn execute_in(&self, member: Option<&Member>, node: NodeId, work: Work) -> Outcome {
+        match (member, work) {
+            (Some(member), Work::Train(job)) => {
+                self.trained(node, &job, self.learner.train_in(member, node, &job))
+            }
+            (_, work) => self.execute(node, work),
+        }
+    }
+
+    fn trained(&self, node: NodeId, job: &Train, result: Result<Trained, String>) -> Outcome {
+        result.map_or_else(Outcome::Failed, |trained| Outcome::Trained(self.told(node, job, trained)))
+    }
+
     /// As [`Tools::execute`]; training ends after the current step when `go_on` says no, with the steps done so
     /// far, which are those of a job with fewer steps.
     pub fn execute_while(&self, node: NodeId, work: Work, go_on: GoOn<'_>) -> Outcome {
@@ -88,7 +113,7 @@ impl Tools {
                 self.learner.params_len()
             )),
             Work::Train(job) if self.timing_only || job.model.values().is_none() => {
-                let batch = self.learner.cost().batch.min(self.learner.shard_len(node)) as u64;
+                let batch = self.batch.min(self.learner.shard_len(node)) as u64;
                 let vectors = self.method(node).map(LocalMethod::vectors).unwrap_or_default();
                 let len = self.learner.params_len();
                 let update = self.method(node).map_or(len, |method| method.fragment(job.round, len).len());
@@ -107,8 +132,7 @@ impl Tools {
                     }
                     None => train(&job),
                 };
-                trained
-                    .map_or_else(Outcome::Failed, |trained| Outcome::Trained(self.told(node, &job, trained)))
+                self.trained(node, &job, trained)
             }
             Work::Fold(mut job) => {
                 job.rule = fold::fitted(job.rule, &self.tensors);
@@ -283,7 +307,7 @@ struct Part {
 
 type Methods = Arc<[Option<Arc<dyn LocalMethod>>]>;
 
-/// What each node does around its training jobs: what the policy of its server says.
+/// What each node does around its training jobs: what the policy of its server says. Empty if none says anything.
 fn methods(
     plan: &Plan,
     registry: &Registry,
@@ -297,6 +321,9 @@ fn methods(
     };
     let of_tier: Result<Vec<_>, OptionError> = plan.tiers.iter().map(fitted).collect();
     let of_tier = of_tier?;
+    if of_tier.iter().all(Option::is_none) {
+        return Ok(Methods::default());
+    }
     let of_node = |node: &NodePlan| match (node.role, plan.nodes[node.parent?.index()].role) {
         (Role::Worker, Role::Server(tier)) => of_tier[usize::from(tier)].clone(),
         _ => None,

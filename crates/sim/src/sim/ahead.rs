@@ -7,6 +7,7 @@ use super::heap::Pending;
 use crate::run::carrier::Runner;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::{prefetch, prefetch_behind};
+use hcddl_core::net::Stage;
 use hcddl_core::node::Effect;
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.
@@ -29,12 +30,28 @@ impl<R: Runner> Conductor<'_, R> {
         if let Some(Some(pending)) = self.heap.ahead(5) {
             self.prefetch_tables(pending);
         }
-        if let Some(node) = self.heap.ahead(3).and_then(|pending| pending.as_ref()?.to()) {
+        if let Some(Some(pending)) = self.heap.ahead(3)
+            && let Some(node) = pending.to()
+        {
             self.core.runner.prefetch(node);
-            prefetch(&self.plan.hosts[self.core.node(node).host.index()]);
+            let own = self.core.node(node);
+            prefetch(&self.plan.hosts[own.host.index()]);
+            // What a job has made usually goes to the parent.
+            if let (Pending::JobDone { .. }, Some(parent)) = (pending, own.parent) {
+                self.prefetch_books(parent);
+                self.network.expect(node, parent, Stage::Place);
+            }
         }
-        if let Some(Some(Pending::Deliver { from, to, .. })) = self.heap.ahead(1) {
-            self.core.runner.prefetch_for(*to, *from);
+        match self.heap.ahead(1) {
+            Some(Some(Pending::Deliver { from, to, .. })) => self.core.runner.prefetch_for(*to, *from),
+            Some(Some(Pending::JobDone { node, .. })) => {
+                self.core
+                    .node(*node)
+                    .parent
+                    .into_iter()
+                    .for_each(|to| self.network.expect(*node, to, Stage::Value));
+            }
+            _ => {}
         }
     }
 

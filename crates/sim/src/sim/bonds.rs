@@ -62,6 +62,11 @@ impl Bonds {
         self.0.get_mut(&(a.min(b), a.max(b)))
     }
 
+    /// Whether two have to meet again.
+    pub(super) fn are_apart(&mut self, a: NodeId, b: NodeId) -> bool {
+        self.known(a, b).is_some_and(|pair| pair.apart)
+    }
+
     /// Whether too many messages between the two get lost.
     fn is_silent(&self, a: NodeId, b: NodeId) -> bool {
         self.0.get(&(a.min(b), a.max(b))).is_some_and(|pair| pair.silent)
@@ -209,7 +214,7 @@ impl<R: Runner> Conductor<'_, R> {
     /// Two nodes that get through to each other are connected again, if they were not.
     pub(super) async fn meet(&mut self, a: NodeId, b: NodeId) -> Result<(), RunError> {
         let (a, b) = (a.min(b), a.max(b));
-        if !self.bonds.known(a, b).is_some_and(|pair| pair.apart) || !self.can_talk(a, b) {
+        if !self.bonds.are_apart(a, b) || !self.can_talk(a, b) {
             return Ok(());
         }
         let lives = [self.life(a), self.life(b)];

@@ -14,10 +14,11 @@ use crate::run::pool::Pool;
 use crate::run::probe::Probe;
 use crate::run::rules::Chain as Rules;
 use hcddl_core::domain::digest::Chain;
-use hcddl_core::domain::{JobId, NodeId, Params, Time, Token};
+use hcddl_core::domain::{JobId, Message, NodeId, Params, Time, Token};
 use hcddl_core::net::FlowId;
 use hcddl_core::node::work::Outcome;
 use hcddl_core::node::{Event, NodeState, Reason};
+use hcddl_learn::group::Groups;
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::outcome::{Clock, Observer, Progress, SimOptions};
 use hcddl_plan::plan::Plan;
@@ -35,6 +36,7 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub compute: Compute<'a>,
     pub heap: Heap,
     pub pool: Pool,
+    pub groups: Groups,
     pub probe: Probe<'a>,
     pub observer: &'a mut dyn Observer,
     /// Decides what becomes of messages and how long jobs take.
@@ -98,6 +100,35 @@ enum Next {
     SharedJob(FlowId),
 }
 
+/// What is left of an event where a node has to be waited for. Whatever comes before that is no future, since each of these would copy the
+/// event once more.
+enum Rest {
+    Nothing,
+    /// A node was handed the event; what it wants is still to be done.
+    Effects(NodeId),
+    /// The two have to meet again before the message arrives.
+    Meeting {
+        from: NodeId,
+        to: NodeId,
+        message: Box<Message>,
+    },
+    /// It has to wait for its turn.
+    Gate(NodeId, Box<Pending>),
+    // As those of [`Pending`].
+    Fault(u32),
+    Trace(u32),
+    Notice {
+        to: NodeId,
+        about: NodeId,
+        up: bool,
+        turn: u32,
+    },
+    Listen {
+        a: NodeId,
+        b: NodeId,
+    },
+}
+
 /// Events between two looks at the checkpoint timer and the progress bar.
 const LOOK_EVERY: u64 = 1024;
 /// A job that was really computed counts as so many: it may take long.
@@ -134,7 +165,12 @@ impl<R: Runner> Conductor<'_, R> {
                 self.moved = self.core.account.events;
                 self.now = time;
             }
-            self.step(next).await?;
+            match self.step(next) {
+                Rest::Nothing => {}
+                Rest::Effects(node) => self.obey(self.now, node).await?,
+                Rest::Gate(node, pending) => self.at_gate(node, *pending).await?,
+                rest => self.end_event(rest).await?,
+            }
         }
         Ok(())
     }
@@ -161,7 +197,7 @@ impl<R: Runner> Conductor<'_, R> {
         best
     }
 
-    async fn step(&mut self, next: Next) -> Result<(), RunError> {
+    fn step(&mut self, next: Next) -> Rest {
         match next {
             Next::Transfer(flow) => {
                 if self.looks_ahead() {
@@ -169,88 +205,120 @@ impl<R: Runner> Conductor<'_, R> {
                 }
                 let arrival = self.network.complete(self.now, flow, &mut self.heap);
                 self.show_transfer(arrival);
+                Rest::Nothing
             }
             Next::SharedJob(flow) => {
                 let key = self.compute.complete(self.now, flow);
                 if let Some(job) = self.jobs.get(key) {
                     self.heap.push(self.now, Pending::JobDone { node: job.node, job: job.job, key });
                 }
+                Rest::Nothing
             }
             Next::Heap => {
                 if self.looks_ahead() {
                     self.look_ahead();
                 }
-                let (_, pending) = self.heap.pop().expect("the heap has a first event");
-                match pending.to().filter(|_| self.gate.is_some()) {
-                    Some(node) => self.at_gate(node, pending).await?,
-                    None => self.happen(pending).await?,
+                let pending = self.heap.pop().expect("the heap has a first event");
+                match self.gate.as_ref().and_then(|_| pending.to()) {
+                    Some(node) => Rest::Gate(node, Box::new(pending)),
+                    None => self.begin_event(pending),
                 }
             }
         }
-        Ok(())
     }
 
     pub(super) async fn happen(&mut self, pending: Pending) -> Result<(), RunError> {
+        let rest = self.begin_event(pending);
+        self.end_event(rest).await
+    }
+
+    #[inline]
+    fn begin_event(&mut self, pending: Pending) -> Rest {
         match pending {
-            Pending::Fault(index) => self.fault(index).await,
-            Pending::Trace(index) => self.trace_changes(index).await,
-            Pending::Start(node) => self.dispatch(node, Event::Start, [0, 0]).await,
-            Pending::Notice { to, about, up, turn } => self.noticed(to, about, up, turn).await,
-            Pending::Listen { a, b } => self.listen(a, b).await,
+            Pending::Fault(index) => Rest::Fault(index),
+            Pending::Trace(index) => Rest::Trace(index),
+            Pending::Start(node) => self.hand(node, Event::Start, [0, 0]),
+            Pending::Notice { to, about, up, turn } => Rest::Notice { to, about, up, turn },
+            Pending::Listen { a, b } => Rest::Listen { a, b },
             Pending::Behind { from, to } => {
                 let arrival = self.network.go_on_behind(self.now, (from, to), &mut self.heap);
                 arrival.into_iter().for_each(|arrival| self.show_transfer(arrival));
-                Ok(())
+                Rest::Nothing
             }
-            Pending::Deliver { from, to, number, message } => {
-                let is_behind = message.lane().is_behind();
-                if !is_behind {
-                    self.core.account.departed(self.now, from);
-                }
-                if self.network.is_void(from, to, number) {
-                    return Ok(());
-                }
-                if self.network.is_cut(from, to) {
-                    if is_behind {
-                        return Ok(());
-                    }
-                    self.network.hold(Packet { from, to, number, message });
-                    return Ok(());
-                }
-                if self.down.contains(&to) {
-                    if !is_behind && self.bonds.waits_for(from, to) {
-                        self.network.hold(Packet { from, to, number, message });
-                    }
-                    return Ok(());
-                }
-                // Who gets through is there.
-                self.meet(from, to).await?;
-                if self.down.contains(&from) && self.bonds.has_lost(to, from) {
-                    // It left, and its last words come after that was known.
-                    return Ok(());
-                }
-                self.core.account.arrived(self.now, to);
-                let words = [u64::from(from.0), message.head.version.0 ^ (message.bytes() << 32)];
-                self.dispatch(to, Event::Received { from, message }, words).await
-            }
-            Pending::JobDone { node, job, key } => self.job_done(node, job, key).await,
+            Pending::Deliver { from, to, number, message } => self.deliver(from, to, number, message),
+            Pending::JobDone { node, job, key } => self.job_done(node, job, key),
             Pending::Timer { node, token, set } => {
                 if self.timers.get(&(node, token)) != Some(&set) {
-                    return Ok(());
+                    return Rest::Nothing;
                 }
                 self.timers.remove(&(node, token));
-                self.dispatch(node, Event::Timer(token), [token.0, 0]).await
+                self.hand(node, Event::Timer(token), [token.0, 0])
             }
-            Pending::Stop { node, reason } => self.dispatch(node, Event::Stop(reason), [0, 0]).await,
+            Pending::Stop { node, reason } => self.hand(node, Event::Stop(reason), [0, 0]),
             Pending::TimeLimit => {
                 self.finished = Some(Reason::TimeLimit);
-                Ok(())
+                Rest::Nothing
             }
         }
     }
 
-    async fn job_done(&mut self, node: NodeId, job: JobId, key: u64) -> Result<(), RunError> {
-        let Some(entry) = self.jobs.remove(key) else { return Ok(()) };
+    async fn end_event(&mut self, rest: Rest) -> Result<(), RunError> {
+        match rest {
+            Rest::Nothing => Ok(()),
+            Rest::Effects(node) => self.obey(self.now, node).await,
+            Rest::Fault(index) => self.fault(index).await,
+            Rest::Trace(index) => self.trace_changes(index).await,
+            Rest::Notice { to, about, up, turn } => self.noticed(to, about, up, turn).await,
+            Rest::Listen { a, b } => self.listen(a, b).await,
+            Rest::Meeting { from, to, message } => {
+                self.meet(from, to).await?;
+                let rest = self.receive(from, to, *message);
+                self.obey_if(rest).await
+            }
+            Rest::Gate(..) => unreachable!("the loop takes these to the gate"),
+        }
+    }
+
+    async fn obey_if(&mut self, rest: Rest) -> Result<(), RunError> {
+        if let Rest::Effects(node) = rest { self.obey(self.now, node).await } else { Ok(()) }
+    }
+
+    #[inline]
+    fn deliver(&mut self, from: NodeId, to: NodeId, number: u64, message: Message) -> Rest {
+        let is_behind = message.lane().is_behind();
+        if !is_behind {
+            self.core.account.departed(self.now, from);
+        }
+        if self.network.is_void(from, to, number) {
+            return Rest::Nothing;
+        }
+        let is_cut = self.network.is_cut(from, to);
+        if is_cut || self.down.contains(&to) {
+            if !is_behind && (is_cut || self.bonds.waits_for(from, to)) {
+                self.network.hold(Packet { from, to, number, message });
+            }
+            return Rest::Nothing;
+        }
+        // Who gets through is there.
+        if self.bonds.are_apart(from, to) {
+            return Rest::Meeting { from, to, message: Box::new(message) };
+        }
+        self.receive(from, to, message)
+    }
+
+    #[inline]
+    fn receive(&mut self, from: NodeId, to: NodeId, message: Message) -> Rest {
+        if self.down.contains(&from) && self.bonds.has_lost(to, from) {
+            // It left, and its last words come after that was known.
+            return Rest::Nothing;
+        }
+        self.core.account.arrived(self.now, to);
+        let words = [u64::from(from.0), message.head.version.0 ^ (message.bytes() << 32)];
+        self.hand(to, Event::Received { from, message }, words)
+    }
+
+    fn job_done(&mut self, node: NodeId, job: JobId, key: u64) -> Rest {
+        let Some(entry) = self.jobs.remove(key) else { return Rest::Nothing };
         self.show_job(&entry);
         let outcome = match entry.result {
             Promise::Ready(outcome) => outcome,
@@ -261,12 +329,12 @@ impl<R: Runner> Conductor<'_, R> {
         };
         if let Err(why) = self.core.job_ended(self.now, node, job, &outcome) {
             self.finished = Some(Reason::Failed(why));
-            return Ok(());
+            return Rest::Nothing;
         }
         if let Outcome::Trained(trained) = &outcome {
             self.probe.note_kept(node, trained);
         }
-        self.dispatch(node, Event::Done { job, outcome }, [job.0, entry.duration.0]).await
+        self.hand(node, Event::Done { job, outcome }, [job.0, entry.duration.0])
     }
 
     /// Hands one event to one node and does what it wants.
@@ -276,8 +344,15 @@ impl<R: Runner> Conductor<'_, R> {
         event: Event,
         words: [u64; 2],
     ) -> Result<(), RunError> {
+        let rest = self.hand(node, event, words);
+        self.obey_if(rest).await
+    }
+
+    /// Notes an event in the trace, and hands it to its node if that is there.
+    #[inline]
+    fn hand(&mut self, node: NodeId, event: Event, words: [u64; 2]) -> Rest {
         if self.down.contains(&node) {
-            return Ok(());
+            return Rest::Nothing;
         }
         let (class, what) = match &event {
             Event::Start => (0, "starts"),
@@ -294,7 +369,8 @@ impl<R: Runner> Conductor<'_, R> {
         if self.observer.wants_events() {
             self.observer.event(self.now, node, &event);
         }
-        self.tell(self.now, node, event).await
+        self.core.hand(self.now, node, event);
+        Rest::Effects(node)
     }
 
     /// In real time: waits until `until` for a job that really ends before; true if one did.

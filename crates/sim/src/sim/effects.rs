@@ -189,11 +189,11 @@ impl<R: Runner> Conductor<'_, R> {
         if self.core.tools.timing_only {
             return Promise::Ready(self.core.tools.execute(node, work));
         }
-        let tools = self.core.tools.clone();
-        if self.compute.flops(node, &work) < SMALL_FLOPS {
-            return Promise::Running(self.pool.later(move || tools.execute(node, work)));
-        }
-        Promise::Running(self.pool.start(move || tools.execute(node, work)))
+        let tools = Arc::clone(&self.core.tools);
+        let is_small = self.compute.flops(node, &work) < SMALL_FLOPS;
+        let member = tools.join(&mut self.groups, node, &work);
+        let execute = move || tools.execute_in(member.as_ref(), node, work);
+        Promise::Running(if is_small { self.pool.later(execute) } else { self.pool.start(execute) })
     }
 
     /// Shows on the timeline what a node has computed until now.

@@ -1,5 +1,6 @@
 //! The event heap: the one place where the order of events is decided.
 
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::{JobId, Message, NodeId, Queue, Span, Time, Token};
 use hcddl_core::node::Reason;
 use serde::{Deserialize, Serialize};
@@ -101,12 +102,16 @@ impl Heap {
         if after == Span::ZERO { self.add(now, u32::MAX, pending) } else { self.push(now + after, pending) }
     }
 
+    #[inline]
     fn add(&mut self, time: Time, node: u32, pending: Pending) {
         self.sequence += 1;
         let rank = (u64::from(pending.class()) << 32) | u64::from(node);
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.slots[slot as usize] = Some(pending);
+                // Writing only: the old value is `None`, and to look at it would wait for memory.
+                std::mem::forget(self.slots[slot as usize].replace(pending));
+                // Events come in bursts, and the slots that were freed before one lie anywhere.
+                self.free.last().into_iter().for_each(|next| prefetch(&self.slots[*next as usize]));
                 slot
             }
             None => {
@@ -128,11 +133,11 @@ impl Heap {
     }
 
     /// Takes the first event.
-    pub fn pop(&mut self) -> Option<(Time, Pending)> {
+    #[inline]
+    pub fn pop(&mut self) -> Option<Pending> {
         let key = self.keys.pop()?;
         self.free.push(key.slot);
-        let pending = self.slots[key.slot as usize].take().expect("every key has its slot");
-        Some((key.time, pending))
+        self.slots[key.slot as usize].take()
     }
 
     /// See [`Queue::sort_ahead`].
@@ -164,7 +169,7 @@ mod tests {
         heap.push(Time(5), timer(0, 3));
         heap.push(Time(5), Pending::Start(NodeId(9)));
         heap.push(Time(4), Pending::TimeLimit);
-        let order: Vec<Pending> = std::iter::from_fn(|| heap.pop().map(|(_, p)| p)).collect();
+        let order: Vec<Pending> = std::iter::from_fn(|| heap.pop()).collect();
         assert_eq!(
             order,
             [Pending::TimeLimit, Pending::Start(NodeId(9)), timer(0, 3), timer(1, 1), timer(1, 2)]
@@ -178,8 +183,8 @@ mod tests {
         (1..3).for_each(|node| heap.push_after(Time(5), Span::ZERO, done(node, 0)));
         let mut order = Vec::new();
         for key in 1..5 {
-            let Some((at, Pending::JobDone { node, .. })) = heap.pop() else { panic!("four jobs") };
-            heap.push_after(at, Span::ZERO, done(node.0, key));
+            let Some(Pending::JobDone { node, .. }) = heap.pop() else { panic!("four jobs") };
+            heap.push_after(Time(5), Span::ZERO, done(node.0, key));
             order.push(node.0);
         }
         assert_eq!(order, [1, 2, 1, 2]);
@@ -193,7 +198,7 @@ mod tests {
         (0..4).for_each(|set| heap.push(Time(1), timer(set)));
         (0..4).for_each(|_| drop(heap.pop()));
         (4..8).for_each(|set| heap.push(Time(2), timer(set)));
-        let order: Vec<Pending> = std::iter::from_fn(|| heap.pop().map(|(_, p)| p)).collect();
+        let order: Vec<Pending> = std::iter::from_fn(|| heap.pop()).collect();
         assert_eq!(order, (4..8).map(timer).collect::<Vec<_>>());
     }
 }

@@ -23,6 +23,7 @@ use hcddl_core::domain::{NodeId, Params, Time, Version};
 use hcddl_core::node::kinds::UPDATE;
 use hcddl_core::node::{NodeState, Reason};
 use hcddl_learn::Learner;
+use hcddl_learn::group::Groups;
 use hcddl_learn::kernels::Isa;
 use hcddl_plan::factory::{Begin, Delivery, Factory};
 use hcddl_plan::measure::outcome::{Clock, Observer, SimOptions, Summary};
@@ -238,6 +239,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             compute: Compute::new(plan, learner.as_ref(), &tools.codecs),
             heap: Heap::with_capacity(plan.nodes.len() + 1),
             pool,
+            groups: Groups::default(),
             probe: Probe::new(plan, &registry.metrics, tools.clone()).of_all(),
             core: Core::new(
                 plan,

@@ -110,7 +110,7 @@ impl Fair {
 
     /// Solves the rates of all groups that changed.
     fn refresh(&mut self) {
-        for id in std::mem::take(&mut self.dirty) {
+        while let Some(id) = self.dirty.pop_first() {
             let group = self.groups.get_mut(&id).expect("a dirty group exists");
             match &mut group.shape {
                 Shape::Star(star) => {

@@ -3,7 +3,7 @@
 
 use super::Tcp;
 use crate::domain::cache::prefetch;
-use crate::net::FlowId;
+use crate::net::Stage;
 
 /// Ports of a network that is large.
 const LARGE: usize = 8192;
@@ -28,18 +28,13 @@ impl Tcp {
         if let Some((.., slot)) = self.events.ahead(FLOW) {
             self.flows.prefetch(slot);
         }
-        let Some((_, flow)) = self.events.ahead(WAY).and_then(|(.., slot)| self.flows.at(slot)) else {
+        let Some((id, flow)) = self.events.ahead(WAY).and_then(|(.., slot)| self.flows.at(slot)) else {
             return;
         };
         self.connections.prefetch(flow.connection);
+        self.flows.expect(*id, Stage::Place);
         for port in flow.spec.ports.iter().chain(&flow.spec.way.back) {
             prefetch(&self.ports[port.0 as usize]);
         }
-    }
-
-    /// See [`crate::net::Fabric::likely_next`].
-    pub(super) fn ends_soon(&self) -> Option<(FlowId, u64)> {
-        let mut flows = (1..WAY).filter_map(|before| self.flows.at(self.events.ahead(before)?.2));
-        flows.find(|(_, flow)| flow.missing == 0).map(|(id, flow)| (*id, flow.spec.way.connection))
     }
 }

@@ -3,8 +3,9 @@
 use super::flow::{Flow, State};
 use super::loss::Losses;
 use super::{Connection, Tcp, Window};
+use crate::domain::cache::prefetch;
 use crate::domain::{Span, Time};
-use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId};
+use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId, Stage};
 use smallvec::SmallVec;
 
 impl Fabric for Tcp {
@@ -38,8 +39,17 @@ impl Fabric for Tcp {
         }
     }
 
-    fn likely_next(&self) -> Option<(FlowId, u64)> {
-        self.ends_soon()
+    fn likely_end(&self, before: usize) -> Option<(FlowId, u64)> {
+        let (id, flow) = self.flows.at(self.events.ahead(before)?.2)?;
+        (flow.missing == 0).then_some((*id, flow.spec.way.connection))
+    }
+
+    fn expect_connection(&self, connection: u64, stage: Stage) {
+        self.connections.expect(connection, stage);
+    }
+
+    fn expect_ports(&self, ports: &[PortId]) {
+        ports.iter().for_each(|port| prefetch(&self.ports[port.0 as usize]));
     }
 
     fn complete(&mut self, now: Time, id: FlowId) {

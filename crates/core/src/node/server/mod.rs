@@ -266,22 +266,10 @@ impl Server {
         for (id, why) in verdict.dropped {
             self.drop_update(id, why, out);
         }
-        // Before the replies, so that a child which is cancelled and gets new work is not cancelled in that.
-        for child in verdict.cancel {
-            self.state.children.change(child, |known| known.busy = false);
-            let known = &self.state.children[&child];
-            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
-                grant.offered = false;
-            }
-            // Control messages may overtake models and be overtaken: say which work is meant.
-            let head = Head { version: known.holds, ..Head::default() };
-            out.send(child, Message::control(CANCEL, head));
-        }
-        for (child, order) in verdict.orders {
-            let known = &self.state.children[&child];
-            let head = Head { version: known.holds, ..Head::default() };
-            let kind = if order == Order::GoOn { GO_ON } else { SEND };
-            out.send(child, Message::control(kind, head));
+        // Before the replies, so that a child which is cancelled and gets new work is not cancelled in that. Few verdicts have any, and to
+        // walk an empty tree is not free.
+        if !(verdict.cancel.is_empty() && verdict.orders.is_empty()) {
+            self.command(&verdict.cancel, &verdict.orders, out);
         }
         if let Some(request) = verdict.timer {
             self.state.time.request(cx.now, request, out);
@@ -291,6 +279,26 @@ impl Server {
         }
         if !verdict.fold.is_empty() {
             self.start_fold(verdict.fold, out);
+        }
+    }
+
+    /// Tells children to stop, to go on, or to send.
+    fn command(&mut self, cancel: &BTreeSet<NodeId>, orders: &BTreeMap<NodeId, Order>, out: &mut Effects) {
+        for &child in cancel {
+            self.state.children.change(child, |known| known.busy = false);
+            let known = &self.state.children[&child];
+            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
+                grant.offered = false;
+            }
+            // Control messages may overtake models and be overtaken: say which work is meant.
+            let head = Head { version: known.holds, ..Head::default() };
+            out.send(child, Message::control(CANCEL, head));
+        }
+        for (&child, &order) in orders {
+            let known = &self.state.children[&child];
+            let head = Head { version: known.holds, ..Head::default() };
+            let kind = if order == Order::GoOn { GO_ON } else { SEND };
+            out.send(child, Message::control(kind, head));
         }
     }
 

@@ -28,10 +28,15 @@ pub struct Demands {
 pub(super) fn admit(
     demands: Demands,
     inputs: &mut Vec<FoldInput>,
-    base: &[f32],
+    model: &Params,
     kind: UpdateKind,
     statistics: &[Range<usize>],
 ) -> Vec<(usize, Strange)> {
+    let Some(base) = model.values() else { return Vec::new() };
+    let from = if kind == UpdateKind::Model { model.largest() } else { 0.0 };
+    if demands.max_norm.is_none() && inputs.iter().all(|input| is_harmless(input, from)) {
+        return Vec::new();
+    }
     let parameters = between(statistics, base.len());
     let mut strange = Vec::new();
     let mut place = 0;
@@ -58,6 +63,13 @@ pub(super) fn admit(
         what != Some(Strange::NotFinite)
     });
     strange
+}
+
+/// Whether the largest values alone show that an input is finite and far from absurd, measured `from` values up to this magnitude. That is
+/// nearly always so, and then the fold is the only pass over it.
+fn is_harmless(input: &FoldInput, from: f32) -> bool {
+    let longest = (f64::from(input.tensor.largest()) + f64::from(from)) * (input.tensor.len() as f64).sqrt();
+    longest < ABSURD / 2.0 && input.beside.iter().all(|vector| vector.largest().is_finite())
 }
 
 /// Shortens what came beside an update as the update itself; false if it is not finite.
@@ -141,7 +153,7 @@ mod tests {
                     numbers[at] = bad;
                     for max_norm in [None, Some(f64::MAX)] {
                         let mut inputs = vec![input(&vec![f32::MAX; len]), input(&numbers)];
-                        let (base, statistics) = (vec![f32::MAX; len], 0..1);
+                        let (base, statistics) = (Params::new(vec![f32::MAX; len]), 0..1);
                         let statistics = std::slice::from_ref(&statistics);
                         let demands = Demands { max_norm };
                         let strange = admit(demands, &mut inputs, &base, UpdateKind::Delta, statistics);
@@ -156,7 +168,7 @@ mod tests {
     #[test]
     fn what_is_too_long_is_shortened_but_for_running_statistics() {
         let demands = Demands { max_norm: Some(5.0) };
-        let base = [1.0, 7.0, 1.0];
+        let base = Params::new(vec![1.0, 7.0, 1.0]);
         for (kind, long, short) in [
             (UpdateKind::Delta, [30.0, 9.0, 40.0], [3.0, 9.0, 4.0]),
             (UpdateKind::Gradient, [-30.0, 9.0, 40.0], [-3.0, 9.0, 4.0]),
@@ -174,10 +186,26 @@ mod tests {
     fn lengths_that_no_training_brings_about_are_told() {
         let told = |norm: f32, base: f32| {
             let inputs = &mut vec![input(&[norm])];
-            admit(Demands::default(), inputs, &[base], UpdateKind::Gradient, &[]).len()
+            admit(Demands::default(), inputs, &Params::new(vec![base]), UpdateKind::Gradient, &[]).len()
         };
         assert_eq!((told(9e3, 0.0), told(2e4, 0.0)), (0, 1));
         assert_eq!((told(9e4, 10.0), told(2e5, 10.0)), (0, 1));
+    }
+
+    #[test]
+    fn small_values_hide_nothing() {
+        let look = |input: FoldInput, base: f32, kind| {
+            let base = Params::new(vec![base; input.tensor.len()]);
+            admit(Demands::default(), &mut vec![self::input(&vec![0.0; base.len()]), input], &base, kind, &[])
+        };
+        assert_eq!(look(input(&[200.0; 10_000]), 0.0, UpdateKind::Delta), [(1, Strange::Long(2e4))]);
+        assert_eq!(look(input(&[0.0, f32::NAN]), 0.0, UpdateKind::Delta), [(1, Strange::NotFinite)]);
+        assert_eq!(look(input(&[0.0]), f32::INFINITY, UpdateKind::Model).len(), 2);
+        let beside = thin_vec::thin_vec![Params::new(vec![f32::NAN])];
+        assert_eq!(
+            look(FoldInput { beside, ..input(&[0.0]) }, 0.0, UpdateKind::Delta),
+            [(1, Strange::NotFinite)]
+        );
     }
 
     /// Statistics have no part in a norm, however large they are beside the parameters: nothing cancels out.
@@ -188,7 +216,8 @@ mod tests {
             let mut inputs = vec![input(&[3.0, statistic, 4.0]), input(&[30.0, statistic, 40.0])];
             let measured = 1..2;
             let measured = std::slice::from_ref(&measured);
-            let strange = admit(demands, &mut inputs, &[0.0; 3], UpdateKind::Delta, measured);
+            let strange =
+                admit(demands, &mut inputs, &Params::new(vec![0.0; 3]), UpdateKind::Delta, measured);
             assert_eq!(strange, [(1, Strange::Shortened(50.0))], "{statistic}");
             assert_eq!(values(&inputs[0]), [3.0, statistic, 4.0]);
             assert_eq!(values(&inputs[1]), [3.0, statistic, 4.0]);

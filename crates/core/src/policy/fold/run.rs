@@ -66,10 +66,8 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>]) -> Folded {
     if let Some(base) = base.values().filter(|_| !liars.is_empty()) {
         collude::apply(&liars, &mut inputs, base, kind, statistics);
     }
-    let strange = match (demands, base.values()) {
-        (Some(demands), Some(base)) => judge::admit(demands, &mut inputs, base, kind, statistics),
-        _ => Vec::new(),
-    };
+    let admit = |demands| judge::admit(demands, &mut inputs, &base, kind, statistics);
+    let strange = demands.map(admit).unwrap_or_default();
     let weights = rule.weights(&inputs);
     opt.step += 1;
     let served = || local.as_ref().map(|local| local.vectors.clone()).unwrap_or_default();

@@ -175,6 +175,7 @@ impl Builder {
         cells: &BTreeMap<HostId, &str>,
     ) -> Result<Vec<HostPlan>, UserError> {
         let mut hosts = Vec::with_capacity(machines.len());
+        self.ports.reserve(2 * machines.len());
         let mut mediums: BTreeMap<String, PortId> = BTreeMap::new();
         for (i, Machine { name, device, rates }) in machines.into_iter().enumerate() {
             let (link, card) = self.card(cx, &device.nic)?;

@@ -1,8 +1,10 @@
 //! The network's part of [looking ahead](crate::sim::ahead).
 
 use super::ModelledNetwork;
+use crate::run::rules::pair;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::prefetch;
+use hcddl_core::net::Stage;
 
 impl ModelledNetwork<'_> {
     /// Asks for what is known of the way between a node and its parent.
@@ -10,18 +12,31 @@ impl ModelledNetwork<'_> {
         prefetch(&self.state.tree[node.index()]);
     }
 
-    /// Once for each transfer that completes.
+    /// One node will probably send to another.
+    pub fn expect(&self, from: NodeId, to: NodeId, stage: Stage) {
+        if self.bare {
+            return;
+        }
+        self.fabric.expect_connection(pair(from, to), stage);
+        if stage == Stage::Value {
+            let hosts = [from, to].map(|node| &self.plan.hosts[self.node(node).host.index()]);
+            self.fabric.expect_ports(&[hosts[0].up, hosts[0].down, hosts[1].up, hosts[1].down]);
+        }
+    }
+
+    /// Once for each transfer that completes; a fabric has about two events for each.
     pub fn look_ahead(&self) {
-        let Some((flow, pair)) = self.fabric.likely_next() else { return };
-        self.state.flows.prefetch_key(flow.0);
-        // The second connection of a pair is marked in its key, which then names no sender.
-        for node in [(pair >> 32) as u32, pair as u32]
-            .map(NodeId)
-            .into_iter()
-            .filter(|node| node.index() < self.plan.nodes.len())
-        {
-            self.prefetch(node);
-            prefetch(&self.node(node).parent);
+        for (flow, _) in [6, 7].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
+            self.state.flows.expect(flow.0, Stage::Place);
+        }
+        for (flow, pair) in [2, 3].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
+            self.state.flows.expect(flow.0, Stage::Value);
+            // The second connection of a pair is marked in its key, which then names no sender.
+            let nodes = [(pair >> 32) as u32, pair as u32].map(NodeId);
+            for node in nodes.into_iter().filter(|node| node.index() < self.plan.nodes.len()) {
+                self.prefetch(node);
+                prefetch(&self.node(node).parent);
+            }
         }
     }
 }
