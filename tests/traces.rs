@@ -186,7 +186,7 @@ fn a_platform_is_its_hosts_and_links() {
     let link = |index: u16| &plan.network.links[usize::from(index)];
     let (up, down) = (link(node.link), link(node.link_down.unwrap()));
     let names = |link: &hcddl::plan::LinkPlan| {
-        let ports = link.segments.iter().map(|port| plan.network.ports[port.0 as usize].name.clone());
+        let ports = link.segments.iter().map(|port| plan.network.ports[port.0 as usize].name.to_string());
         ports.collect::<Vec<_>>()
     };
     assert_eq!(names(up), ["c_link_2.up", "c_backbone", "c_link_0.down"]);

@@ -125,7 +125,10 @@ fn plan(name: &str, mut nodes: Vec<NodePlan>, tiers: Vec<TierPlan>) -> Plan {
             airtime: 0.0,
         });
         for direction in ["up", "down"] {
-            ports.push(PortPlan { name: format!("{}.{direction}", node.name), bytes_per_second: 12.5e6 });
+            ports.push(PortPlan {
+                name: format!("{}.{direction}", node.name).into(),
+                bytes_per_second: 12.5e6,
+            });
         }
     }
     Plan {

@@ -51,7 +51,10 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
     /// An empty one that need not move while it grows to so many values. What a large vector leaves behind when it does stays resident.
     #[must_use]
     pub fn with_capacity(values: usize) -> Self {
-        Self { entries: Vec::with_capacity(values), ..Self::default() }
+        let (free, links) = (Vec::with_capacity(values), Vec::with_capacity(values));
+        let mut heads = Vec::with_capacity((2 * values).next_power_of_two());
+        heads.push(END);
+        Self { entries: Vec::with_capacity(values), free, heads, links }
     }
 
     /// How many values there are.
@@ -83,7 +86,8 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
 
     /// Makes the table anew, for the entries that there are.
     fn relink(&mut self) {
-        self.heads = vec![END; (2 * self.entries.len()).next_power_of_two()];
+        self.heads.clear();
+        self.heads.resize((2 * self.entries.len()).next_power_of_two(), END);
         self.links.resize(self.entries.len(), END);
         for slot in 0..self.entries.len() {
             if let Some((key, _)) = self.entries[slot] {

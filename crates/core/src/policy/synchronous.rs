@@ -170,6 +170,10 @@ struct Saved<R> {
     selector: Option<String>,
 }
 
+fn place(child: NodeId, view: &ServerView<'_>) -> usize {
+    view.children.place(child).expect("a policy hears of children only")
+}
+
 impl Sync {
     pub(super) fn new(options: SyncOptions) -> Self {
         Self { options, selector: None, state: Rounds::default() }
@@ -209,9 +213,12 @@ impl Sync {
         state.needed =
             self.options.wait_for.unwrap_or_else(|| selected.len().saturating_sub(self.options.backup));
         state.needed = state.needed.clamp(1, selected.len().max(1));
-        state.waiting.begin(selected.iter().map(|child| (*child, !view.children[child].busy)));
         state.behind = selected.iter().copied().filter(|child| view.children[child].busy).collect();
-        let mut verdict = Verdict::nothing().reply(state.waiting.iter());
+        let mut free = selected;
+        free.retain(|child| !view.children[child].busy);
+        state.waiting.clear();
+        free.iter().for_each(|child| state.waiting.insert(place(*child, view)));
+        let mut verdict = Verdict::nothing().reply(free);
         if let Some(Duration(timeout)) = self.options.timeout {
             state.until = Some(view.now + timeout);
             verdict.timer = Some(TimerRequest::After(timeout));
@@ -280,13 +287,13 @@ impl Sync {
         self.tell(id, view);
         let update = &view.pending[&id];
         let from = update.from;
-        if update.current && !self.state.folding && self.state.waiting.remove(&from) {
+        if update.current && !self.state.folding && self.state.waiting.remove(place(from, view)) {
             self.state.accepted.push(id);
             return self.maybe_fold(view);
         }
         let mut verdict = Verdict { dropped: vec![(id, Why::Late)], ..Verdict::nothing() };
         if self.state.behind.remove(&from) {
-            self.state.waiting.insert(from);
+            self.state.waiting.insert(place(from, view));
             self.gives(from, view);
             verdict.replies.insert(from, Assignment::default());
         }
@@ -330,7 +337,7 @@ impl Policy for Sync {
             PolicyEvent::Folded => self.begin(view),
             PolicyEvent::Update(id) => self.update(id, view),
             PolicyEvent::Lost(child) => {
-                self.state.waiting.remove(&child);
+                self.state.waiting.remove(place(child, view));
                 self.state.behind.remove(&child);
                 self.state.given.remove(&child);
                 if self.is_empty() { self.begin(view) } else { self.maybe_fold(view) }

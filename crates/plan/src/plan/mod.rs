@@ -309,8 +309,8 @@ pub struct NetworkPlan {
 /// A constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PortPlan {
-    /// For messages and the timeline: `worker3.up`.
-    pub name: String,
+    /// As `lan` or `cell kitchen`; empty of the lines of single machines, which are found by these.
+    pub name: Box<str>,
     /// Nominal capacity in bytes per second; a link's `efficiency` of them are payload.
     pub bytes_per_second: f64,
 }

@@ -43,7 +43,7 @@ pub struct RecorderPosition {
 #[derive(Debug)]
 pub struct Recorder {
     dir: RunDir,
-    /// Of the nodes, in order.
+    /// Of the nodes, in order, if their models are kept.
     names: Vec<String>,
     metrics: MetricsFile,
     commits: CommitsFile,
@@ -54,6 +54,11 @@ pub struct Recorder {
 
 /// What a crash of the program may cost at most.
 const FLUSH_EVERY: Duration = Duration::from_secs(1);
+
+fn names_of_models(plan: &Plan) -> Vec<String> {
+    let nodes = if plan.evaluation.keep_models { &plan.nodes[..] } else { &[] };
+    nodes.iter().map(|node| node.name.to_string()).collect()
+}
 
 impl Recorder {
     /// As [`Recorder::resume`], with the position as [`Observer::position`] gave it.
@@ -88,7 +93,7 @@ impl Recorder {
                 .then(|| Timeline::create(dir.join(file::TIMELINE), plan, options.spans_max))
                 .transpose()?,
             dir: dir.clone(),
-            names: plan.nodes.iter().map(|node| node.name.to_string()).collect(),
+            names: names_of_models(plan),
             error: None,
             pace: Pace::new(FLUSH_EVERY),
         })
@@ -117,7 +122,7 @@ impl Recorder {
                 .map(|state| Timeline::resume(dir.join(file::TIMELINE), plan, options.spans_max, state))
                 .transpose()?,
             dir: dir.clone(),
-            names: plan.nodes.iter().map(|node| node.name.to_string()).collect(),
+            names: names_of_models(plan),
             error: None,
             pace: Pace::new(FLUSH_EVERY),
         })

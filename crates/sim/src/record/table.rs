@@ -224,7 +224,7 @@ fn push_digits(line: &mut String, mut number: u64, least: usize) {
         digits[start] += (number % 10) as u8;
         number /= 10;
     }
-    line.extend(digits[start.min(20 - least)..].iter().map(|digit| char::from(*digit)));
+    line.push_str(str::from_utf8(&digits[start.min(20 - least)..]).expect("digits are text"));
 }
 
 /// Appends a field of numbers.

@@ -30,7 +30,7 @@ impl<J: Begun> Jobs<J> {
     pub fn new(nodes: usize) -> Self {
         Self {
             places: Vec::with_capacity(nodes),
-            free: Vec::new(),
+            free: Vec::with_capacity(nodes),
             serial: 0,
             of_node: vec![SmallVec::new(); nodes],
         }

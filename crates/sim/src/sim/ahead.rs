@@ -26,11 +26,11 @@ impl<R: Runner> Conductor<'_, R> {
     #[inline(never)]
     pub(super) fn look_ahead(&mut self) {
         self.heap.sort_ahead();
-        self.heap.ahead(8).into_iter().for_each(prefetch);
-        if let Some(Some(pending)) = self.heap.ahead(5) {
+        self.heap.ahead(10).into_iter().for_each(prefetch);
+        if let Some(Some(pending)) = self.heap.ahead(7) {
             self.prefetch_tables(pending);
         }
-        if let Some(Some(pending)) = self.heap.ahead(3)
+        if let Some(Some(pending)) = self.heap.ahead(5)
             && let Some(node) = pending.to()
         {
             self.core.runner.prefetch(node);
@@ -42,7 +42,7 @@ impl<R: Runner> Conductor<'_, R> {
                 self.network.expect(node, parent, Stage::Place);
             }
         }
-        match self.heap.ahead(1) {
+        match self.heap.ahead(2) {
             Some(Some(Pending::Deliver { from, to, .. })) => self.core.runner.prefetch_for(*to, *from),
             Some(Some(Pending::JobDone { node, .. })) => {
                 self.core

@@ -87,7 +87,7 @@ pub(crate) struct Heap {
 impl Heap {
     /// An empty one with room for so many events.
     pub fn with_capacity(events: usize) -> Self {
-        Self { slots: Vec::with_capacity(events), ..Self::default() }
+        Self { slots: Vec::with_capacity(events), free: Vec::with_capacity(events), ..Self::default() }
     }
 
     /// Adds an event.

@@ -12,7 +12,7 @@ pub(super) struct Port {
     /// When everything that was sent so far has left.
     free: Time,
     /// While nothing moves: since when, and the capacity before.
-    stopped: Option<(Time, Bits)>,
+    stopped: Option<Box<(Time, Bits)>>,
     /// Where messages begin: bytes that their senders have in the queue at most; the rest of a window waits in the socket.
     in_card: u64,
 }
@@ -26,7 +26,7 @@ pub(super) struct Passage {
 
 impl Port {
     pub(super) fn new(capacity: f64) -> Self {
-        let stopped = (capacity <= 0.0).then_some((Time::ZERO, Bits(1.0)));
+        let stopped = (capacity <= 0.0).then(|| Box::new((Time::ZERO, Bits(1.0))));
         Self { capacity: Bits(capacity), free: Time::ZERO, stopped, in_card: 0 }
     }
 
@@ -88,11 +88,11 @@ impl Port {
 
     /// Changes the capacity; returns what that does to those who wait. While it is zero their time stands still.
     pub(super) fn set_capacity(&mut self, now: Time, capacity: f64) -> Stretch {
-        let (since, before) = self.stopped.take().unwrap_or((now, self.capacity));
+        let (since, before) = self.stopped.take().map_or((now, self.capacity), |stopped| *stopped);
         let queue = self.wait(since);
         self.capacity = Bits(capacity);
         if capacity <= 0.0 {
-            self.stopped = Some((since, before));
+            self.stopped = Some(Box::new((since, before)));
             return Stretch { queue, factor: 1.0 };
         }
         let factor = before.0 / capacity;

@@ -63,8 +63,8 @@ impl ServerState {
 pub(super) struct Grant {
     /// Version of the parent's model (at the root: its own) that it descends from.
     pub(super) origin: Version,
-    /// The parameters, if the fold needs them.
-    pub(super) snapshot: Option<Params>,
+    /// The parameters, if the fold needs them; boxed, since few do.
+    pub(super) snapshot: Option<Box<Params>>,
     /// What a child that pulls shall do.
     pub(super) assignment: Assignment,
     /// Era and version of the last model that it was really sent.
@@ -78,7 +78,7 @@ pub(super) struct Grant {
 pub(super) struct Held {
     pub(super) tensor: Params,
     pub(super) beside: ThinVec<Params>,
-    pub(super) snapshot: Option<Params>,
+    pub(super) snapshot: Option<Box<Params>>,
     pub(super) origin: Version,
     pub(super) loss: f32,
     /// What the servers of other parts of the model call it.

@@ -177,7 +177,7 @@ impl Server {
             let Held { tensor, beside, snapshot, loss, name, .. } = held;
             contributions.push(Contribution { node, base, weight, samples, loss });
             senders.push(Sender { node, base: base.0, update: name });
-            let counts = self.config.counting.of(node, samples);
+            let (counts, snapshot) = (self.config.counting.of(node, samples), snapshot.map(|boxed| *boxed));
             inputs.push(FoldInput { tensor, weight, samples, counts, snapshot, steps: meta.steps, beside });
         }
         let place = |sender: &Sender| state.children.place(sender.node).unwrap_or_default();
@@ -288,7 +288,7 @@ impl Server {
         let state = &self.state;
         Grant {
             origin: self.uplink.as_ref().map_or(state.version, Uplink::parent_version),
-            snapshot: self.config.rule.needs_snapshots().then(|| state.model.clone()),
+            snapshot: self.config.rule.needs_snapshots().then(|| Box::new(state.model.clone())),
             assignment,
             sent,
             offered,

@@ -150,7 +150,7 @@ pub(super) struct Builder {
 
 impl Builder {
     pub fn port(&mut self, name: String, bytes_per_second: f64) -> PortId {
-        self.ports.push(PortPlan { name, bytes_per_second });
+        self.ports.push(PortPlan { name: name.into(), bytes_per_second });
         PortId(self.ports.len() as u32 - 1)
     }
 
@@ -212,8 +212,8 @@ impl Builder {
                     "",
                 ));
             } else {
-                let up = self.port(format!("{name}.up"), rates.0);
-                (up, self.port(format!("{name}.down"), rates.1))
+                let up = self.port(String::new(), rates.0);
+                (up, self.port(String::new(), rates.1))
             };
             self.card_of_host.push(link);
             let airtime = if card.shared_medium { card.up_bytes_per_second } else { 0.0 };

@@ -3,7 +3,7 @@
 use super::ModelledNetwork;
 use crate::run::rules::pair;
 use hcddl_core::domain::NodeId;
-use hcddl_core::domain::cache::prefetch;
+use hcddl_core::domain::cache::{prefetch, prefetch_behind};
 use hcddl_core::net::Stage;
 
 impl ModelledNetwork<'_> {
@@ -29,7 +29,7 @@ impl ModelledNetwork<'_> {
         for (flow, _) in [6, 7].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
             self.state.flows.expect(flow.0, Stage::Place);
         }
-        for (flow, pair) in [2, 3].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
+        for (flow, pair) in [3, 4].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
             self.state.flows.expect(flow.0, Stage::Value);
             // The second connection of a pair is marked in its key, which then names no sender.
             let nodes = [(pair >> 32) as u32, pair as u32].map(NodeId);
@@ -37,6 +37,10 @@ impl ModelledNetwork<'_> {
                 self.prefetch(node);
                 prefetch(&self.node(node).parent);
             }
+        }
+        let next = [1, 2].into_iter().filter_map(|before| self.fabric.likely_end(before));
+        for flow in next.filter_map(|(flow, _)| self.state.flows.get(&flow.0)) {
+            prefetch_behind(&flow.packet.message.bodies);
         }
     }
 }

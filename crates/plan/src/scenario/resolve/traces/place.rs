@@ -48,7 +48,7 @@ pub(super) fn place(
         Where::Nodes(all.collect())
     };
     let port = |name: &str| {
-        let at = world.network.ports.iter().position(|port| port.name == name)?;
+        let at = world.network.ports.iter().position(|port| &*port.name == name)?;
         Some(PortId(at as u32))
     };
     match name {
