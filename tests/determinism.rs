@@ -219,3 +219,19 @@ fn looking_ahead_in_a_large_run_changes_nothing() {
     assert_eq!(digests(&inline(&fluid).run()).0, "c8c2129667844220af71eececa138014");
     assert_eq!(digests(&inline(large).repeats(1)).0, "4c5eb9ccfa27e3b18d810ee64df986f7");
 }
+
+/// Who is in which group depends on the threads. The digests are those of a program that computed every job by itself.
+#[test]
+fn groups_of_small_jobs_change_nothing() {
+    let case = inline(
+        "topology: flat(40)\ndata: digits\nmodel: {name: mlp, hidden: [24]}\ntraining: {rounds: 12, batch: 4, local: {steps: 1}}\n\
+         tiers: {global: {policy: {name: fedavg, wait_for: 25, cancel: true}}}\n\
+         attacks: [{attack: sign_flip, by: [worker3]}, {attack: backdoor, by: [worker5]}]\n\
+         devices: {heterogeneity: lognormal(0.5)}\nnetwork: {contention: none}\n\
+         faults: {detection: 1ms, events: [{at: 2ms, crash: worker7}, {at: 5ms, restart: worker7}]}\n",
+    );
+    let alone =
+        ("d0da9d3655d12a77449e27a07d027c78".to_owned(), "3a3fc16cd4e9e30a41d9c43864f3dcc7".to_owned());
+    assert_eq!(same_in_every_way(&case), alone);
+    assert_eq!(digests(&case.repeats(3)), alone);
+}

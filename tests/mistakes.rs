@@ -36,6 +36,7 @@ const MISTAKES: &[(&str, &str, &str)] = &[
     ("waves of nobody", "tiers: {global: {policy: 'waves(0)'}}", "tiers.global.policy.concurrency"),
     ("a round of no time", "tiers: {global: {policy: {name: sync, timeout: 0}}}", "tiers.global.policy.timeout"),
     ("unknown way to select", "tiers: {global: {policy: 'fedavg(2)', select: ort}}", "tiers.global.select"),
+    ("a turn of no rounds", "tiers: {global: {policy: 'fedavg(2)', select: 'round_robin(0)'}}", "tiers.global.select.rounds"),
     ("a chance for too few tiers", "tiers: {global: {policy: 'fedavg(2)', select: {name: tifl, tiers: 3, chances: [1, 2]}}}", "tiers.global.select.chances"),
     ("more than everybody explores", "tiers: {global: {policy: 'fedavg(2)', select: {name: oort, explore: 90}}}", "tiers.global.select.explore"),
     ("a proximal term that pushes away", "tiers: {global: {policy: 'fedprox(-1)'}}", "tiers.global.policy.mu"),

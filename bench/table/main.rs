@@ -10,6 +10,7 @@ mod common;
 mod events;
 mod fedavg;
 mod folds;
+mod groups;
 mod measure;
 mod program;
 #[path = "../learn/steps.rs"]
@@ -51,6 +52,7 @@ const SECTIONS: &[Section] = &[
     ("start-up", program::start_up),
     ("memory", program::memory),
     ("FedAvg on the digits", fedavg::fits),
+    ("small jobs in groups against one by one", groups::against_alone),
     ("gradient steps beside PyTorch, one thread", torch::gradients),
     ("gradient steps beside PyTorch, two threads", torch::two_threads),
     ("evaluations beside PyTorch, one thread", torch::evaluations),

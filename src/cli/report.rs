@@ -47,6 +47,8 @@ pub fn execute(args: &ReportArgs, registry: &Registry) -> anyhow::Result<Ending>
         subjects.push(Subject { source, validity });
     }
     let report = Report::about(&subjects, &carbon)?;
+    // Makes room for the files, of a long run.
+    drop(subjects);
     let out = args.out.clone().unwrap_or_else(|| args.dirs[0].join("report"));
     let written = files::write(&report, &out)?;
     let (figures, sheets) = (written.figures, written.sheets);

@@ -35,7 +35,11 @@ impl Replacement {
         Ok(())
     }
 
-    fn rename(&self) -> io::Result<()> {
+    /// Gives it its name, as [`refresh`] does.
+    ///
+    /// # Errors
+    /// As [`Replacement::keep`].
+    pub fn rename(&self) -> io::Result<()> {
         fs::rename(&self.partial, &self.path)
     }
 }

@@ -3,6 +3,8 @@
 //! working memory: a step on one thread allocates nothing.
 
 mod batches;
+#[cfg(test)]
+mod group_tests;
 mod halves;
 mod inverted;
 mod jobs;

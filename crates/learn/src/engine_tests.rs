@@ -10,24 +10,24 @@ use hcddl_core::domain::{Choice, NoOptions, Params, options};
 use hcddl_kernels::Isa;
 use serde_json::json;
 
-fn choice(value: serde_json::Value) -> Choice {
+pub(super) fn choice(value: serde_json::Value) -> Choice {
     let mut options = value.as_object().unwrap().clone();
     let name = options.remove("name").unwrap().as_str().unwrap().to_owned();
     Choice { name, options, positional: vec![] }
 }
 
-fn plan(shards: usize) -> LearningPlan {
+pub(super) fn plan(shards: usize) -> LearningPlan {
     let model = choice(json!({"name": "mlp", "hidden": [32]}));
     LearningPlan { local: LocalWork::Epochs(1), ..LearningPlan::new(model, Choice::named("digits"), shards) }
 }
 
 /// Node 0 is a server; the others hold shards 0, 1, ...
-fn engine(plan: &LearningPlan) -> Engine {
+pub(super) fn engine(plan: &LearningPlan) -> Engine {
     let shards: Vec<Option<u32>> = std::iter::once(None).chain((0..plan.shards as u32).map(Some)).collect();
     Engine::new(plan, Seeds::all(1), &LearnTables::default(), &shards).unwrap()
 }
 
-fn job(model: Vec<f32>, cursor: u64, steps: u64, output: UpdateKind) -> Train {
+pub(super) fn job(model: Vec<f32>, cursor: u64, steps: u64, output: UpdateKind) -> Train {
     Train { cursor, ..Train::new(Params::new(model), steps, output) }
 }
 

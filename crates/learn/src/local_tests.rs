@@ -210,3 +210,27 @@ fn a_skipped_job_changes_nothing_and_counts_no_samples() {
         assert_eq!(broken(&rule, output, 1.0, 1.0).unwrap().skipped, None);
     }
 }
+
+/// Empty terms change nothing, but send a job the general way.
+#[test]
+fn one_plain_step_has_the_bits_of_the_general_way() {
+    let start: Vec<f32> = (0..70).map(|i| (i as f32 - 30.0) * 0.377).collect();
+    let site = Site { params_len: start.len(), ..ONE };
+    let rules = [LocalRule::sgd(0.013), LocalRule { clip_norm: Some(0.5), ..LocalRule::sgd(0.7) }];
+    for (rule, output, goes_on) in rules.iter().flat_map(|rule| {
+        [UpdateKind::Delta, UpdateKind::Model]
+            .into_iter()
+            .flat_map(move |output| [(rule, output, true), (rule, output, false)])
+    }) {
+        let plain = Train { lr_scale: 0.9, ..Train::new(Params::new(start.clone()), 1, output) };
+        let [plain, general] = [plain.clone(), Train { terms: Some(Box::default()), ..plain }].map(|job| {
+            let mut buffers = Buffers { gradient: vec![9.0; start.len()], ..Buffers::default() };
+            let trained = run(site, &job, rule, &mut buffers, &|| goes_on, |at, _, out| {
+                out.iter_mut().zip(at).for_each(|(out, at)| *out = at * at - 0.1);
+                Ok(StepLoss { loss: 1.0, samples: 3, empty: false })
+            });
+            format!("{:?}", trained.unwrap())
+        });
+        assert_eq!(plain, general, "{output:?}, going on: {goes_on}");
+    }
+}

@@ -1,6 +1,7 @@
 //! Numbers behind figures and tables, as CSV and Parquet.
 
 use super::read::csv::Csv;
+use std::io::{self, Write};
 
 /// Values of a column; `None` where there is none.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,17 +62,18 @@ impl Sheet {
         self.columns.first().map_or(0, |(_, values)| values.len())
     }
 
-    /// As CSV.
-    #[must_use]
-    pub fn to_csv(&self) -> String {
+    /// Writes it as CSV.
+    ///
+    /// # Errors
+    /// Those of the writer.
+    pub fn write_csv(&self, mut to: impl Write) -> io::Result<()> {
         let names: Vec<String> = self.columns.iter().map(|(name, _)| quoted(name)).collect();
-        let mut text = names.join(",") + "\n";
+        writeln!(to, "{}", names.join(","))?;
         for row in 0..self.rows() {
             let fields: Vec<String> = self.columns.iter().map(|(_, values)| values.field(row)).collect();
-            text.push_str(&fields.join(","));
-            text.push('\n');
+            writeln!(to, "{}", fields.join(","))?;
         }
-        text
+        to.flush()
     }
 }
 
@@ -129,7 +131,12 @@ mod tests {
         let sheet = Sheet::new("x")
             .text("setting", ["latency 1ms, sync".to_owned(), "a \"b\"".to_owned()])
             .float("median_s", [1.5, f64::INFINITY]);
-        assert_eq!(sheet.to_csv(), "setting,median_s\n\"latency 1ms, sync\",1.5\n\"a \"\"b\"\"\",\n");
+        let mut csv = Vec::new();
+        sheet.write_csv(&mut csv).unwrap();
+        assert_eq!(
+            String::from_utf8(csv).unwrap(),
+            "setting,median_s\n\"latency 1ms, sync\",1.5\n\"a \"\"b\"\"\",\n"
+        );
     }
 
     #[test]

@@ -169,3 +169,18 @@ mod tests {
         assert_eq!((map[&NodeId(7)], map[&NodeId(3)], map.values().count()), (1, 2, 5));
     }
 }
+
+#[cfg(test)]
+mod extend_tests {
+    use super::*;
+
+    #[test]
+    fn entries_may_come_in_any_order_and_the_last_one_stays() {
+        let entries =
+            |all: &[(u32, char)]| all.iter().map(|(id, value)| (NodeId(*id), *value)).collect::<Vec<_>>();
+        let mut map: ByNode<char> = entries(&[(5, 'a'), (2, 'b'), (5, 'c')]).into_iter().collect();
+        map.extend(entries(&[(5, 'd'), (7, 'e')]));
+        map.extend(entries(&[(3, 'f')]));
+        assert_eq!(map.as_slice(), entries(&[(2, 'b'), (3, 'f'), (5, 'd'), (7, 'e')]));
+    }
+}

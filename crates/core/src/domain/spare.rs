@@ -88,6 +88,14 @@ impl Drop for Values {
 mod tests {
     use super::*;
 
+    #[test]
+    fn the_largest_value_is_not_stored() {
+        let values = Values::new(vec![1.0, -3.0]);
+        assert_eq!([values.largest(), values.largest(), Values::new(vec![]).largest()], [3.0, 3.0, 0.0]);
+        assert_eq!(serde_json::json!(values), serde_json::json!([1.0, -3.0]));
+        assert_eq!(values, Values::new(vec![1.0, -3.0]));
+    }
+
     /// Tests share a process: nobody else uses so long vectors.
     #[test]
     fn memory_of_the_length_that_comes_is_used_again() {

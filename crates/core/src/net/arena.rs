@@ -10,9 +10,9 @@ use std::ops::{Index, IndexMut};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Slot(u32);
 
-/// How far ahead memory is asked for: what tells where a value lies has to be there before the value can be.
+/// Which memory of a look-up is asked for ahead: what tells where a value lies has to be there before the value can be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub enum Wanted {
     /// First.
     Place,
     /// Some events later.
@@ -155,12 +155,12 @@ impl<K: Copy + Ord + Into<u64>, V> Arena<K, V> {
 
     /// Asks for the memory that a look at a key will most likely read.
     #[inline]
-    pub fn expect(&self, key: K, stage: Stage) {
+    pub fn expect(&self, key: K, wanted: Wanted) {
         let first = &self.heads[self.bucket(key)];
-        match stage {
-            Stage::Place => prefetch(first),
-            Stage::Value if *first != END => self.prefetch(Slot(*first)),
-            Stage::Value => {}
+        match wanted {
+            Wanted::Place => prefetch(first),
+            Wanted::Value if *first != END => self.prefetch(Slot(*first)),
+            Wanted::Value => {}
         }
     }
 

@@ -14,7 +14,7 @@ pub mod tcp;
 pub mod transfer;
 
 use crate::domain::{Span, Time};
-pub use arena::{Arena, Slot, Stage};
+pub use arena::{Arena, Slot, Wanted};
 pub use mix::MixHasher;
 pub use tcp::{Bottleneck, Congestion, Resolution, TcpSettings};
 
@@ -126,7 +126,7 @@ pub trait Fabric: Send {
         None
     }
     /// A hint that a flow will soon start on a connection.
-    fn expect_connection(&self, _connection: u64, _stage: Stage) {}
+    fn expect_connection(&self, _connection: u64, _wanted: Wanted) {}
     /// The same of the constraints on its way.
     fn expect_ports(&self, _ports: &[PortId]) {}
     /// How long a few bytes wait at a constraint, behind what is there already.

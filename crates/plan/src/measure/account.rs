@@ -179,6 +179,7 @@ impl Account {
         prefetch(&self.nodes[node.index()]);
         prefetch(&self.bytes_in[node.index()]);
         prefetch(&self.batches[node.index()]);
+        prefetch(&self.parts[node.index()]);
         self.joules.prefetch(node);
     }
 

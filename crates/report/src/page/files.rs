@@ -4,6 +4,8 @@ use super::super::export::parquet;
 use super::super::figure::style;
 use super::{Block, Report, html};
 use anyhow::Context;
+use hcddl_files::atomic::Replacement;
+use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 
 /// What was written.
@@ -43,7 +45,12 @@ pub fn write(report: &Report, dir: &Path) -> anyhow::Result<Written> {
         }
     }
     for sheet in &report.sheets {
-        write(data.join(format!("{}.csv", sheet.name)), sheet.to_csv().as_bytes())?;
+        let path = data.join(format!("{}.csv", sheet.name));
+        let streamed = Replacement::create(&path).and_then(|mut file| {
+            sheet.write_csv(BufWriter::new(&mut file))?;
+            file.rename()
+        });
+        streamed.with_context(|| format!("cannot write `{}`", path.display()))?;
         write(data.join(format!("{}.parquet", sheet.name)), &parquet::file(sheet))?;
     }
     Ok(Written {

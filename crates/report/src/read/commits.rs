@@ -3,8 +3,6 @@
 use super::csv::Csv;
 use hcddl_core::error::UserError;
 use std::collections::HashMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 /// All commits of a run, in the order in which they happened.
@@ -62,15 +60,6 @@ impl PartialEq for Commit<'_> {
     }
 }
 
-/// How many lines a file has.
-fn lines(path: &Path) -> std::io::Result<usize> {
-    let (mut file, mut lines) = (BufReader::new(File::open(path)?), 0);
-    while file.skip_until(b'\n')? > 0 {
-        lines += 1;
-    }
-    Ok(lines)
-}
-
 impl Commits {
     /// Reads the file.
     ///
@@ -79,7 +68,7 @@ impl Commits {
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
         // Vectors that grow leave as much again behind, which the allocator keeps for a while. Whatever fails here, reading will tell.
-        let lines = lines(path).unwrap_or(0);
+        let lines = super::csv::lines(path).unwrap_or(0);
         let _ = (commits.rows.try_reserve_exact(lines), commits.contributors.try_reserve_exact(lines));
         let mut numbers: HashMap<String, u32> = HashMap::new();
         Csv::each(path, next_step, |csv| commits.push(csv, &mut numbers))?;

@@ -1,6 +1,8 @@
 //! CSV files with a header; every mistake has its line.
 
 use hcddl_core::error::UserError;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 /// A file or a part of it, all of it text, one field behind the other: a long run has hundreds of thousands of evaluations.
@@ -18,6 +20,15 @@ pub struct Csv {
 
 const NEXT_STEP: &str = "run it again: the file was changed or cut off";
 
+/// How many lines a file has.
+pub(super) fn lines(path: &Path) -> std::io::Result<usize> {
+    let (mut file, mut lines) = (BufReader::new(File::open(path)?), 0);
+    while file.skip_until(b'\n')? > 0 {
+        lines += 1;
+    }
+    Ok(lines)
+}
+
 impl Csv {
     /// Reads a file.
     ///
@@ -28,6 +39,9 @@ impl Csv {
         // A text that grows leaves as much again behind, which the allocator keeps for a while.
         let _ = text.try_reserve_exact(path.metadata().map_or(0, |file| file.len() as usize));
         let end = Self::each(path, next_step, |row| {
+            if ends.is_empty() {
+                let _ = ends.try_reserve_exact(lines(path).unwrap_or(0).saturating_mul(row.ends.len()));
+            }
             ends.extend(row.ends.iter().map(|end| text.len() + end));
             text.push_str(&row.text);
             Ok(())
@@ -44,7 +58,7 @@ impl Csv {
         next_step: &str,
         mut take: impl FnMut(&Self) -> Result<(), UserError>,
     ) -> Result<Self, UserError> {
-        let bytes = std::fs::File::open(path).map_err(|error| super::unreadable(path, &error, next_step))?;
+        let bytes = File::open(path).map_err(|error| super::unreadable(path, &error, next_step))?;
         let file = path.display().to_string();
         let mut reader = ::csv::ReaderBuilder::new().from_reader(bytes);
         let damaged = |error: &::csv::Error| UserError {

@@ -3,6 +3,7 @@
 
 use hcddl_core::attack::Lie;
 use hcddl_core::compress::Codec;
+use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::work::{
     Activations, Around, HalfMade, HalfStep, Honest, Passed, SliceMade, SliceStep, SliceWay, UpdateKind,
 };
@@ -32,8 +33,8 @@ pub struct Tools {
     tensors: Arc<[usize]>,
     pub seeds: Seeds,
     pub timing_only: bool,
-    /// Samples of a full batch.
-    batch: usize,
+    /// Samples in a batch of each node, in a timing-only run.
+    batches: Arc<[u32]>,
     /// What several servers hold of the model, if they do.
     parts: Arc<[Part]>,
     /// What each node does around its training jobs.
@@ -57,12 +58,14 @@ impl Tools {
             None => Vec::new(),
         };
         let codecs = codecs(plan, registry, learner.as_ref())?;
+        let (batch, timed) =
+            (learner.cost().batch, 0..if plan.timing_only { plan.nodes.len() as u32 } else { 0 });
         Ok(Self {
             parts: parts.into(),
             tensors: tensors.iter().map(|(_, shape)| shape.iter().product()).collect(),
             methods: methods(plan, registry, &tensors)?,
             lies: plan.attacks.as_slice().into(),
-            batch: learner.cost().batch,
+            batches: timed.map(|node| batch.min(learner.shard_len(NodeId(node))) as u32).collect(),
             learner,
             statistics: statistics.into(),
             codecs: Arc::new(codecs),
@@ -75,6 +78,11 @@ impl Tools {
     /// What broke in a thing of the host's: nothing that follows means anything.
     pub fn problem(&self) -> Option<String> {
         self.host.as_ref().and_then(|host| host.problem())
+    }
+
+    /// Asks for the memory that a timing-only job reads of a node.
+    pub fn prefetch(&self, node: NodeId) {
+        self.batches.get(node.index()).into_iter().for_each(prefetch);
     }
 
     /// Computes a job's result.
@@ -113,7 +121,8 @@ impl Tools {
                 self.learner.params_len()
             )),
             Work::Train(job) if self.timing_only || job.model.values().is_none() => {
-                let batch = self.batch.min(self.learner.shard_len(node)) as u64;
+                let ask = || self.learner.cost().batch.min(self.learner.shard_len(node)) as u64;
+                let batch = self.batches.get(node.index()).map_or_else(ask, |batch| u64::from(*batch));
                 let vectors = self.method(node).map(LocalMethod::vectors).unwrap_or_default();
                 let len = self.learner.params_len();
                 let update = self.method(node).map_or(len, |method| method.fragment(job.round, len).len());

@@ -7,19 +7,26 @@ use super::heap::Pending;
 use crate::run::carrier::Runner;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::{prefetch, prefetch_behind};
-use hcddl_core::net::Stage;
-use hcddl_core::node::Effect;
+use hcddl_core::net::Wanted;
+use hcddl_core::node::{Effect, Work};
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.
 const LARGE: usize = 4096;
 /// Events and transfers under way from which on it pays. Where a few of many nodes work at a time, it cost a tenth more.
 const BUSY: usize = 256;
+/// Effects of an event whose receivers are looked at.
+const RECEIVERS: usize = 16;
 
 impl<R: Runner> Conductor<'_, R> {
-    /// Whether looking ahead pays now.
+    #[inline]
+    pub(super) fn is_large(&self) -> bool {
+        self.plan.nodes.len() >= LARGE
+    }
+
+    /// Whether looking ahead in the heap pays now.
     #[inline]
     pub(super) fn looks_ahead(&self) -> bool {
-        self.plan.nodes.len() >= LARGE && self.heap.len() + self.network.state.flows.len() >= BUSY
+        self.is_large() && self.heap.len() + self.network.state.flows.len() >= BUSY
     }
 
     /// Once for each event of the heap.
@@ -28,18 +35,16 @@ impl<R: Runner> Conductor<'_, R> {
         self.heap.sort_ahead();
         self.heap.ahead(10).into_iter().for_each(prefetch);
         if let Some(Some(pending)) = self.heap.ahead(7) {
-            self.prefetch_tables(pending);
+            self.prefetch_event(pending);
         }
         if let Some(Some(pending)) = self.heap.ahead(5)
             && let Some(node) = pending.to()
         {
-            self.core.runner.prefetch(node);
-            let own = self.core.node(node);
-            prefetch(&self.plan.hosts[own.host.index()]);
+            self.prefetch_node(node);
             // What a job has made usually goes to the parent.
-            if let (Pending::JobDone { .. }, Some(parent)) = (pending, own.parent) {
+            if let (Pending::JobDone { .. }, Some(parent)) = (pending, self.core.node(node).parent) {
                 self.prefetch_books(parent);
-                self.network.expect(node, parent, Stage::Place);
+                self.network.expect(node, parent, Wanted::Place);
             }
         }
         match self.heap.ahead(2) {
@@ -49,29 +54,61 @@ impl<R: Runner> Conductor<'_, R> {
                     .node(*node)
                     .parent
                     .into_iter()
-                    .for_each(|to| self.network.expect(*node, to, Stage::Value));
+                    .for_each(|to| self.network.expect(*node, to, Wanted::Value));
             }
             _ => {}
         }
     }
 
     /// Before a node's effects: whom it sends to was not known earlier. Many of them are usually in a row, which the processor foresees.
+    #[inline(never)]
     pub(super) fn look_at_receivers(&self, effects: &[Effect]) {
-        for effect in effects.iter().take(8) {
-            if let Effect::Send { to, .. } = effect {
-                self.prefetch_books(*to);
-            }
+        let receivers = effects.iter().take(RECEIVERS).filter_map(|effect| match effect {
+            Effect::Send { to, .. } => Some(*to),
+            _ => None,
+        });
+        if self.looks_ahead() {
+            return receivers.for_each(|to| self.prefetch_books(to));
+        }
+        // With so little under way the messages arrive while a cache still holds what is asked for now.
+        receivers.clone().for_each(|to| self.prefetch_tables(to));
+        receivers.for_each(|to| self.prefetch_node(to));
+        // Whose update is folded alone usually gets the next model.
+        if let [.., Effect::Run { work: Work::Fold(fold), .. }] = effects
+            && let [sender] = &fold.senders[..]
+        {
+            self.prefetch_tables(sender.node);
         }
     }
 
     fn prefetch_books(&self, node: NodeId) {
-        prefetch(self.core.node(node));
+        // The small fields lie together; names and lists are rarely read.
+        let own = self.core.node(node);
+        prefetch(&own.slowdown);
+        prefetch(&own.access);
+        prefetch(&own.parent);
+        prefetch(&own.depth);
         self.core.account.prefetch(node);
         self.network.prefetch(node);
     }
 
+    /// What is found by the number of a node.
+    fn prefetch_tables(&self, node: NodeId) {
+        self.prefetch_books(node);
+        self.compute.prefetch(node);
+        self.core.tools.prefetch(node);
+        self.jobs.prefetch_of(node);
+        self.core.runner.prefetch_place(node);
+    }
+
+    /// What is found by these.
+    fn prefetch_node(&self, node: NodeId) {
+        self.core.runner.prefetch(node);
+        prefetch(&self.plan.hosts[self.core.node(node).host.index()]);
+    }
+
     /// What is found by the numbers in an event.
-    fn prefetch_tables(&self, pending: &Pending) {
+    fn prefetch_event(&self, pending: &Pending) {
         match pending {
             Pending::Deliver { from, message, .. } => {
                 self.prefetch_books(*from);
@@ -80,10 +117,6 @@ impl<R: Runner> Conductor<'_, R> {
             Pending::JobDone { key, .. } => self.jobs.prefetch(*key),
             _ => {}
         }
-        let Some(node) = pending.to() else { return };
-        self.prefetch_books(node);
-        self.compute.prefetch(node);
-        self.jobs.prefetch_of(node);
-        self.core.runner.prefetch_place(node);
+        pending.to().into_iter().for_each(|node| self.prefetch_tables(node));
     }
 }

@@ -5,6 +5,7 @@ use super::heap::{Heap, Pending};
 use super::jobs::{Job, Promise};
 use super::network::{ModelledNetwork, Packet};
 use super::order_gate::{Kept, OrderGate};
+use super::real_clock::RealClock;
 use super::traces::Traces;
 use crate::run::RunError;
 use crate::run::carrier::{Carrier, Core, Runner};
@@ -20,12 +21,11 @@ use hcddl_core::node::work::Outcome;
 use hcddl_core::node::{Event, NodeState, Reason};
 use hcddl_learn::group::Groups;
 use hcddl_plan::factory::Begin;
-use hcddl_plan::measure::outcome::{Clock, Observer, Progress, SimOptions};
+use hcddl_plan::measure::outcome::{Observer, Progress, SimOptions};
 use hcddl_plan::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 /// Everything of a running simulation.
@@ -75,24 +75,6 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub kept: Option<Kept>,
 }
 
-/// Real time, when the run asked for it.
-pub(super) struct RealClock {
-    pub started: Option<Instant>,
-    pub sender: Sender<u64>,
-    pub finished_jobs: Receiver<u64>,
-}
-
-impl RealClock {
-    pub fn new(clock: Clock) -> Self {
-        let (sender, finished_jobs) = std::sync::mpsc::channel();
-        Self { started: (clock == Clock::Real).then(Instant::now), sender, finished_jobs }
-    }
-
-    fn now(started: Instant) -> Time {
-        Time(started.elapsed().as_nanos() as u64)
-    }
-}
-
 /// Where the next event comes from.
 enum Next {
     Heap,
@@ -112,8 +94,6 @@ enum Rest {
         to: NodeId,
         message: Box<Message>,
     },
-    /// It has to wait for its turn.
-    Gate(NodeId, Box<Pending>),
     // As those of [`Pending`].
     Fault(u32),
     Trace(u32),
@@ -165,10 +145,13 @@ impl<R: Runner> Conductor<'_, R> {
                 self.moved = self.core.account.events;
                 self.now = time;
             }
+            if self.gate.is_some() && matches!(next, Next::Heap) {
+                self.step_in_order().await?;
+                continue;
+            }
             match self.step(next) {
                 Rest::Nothing => {}
                 Rest::Effects(node) => self.obey(self.now, node).await?,
-                Rest::Gate(node, pending) => self.at_gate(node, *pending).await?,
                 rest => self.end_event(rest).await?,
             }
         }
@@ -219,11 +202,17 @@ impl<R: Runner> Conductor<'_, R> {
                     self.look_ahead();
                 }
                 let pending = self.heap.pop().expect("the heap has a first event");
-                match self.gate.as_ref().and_then(|_| pending.to()) {
-                    Some(node) => Rest::Gate(node, Box::new(pending)),
-                    None => self.begin_event(pending),
-                }
+                self.begin_event(pending)
             }
+        }
+    }
+
+    /// The heap's first event, where an order is imposed on what nodes are told.
+    async fn step_in_order(&mut self) -> Result<(), RunError> {
+        let pending = self.heap.pop().expect("the heap has a first event");
+        match pending.to() {
+            Some(node) => self.at_gate(node, pending).await,
+            None => self.happen(pending).await,
         }
     }
 
@@ -275,7 +264,6 @@ impl<R: Runner> Conductor<'_, R> {
                 let rest = self.receive(from, to, *message);
                 self.obey_if(rest).await
             }
-            Rest::Gate(..) => unreachable!("the loop takes these to the gate"),
         }
     }
 
@@ -371,35 +359,6 @@ impl<R: Runner> Conductor<'_, R> {
         }
         self.core.hand(self.now, node, event);
         Rest::Effects(node)
-    }
-
-    /// In real time: waits until `until` for a job that really ends before; true if one did.
-    fn wait_for_real_job(&mut self, until: Option<Time>) -> bool {
-        let Some(started) = self.clock.started else { return false };
-        loop {
-            let left = match until {
-                Some(until) => Duration::from_nanos(until.since(RealClock::now(started)).0),
-                None if self.jobs.is_empty() => return false,
-                None => Duration::from_millis(50),
-            };
-            match self.clock.finished_jobs.recv_timeout(left) {
-                Ok(key) => {
-                    if let Some(job) = self.jobs.get(key) {
-                        let now = RealClock::now(started).max(self.now);
-                        self.heap.push(now, Pending::JobDone { node: job.node, job: job.job, key });
-                        return true;
-                    }
-                }
-                Err(RecvTimeoutError::Timeout) if until.is_some() => return false,
-                Err(RecvTimeoutError::Timeout) => {
-                    if self.interrupt.load(Ordering::Relaxed) {
-                        self.finished = Some(Reason::Interrupted);
-                        return true;
-                    }
-                }
-                Err(RecvTimeoutError::Disconnected) => return false,
-            }
-        }
     }
 
     /// Things that need not be looked at for every event.

@@ -26,7 +26,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
     }
 
     fn look(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
-        if self.looks_ahead() {
+        if self.is_large() {
             self.look_at_receivers(effects);
         }
         if self.observer.wants_events() {

@@ -15,6 +15,7 @@ mod heap;
 mod jobs;
 pub(crate) mod network;
 pub mod order_gate;
+mod real_clock;
 mod run;
 mod silence;
 mod stalls;

@@ -2,10 +2,11 @@
 
 use super::bonds::Bonds;
 use super::checkpoint::Checkpoint;
-use super::conductor::{Conductor, RealClock};
+use super::conductor::Conductor;
 use super::heap::{Heap, Pending};
 use super::network::ModelledNetwork;
 use super::order_gate::{Kept, Order, OrderGate};
+use super::real_clock::RealClock;
 use super::traces::Traces;
 use crate::run::RunError;
 use crate::run::actors::Actors;

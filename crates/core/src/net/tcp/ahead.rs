@@ -3,7 +3,7 @@
 
 use super::Tcp;
 use crate::domain::cache::prefetch;
-use crate::net::Stage;
+use crate::net::Wanted;
 
 /// Ports of a network that is large.
 const LARGE: usize = 8192;
@@ -32,7 +32,7 @@ impl Tcp {
             return;
         };
         self.connections.prefetch(flow.connection);
-        self.flows.expect(*id, Stage::Place);
+        self.flows.expect(*id, Wanted::Place);
         for port in flow.spec.ports.iter().chain(&flow.spec.way.back) {
             prefetch(&self.ports[port.0 as usize]);
         }

@@ -5,7 +5,7 @@ use super::loss::Losses;
 use super::{Connection, Tcp, Window};
 use crate::domain::cache::prefetch;
 use crate::domain::{Span, Time};
-use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId, Stage};
+use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId, Wanted};
 use smallvec::SmallVec;
 
 impl Fabric for Tcp {
@@ -44,8 +44,8 @@ impl Fabric for Tcp {
         (flow.missing == 0).then_some((*id, flow.spec.way.connection))
     }
 
-    fn expect_connection(&self, connection: u64, stage: Stage) {
-        self.connections.expect(connection, stage);
+    fn expect_connection(&self, connection: u64, wanted: Wanted) {
+        self.connections.expect(connection, wanted);
     }
 
     fn expect_ports(&self, ports: &[PortId]) {

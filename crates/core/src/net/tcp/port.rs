@@ -59,10 +59,11 @@ impl Port {
         self.in_card -= in_card;
     }
 
-    /// Bytes that wait.
-    pub(super) fn queue(&self, now: Time) -> f64 {
+    /// Bytes of a train that fit into a queue of this length, and of so many bytes at `least`. It drains as the train comes in.
+    pub(super) fn room(&self, now: Time, queue: Span, least: u64) -> f64 {
         let seconds = self.wait(now).seconds();
-        if seconds == 0.0 { 0.0 } else { seconds * self.capacity.0 }
+        let waiting = if seconds == 0.0 { 0.0 } else { seconds * self.capacity.0 };
+        2.0 * ((queue.seconds() * self.capacity.0).max(least as f64) - waiting)
     }
 
     /// How long so many bytes keep it busy.
@@ -72,7 +73,7 @@ impl Port {
 
     /// Takes bytes in. A shaper lets `burst` bytes pass at once when it has been idle (a token bucket).
     pub(super) fn pass(&mut self, now: Time, bytes: u64, burst: u64) -> Passage {
-        let credit = self.busy(burst);
+        let credit = if burst == 0 { Span::ZERO } else { self.busy(burst) };
         let earliest = Time(now.0.saturating_sub(credit.0));
         let start = self.free.max(earliest);
         self.free = start + self.busy(bytes);

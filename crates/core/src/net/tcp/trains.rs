@@ -132,10 +132,10 @@ impl Flow {
         let Some(port) = self.spec.ports.get(usize::from(hop)) else { return };
         let (now, segment, train) = (around.now, self.spec.way.segment, &mut self.trains[index]);
         let (port, is_card) = (&mut around.ports[port.0 as usize], hop == 0 && self.in_card > 0);
-        let queue = (around.settings.queue.seconds() * port.capacity()).max((QUEUE_MIN * segment) as f64);
-        // The queue drains as the train comes in. A card holds its senders back instead of dropping.
-        let room = 2.0 * (queue - port.queue(now));
-        if room < train.bytes as f64 && !is_card {
+        // A card holds its senders back instead of dropping.
+        let room =
+            if is_card { f64::INFINITY } else { port.room(now, around.settings.queue, QUEUE_MIN * segment) };
+        if room < train.bytes as f64 {
             // A segment passes in any case, so that no message needs time-outs to end.
             let dropped = train.bytes.saturating_sub((room as u64 / segment).max(1) * segment);
             (train.bytes, train.lost) = (train.bytes - dropped, train.lost + dropped);

@@ -35,6 +35,12 @@ impl Inbox {
         self.inputs.pop_front()
     }
 
+    /// Whose update is next, if one is.
+    #[inline]
+    pub fn next_sender(&self) -> Option<NodeId> {
+        if let Input::Update { from, .. } = self.inputs.front()? { Some(*from) } else { None }
+    }
+
     /// Asks for the memory of the next input.
     pub fn prefetch(&self) {
         self.inputs.front().into_iter().for_each(prefetch_with_next);

@@ -202,6 +202,12 @@ impl Server {
         self.config.method.as_ref().map_or(0..len, |method| method.fragment(version.0, len))
     }
 
+    fn prefetch_child(&self, child: NodeId) {
+        let place = child.0.wrapping_sub(self.first_child.0) as usize;
+        self.state.children.prefetch(place);
+        self.state.grants.prefetch(place);
+    }
+
     fn ask(&mut self, cx: &Cx, event: PolicyEvent) -> Verdict {
         self.consult(cx, |policy, view| policy.on(event, view))
     }
@@ -233,6 +239,8 @@ impl Server {
         let is_mixing = |uplink: &Option<Uplink>| uplink.as_ref().is_some_and(Uplink::is_mixing);
         while self.state.folding.is_none() && !self.state.finished && !is_mixing(&self.uplink) {
             let Some(input) = self.state.inbox.pop_front() else { return };
+            // A server that cannot keep up has heard of this child long ago.
+            self.state.inbox.next_sender().into_iter().for_each(|next| self.prefetch_child(next));
             let event = match input {
                 Input::Update { from, head, tensor, beside } => self.admit(cx, from, &head, (tensor, beside)),
                 Input::Event(event) => event,
@@ -394,9 +402,7 @@ impl Node for Server {
     }
 
     fn prefetch(&self, from: NodeId) {
-        let place = from.0.wrapping_sub(self.first_child.0) as usize;
-        self.state.children.prefetch(place);
-        self.state.grants.prefetch(place);
+        self.prefetch_child(from);
         self.state.pending.prefetch();
         self.state.held.prefetch();
         self.state.inbox.prefetch();

@@ -4,7 +4,7 @@ use super::ModelledNetwork;
 use crate::run::rules::pair;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::{prefetch, prefetch_behind};
-use hcddl_core::net::Stage;
+use hcddl_core::net::Wanted;
 
 impl ModelledNetwork<'_> {
     /// Asks for what is known of the way between a node and its parent.
@@ -13,12 +13,12 @@ impl ModelledNetwork<'_> {
     }
 
     /// One node will probably send to another.
-    pub fn expect(&self, from: NodeId, to: NodeId, stage: Stage) {
+    pub fn expect(&self, from: NodeId, to: NodeId, wanted: Wanted) {
         if self.bare {
             return;
         }
-        self.fabric.expect_connection(pair(from, to), stage);
-        if stage == Stage::Value {
+        self.fabric.expect_connection(pair(from, to), wanted);
+        if wanted == Wanted::Value {
             let hosts = [from, to].map(|node| &self.plan.hosts[self.node(node).host.index()]);
             self.fabric.expect_ports(&[hosts[0].up, hosts[0].down, hosts[1].up, hosts[1].down]);
         }
@@ -27,10 +27,10 @@ impl ModelledNetwork<'_> {
     /// Once for each transfer that completes; a fabric has about two events for each.
     pub fn look_ahead(&self) {
         for (flow, _) in [6, 7].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
-            self.state.flows.expect(flow.0, Stage::Place);
+            self.state.flows.expect(flow.0, Wanted::Place);
         }
         for (flow, pair) in [3, 4].into_iter().filter_map(|before| self.fabric.likely_end(before)) {
-            self.state.flows.expect(flow.0, Stage::Value);
+            self.state.flows.expect(flow.0, Wanted::Value);
             // The second connection of a pair is marked in its key, which then names no sender.
             let nodes = [(pair >> 32) as u32, pair as u32].map(NodeId);
             for node in nodes.into_iter().filter(|node| node.index() < self.plan.nodes.len()) {
