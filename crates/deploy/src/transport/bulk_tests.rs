@@ -115,9 +115,12 @@ proptest! {
         runtime.block_on(async {
             let mut bytes = written(&messages()[..1]).await;
             // Random bytes from the start, or from somewhere within a message, before the mark of 8 bytes.
-            bytes.truncate(if keep { at.index(bytes.len() - 8) } else { 0 });
-            let good = bytes.len();
+            let message = bytes[..bytes.len() - 8].to_vec();
+            let good = if keep { at.index(message.len()) } else { 0 };
+            bytes.truncate(good);
             bytes.extend_from_slice(&garbage);
+            // Where one byte is missing, one guess in 256 is right.
+            prop_assume!(!bytes.starts_with(&message));
             let mut reader = reader(&bytes, b"", LIMITS);
             while let Ok(Some(incoming)) = reader.next().await {
                 // A mark is five bytes of which four are zero: chance may write one, never a message.
