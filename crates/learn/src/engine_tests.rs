@@ -6,7 +6,7 @@ use crate::plan::{LocalWork, OwnWork};
 use crate::tables::LearnTables;
 use hcddl_core::domain::digest::of_values;
 use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::domain::{Choice, NoOptions, Params, options};
+use hcddl_core::domain::{Choice, NoOptions, Params, Stream, options};
 use hcddl_kernels::Isa;
 use serde_json::json;
 
