@@ -265,3 +265,15 @@ fn a_server_with_a_faster_line_serves_its_workers_side_by_side() {
     assert_eq!(seconds("global: {up: 20mbit}"), [6.4, 12.8]);
     assert_eq!(seconds("global: {rate: 1gbit, up: 20mbit}"), [6.4, 3.2]);
 }
+
+#[test]
+fn lines_and_long_turns_repeat_under_faults_and_when_resumed() {
+    let text = "topology: flat(4)\nmodel: softmax\ntraining: {rounds: 24}\n\
+         tiers: {global: {policy: fedavg(2), select: round_robin(3)}}\n\
+         network: {lan: {rate: 10mbit, latency: 1ms, loss: 0.01}, lines: {global: {rate: 1gbit}, worker2: {up: 2mbit}}}\n\
+         faults: {detection: 10ms, events: [{at: 15ms, crash: worker2}, {at: 90ms, restart: worker2}]}\n";
+    // Within a turn, while the worker is away, and after its return.
+    for commits in [1, 5, 20] {
+        assert_eq!(crate::common::inline(text).repeats(commits).summary.commits, 24);
+    }
+}

@@ -15,8 +15,11 @@ pub(crate) fn prefetch_line<T>(_at: *const T) {
 
 #[inline(always)]
 fn prefetch_bytes(start: *const u8, len: usize) {
-    for at in (0..len).step_by(LINE) {
+    // Not `step_by`, which is a call where little is optimised.
+    let mut at = 0;
+    while at < len {
         prefetch_line(start.wrapping_add(at));
+        at += LINE;
     }
     // Anything but a word may reach into one more line.
     if len > size_of::<usize>() {

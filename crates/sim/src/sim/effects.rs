@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// Work below so many floating-point operations is done by the event loop itself when its result is due: waking
 /// a thread costs more.
-const SMALL_FLOPS: f64 = 100_000.0;
+const SMALL_FLOPS: f64 = 250_000.0;
 
 impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
     type Runner = R;
