@@ -20,7 +20,7 @@ pub fn against_alone() -> Vec<Line> {
         let nodes = || (1..=CLIENTS).map(NodeId);
         let alone = || nodes().for_each(|node| drop(black_box(learner.train(node, &job))));
         let together = || {
-            let mut groups = Groups::default();
+            let mut groups = Groups::new(1);
             let members: Vec<_> =
                 nodes().filter_map(|node| Some((learner.join(&mut groups, node, &job)?, node))).collect();
             assert_eq!(members.len(), CLIENTS as usize, "these jobs are small");

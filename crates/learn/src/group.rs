@@ -21,10 +21,14 @@ const SMALL: usize = 16;
 const FULL: usize = 48;
 
 /// Puts jobs into groups, in the order in which they begin.
-#[derive(Debug, Default)]
+///
+/// Members wait for the one that makes the joint pass, and threads take jobs in about this order. So there is an open group for each thread,
+/// and jobs join these in turn: where there are no more jobs than threads, each one stays alone.
+#[derive(Debug)]
 pub struct Groups {
-    open: Weak<Group>,
-    samples: usize,
+    /// With the samples of each.
+    open: Vec<(Weak<Group>, usize)>,
+    turn: usize,
 }
 
 /// A job's place in its group.
@@ -57,15 +61,23 @@ impl Group {
 }
 
 impl Groups {
+    /// For jobs that so many threads compute.
+    #[must_use]
+    pub fn new(threads: usize) -> Self {
+        Self { open: vec![Default::default(); threads.max(1)], turn: 0 }
+    }
+
     /// Adds a job whose batch has so many samples to a group, if it is a single step on a small batch.
     pub fn join(&mut self, node: NodeId, job: &Train, samples: usize) -> Option<Member> {
         if job.steps > 1 || samples > SMALL {
             return None;
         }
         let asked = Asked { node, cursor: job.cursor, version: job.version };
-        self.samples += samples;
-        if let Some(group) = self.open.upgrade()
-            && self.samples <= FULL
+        self.turn = (self.turn + 1) % self.open.len();
+        let (open, filled) = &mut self.open[self.turn];
+        *filled += samples;
+        if let Some(group) = open.upgrade()
+            && *filled <= FULL
             && group.model.shares_with(&job.model)
         {
             let place = group.members().as_mut().map(|members| (members.len(), members.push(asked)).0);
@@ -75,7 +87,7 @@ impl Groups {
         }
         let members = Mutex::new(Some(vec![asked]));
         let group = Arc::new(Group { model: job.model.clone(), members, joint: OnceLock::new() });
-        *self = Self { open: Arc::downgrade(&group), samples };
+        (*open, *filled) = (Arc::downgrade(&group), samples);
         Some(Member { group, place: 0 })
     }
 }

@@ -12,7 +12,7 @@ use hcddl_plan::registry::Registry;
 
 /// What a simulated node costs without tensors, with its connections and events (`cargo bench --bench table -- 131,072`), and what its
 /// actor adds.
-const NODE_BYTES: u64 = 3300;
+const NODE_BYTES: u64 = 2800;
 const ACTOR_BYTES: u64 = 16_000;
 /// Vectors of every node: the model that it has, the one that comes, and what it makes of them.
 const OWN_VECTORS: usize = 3;

@@ -34,7 +34,7 @@ fn a_job_in_a_group_has_the_bits_that_it_has_alone() {
         let of = |i: usize| {
             (NodeId(32 + i as u32), Train { cursor: i as u64, output: kinds[i % 3], ..start.clone() })
         };
-        let (jobs, mut groups): (Vec<_>, _) = ((0..12).map(of).collect(), Groups::default());
+        let (jobs, mut groups): (Vec<_>, _) = ((0..12).map(of).collect(), Groups::new(1));
         let members: Vec<Member> =
             jobs.iter().map(|(node, job)| engine.join(&mut groups, *node, job).unwrap()).collect();
         for ((node, job), member) in jobs.iter().zip(&members).rev() {
@@ -49,7 +49,7 @@ fn a_job_in_a_group_has_the_bits_that_it_has_alone() {
 fn a_group_takes_no_job_of_another_model_and_none_once_it_has_begun() {
     let engine = engine(&LearningPlan { batch: 2, ..plan(4) });
     let [one, other] = [1, 2].map(|seed| job(engine.init(seed), 0, 1, UpdateKind::Delta));
-    let mut groups = Groups::default();
+    let mut groups = Groups::new(1);
     let mut join = |node, job| (engine.join(&mut groups, NodeId(node), job).unwrap(), NodeId(node), job);
     let train = |(member, node, job): &(Member, NodeId, &Train)| {
         assert_eq!(
@@ -65,9 +65,19 @@ fn a_group_takes_no_job_of_another_model_and_none_once_it_has_begun() {
 }
 
 #[test]
+fn jobs_that_threads_take_at_once_are_in_different_groups() {
+    let engine = engine(&LearningPlan { batch: 2, ..plan(4) });
+    let (job, mut groups) = (job(engine.init(1), 0, 1, UpdateKind::Delta), Groups::new(3));
+    let members =
+        [1, 2, 3, 4].map(|node| (engine.join(&mut groups, NodeId(node), &job).unwrap(), NodeId(node)));
+    members.iter().for_each(|(member, node)| drop(engine.train_in(member, *node, &job).unwrap()));
+    assert_eq!(members.map(|(member, _)| had_company(&member)), [true, false, false, true]);
+}
+
+#[test]
 fn a_member_without_samples_fails_alone() {
     let engine = engine(&LearningPlan { batch: 2, ..plan(4) });
-    let (job, mut groups) = (job(engine.init(1), 0, 1, UpdateKind::Delta), Groups::default());
+    let (job, mut groups) = (job(engine.init(1), 0, 1, UpdateKind::Delta), Groups::new(1));
     let [server, worker] = [0, 1].map(|node| engine.join(&mut groups, NodeId(node), &job).unwrap());
     assert_eq!(
         bits(&engine.train_in(&worker, NodeId(1), &job).unwrap()),
@@ -81,7 +91,7 @@ fn only_single_small_steps_through_fully_connected_layers_join() {
     let joins = |plan: LearningPlan, steps| {
         let engine = engine(&plan);
         engine
-            .join(&mut Groups::default(), NodeId(1), &job(engine.init(1), 0, steps, UpdateKind::Delta))
+            .join(&mut Groups::new(1), NodeId(1), &job(engine.init(1), 0, steps, UpdateKind::Delta))
             .is_some()
     };
     let small = LearningPlan { batch: 4, ..plan(4) };

@@ -50,11 +50,9 @@ impl<R: Runner> Conductor<'_, R> {
         match self.heap.ahead(2) {
             Some(Some(Pending::Deliver { from, to, .. })) => self.core.runner.prefetch_for(*to, *from),
             Some(Some(Pending::JobDone { node, .. })) => {
-                self.core
-                    .node(*node)
-                    .parent
-                    .into_iter()
-                    .for_each(|to| self.network.expect(*node, to, Wanted::Value));
+                if let Some(parent) = self.core.node(*node).parent {
+                    self.network.expect(*node, parent, Wanted::Value);
+                }
             }
             _ => {}
         }

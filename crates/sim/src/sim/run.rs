@@ -239,8 +239,8 @@ impl<'a, R: Runner> Conductor<'a, R> {
             network: ModelledNetwork::new(plan),
             compute: Compute::new(plan, learner.as_ref(), &tools.codecs),
             heap: Heap::with_capacity(plan.nodes.len() + 1),
+            groups: Groups::new(pool.threads()),
             pool,
-            groups: Groups::default(),
             probe: Probe::new(plan, &registry.metrics, tools.clone()).of_all(),
             core: Core::new(
                 plan,
