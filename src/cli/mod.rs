@@ -61,7 +61,8 @@ pub struct Cli {
     kernels: Option<String>,
 }
 
-// The arguments of a subcommand are built only if it is the one asked for.
+// The arguments of a subcommand are built only if it is the one asked for. Their types have plain comments: a doc comment would
+// replace the description here.
 #[derive(Debug, Subcommand)]
 #[command(defer = true)]
 enum Command {
@@ -124,7 +125,7 @@ impl Command {
     }
 }
 
-/// Which scenario, and what is changed in it.
+// Which scenario, and what is changed in it.
 #[derive(Clone, Debug, Default, Args)]
 struct ScenarioArgs {
     /// Set all seeds (data, init, interleaving)
@@ -307,4 +308,26 @@ fn exit_code(error: &anyhow::Error) -> u8 {
             )
         );
     if user { hcddl_core::error::EXIT_USER } else { hcddl_core::error::EXIT_FAILED }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+
+    /// Arguments are added late, and clap then takes a doc comment on their type for the description of the subcommand.
+    #[test]
+    fn the_help_of_a_subcommand_begins_with_its_own_description() {
+        let descriptions = |cli: &clap::Command| -> Vec<_> {
+            let own = cli.get_subcommands().filter(|command| command.get_name() != "help");
+            own.map(|command| {
+                format!("{}: {:?}", command.get_name(), command.get_about().map(ToString::to_string))
+            })
+            .collect()
+        };
+        let mut cli = Cli::command();
+        let listed = descriptions(&cli);
+        cli.build();
+        assert_eq!(descriptions(&cli), listed);
+    }
 }

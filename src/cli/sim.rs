@@ -64,7 +64,7 @@ fn checkpoint_interval(nodes: usize) -> Span {
 /// and after a power cut it is made again to the bit.
 const WORTH_SYNCING_S: f64 = 1.0;
 
-/// How the simulator runs; nothing here changes a result in virtual time.
+// How the simulator runs; nothing here changes a result in virtual time.
 #[derive(Debug, Args)]
 pub struct HowArgs {
     /// Threads that compute gradients; 0 for all cores

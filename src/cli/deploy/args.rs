@@ -9,7 +9,7 @@ use hcddl_deploy::deploy::join::{Desk, Joined, Token};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Which scenario on which hosts.
+// Which scenario on which hosts.
 #[derive(Clone, Debug, Args)]
 pub struct TargetArgs {
     /// The scenario file
@@ -58,7 +58,7 @@ pub struct TargetArgs {
     pub json: bool,
 }
 
-/// How hosts are talked to.
+// How hosts are talked to.
 #[derive(Clone, Debug, Args)]
 pub struct ReachArgs {
     /// Hosts to talk to at a time
@@ -163,7 +163,7 @@ impl TargetArgs {
     }
 }
 
-/// A run that was started before.
+// A run that was started before.
 #[derive(Clone, Debug, Args)]
 pub struct KnownArgs {
     /// Its local directory, or its name below runs/
