@@ -122,7 +122,7 @@ fn part(rows: &Range<usize>, width: usize) -> Range<usize> {
 }
 
 impl Joint {
-    /// The way forward and back of these batches, whose samples are no sequences.
+    /// The way forward and back of these batches, whose samples are not sequences.
     pub fn new(isa: Isa, (layers, loss): (&[Linear], Loss), params: &[f32], batches: &[Batch]) -> Self {
         let pass = pass(isa, batches.iter().map(|batch| batch.samples).sum());
         let mut inputs = vec![batches.iter().map(|batch| &batch.x[..]).collect::<Vec<_>>().concat()];

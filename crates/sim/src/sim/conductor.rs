@@ -82,7 +82,7 @@ enum Next {
     SharedJob(FlowId),
 }
 
-/// What is left of an event where a node has to be waited for. Whatever comes before that is no future, since each of these would copy the
+/// What is left of an event where a node has to be waited for. What comes before that is not `async`, since each future would copy the
 /// event once more.
 enum Rest {
     Nothing,
