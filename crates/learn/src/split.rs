@@ -2,6 +2,7 @@
 //! out for testing. These options belong to every data set and every partitioner; their rows never see them.
 
 use super::augment::Pipeline;
+use super::data::look::counts;
 use super::data::{Average, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set};
 use super::model::{DataShape, Input, Output};
 use super::partition::{PartitionOptions, Partitioner};
@@ -120,6 +121,10 @@ pub(crate) fn taken<T: ?Sized + Pluggable, C: DeserializeOwned>(
 ) -> Result<(T::Build, Choice, C), OptionError> {
     let (row, mut own) = tables.of::<T>().resolve(choice)?;
     let mut all = Choice::default();
+    if own.options.is_empty() {
+        // Names come from schemas, which take long to make.
+        return Ok((row.build, own, all.options()?));
+    }
     let rows_own = option_names(row.options);
     for name in common::<T>() {
         // Where the row has such an option, too, a text is a file and its own matter: `validation: dev.conllu`.
@@ -136,8 +141,11 @@ fn one_sided(data: &DataSet) -> Option<String> {
     if matches!(data.train.features(), Features::Tokens(_)) {
         return None;
     }
-    let classes =
-        |samples: &Samples| -> Option<BTreeSet<u16>> { Some(samples.classes()?.iter().copied().collect()) };
+    let classes = |samples: &Samples| -> Option<BTreeSet<usize>> {
+        let labels = samples.classes()?;
+        let counts = counts(labels, labels.iter().copied().max().map_or(0, |last| usize::from(last) + 1));
+        Some((0..counts.len()).filter(|class| counts[*class] > 0).collect())
+    };
     let (train, test) = (classes(&data.train)?, classes(&data.test)?);
     let unknown = test.difference(&train).count();
     let why = "are the samples sorted by class, and the last ones kept for testing?";

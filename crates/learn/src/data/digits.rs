@@ -27,14 +27,15 @@ pub fn row() -> Row<BuildData> {
 fn load(options: &ImageOptions) -> Result<DataSet, OptionError> {
     let (pixels, labels) = BYTES.split_at(COUNT * PIXELS);
     let order = shuffled(COUNT, SPLIT_SEED, "digits");
-    let image = |i: &u32| &pixels[*i as usize * PIXELS..(*i as usize + 1) * PIXELS];
-    let images = |part: &[u32]| part.iter().map(image).collect::<Vec<_>>().concat();
-    let scale = options.normalise.scale(16.0, 1, PIXELS, &images(&order[..TRAIN]))?;
     let take = |part: &[u32]| {
-        let labels = part.iter().map(|i| u16::from(labels[*i as usize])).collect();
-        Samples::from_bytes(images(part), labels, PIXELS, scale.clone())
+        let mut images = Vec::with_capacity(part.len() * PIXELS);
+        part.iter().for_each(|i| images.extend_from_slice(&pixels[*i as usize * PIXELS..][..PIXELS]));
+        (images, part.iter().map(|i| u16::from(labels[*i as usize])).collect())
     };
-    Ok(DataSet::new(DataShape::images(1, 8, 8, 10), take(&order[..TRAIN]), take(&order[TRAIN..])))
+    let (train, test) = (take(&order[..TRAIN]), take(&order[TRAIN..]));
+    let scale = options.normalise.scale(16.0, 1, PIXELS, &train.0)?;
+    let samples = |(images, labels)| Samples::from_bytes(images, labels, PIXELS, scale.clone());
+    Ok(DataSet::new(DataShape::images(1, 8, 8, 10), samples(train), samples(test)))
 }
 
 #[cfg(test)]

@@ -108,13 +108,16 @@ impl DataSet {
         if self.shape.sequence {
             return 0;
         }
-        let known: BTreeSet<u64> =
-            dealt.iter().copied().flatten().map(|i| mark(&self.train, *i as usize)).collect();
-        (0..self.test.len()).filter(|i| known.contains(&mark(&self.test, *i))).count()
+        let mut tested: Vec<u64> = (0..self.test.len()).map(|i| mark(&self.test, i)).collect();
+        tested.sort_unstable();
+        let trained = dealt.iter().copied().flatten().map(|i| mark(&self.train, *i as usize));
+        let known: BTreeSet<u64> = trained.filter(|mark| tested.binary_search(mark).is_ok()).collect();
+        tested.iter().filter(|mark| known.contains(mark)).count()
     }
 }
 
 /// A hash of the values of a sample.
+#[inline]
 fn mark(samples: &Samples, index: usize) -> u64 {
     let range = samples.place(index);
     match samples.features() {
@@ -139,7 +142,7 @@ fn range(values: impl Iterator<Item = f32>) -> String {
 }
 
 /// Samples of each class.
-fn counts(labels: &[u16], classes: usize) -> Vec<usize> {
+pub(crate) fn counts(labels: &[u16], classes: usize) -> Vec<usize> {
     let mut counts = vec![0; classes];
     for label in labels {
         if let Some(count) = counts.get_mut(usize::from(*label)) {
@@ -230,6 +233,8 @@ mod tests {
         );
         let twice = doubt(set(&[1.0, 2.0, 3.0], &[0, 1, 2], &[3.0, 9.0], features));
         assert!(twice.contains("1 of 2 test samples are training samples too"), "{twice}");
+        let copies = doubt(set(&[3.0, 2.0, 3.0], &[0, 1, 2], &[9.0, 3.0, 8.0, 3.0], features));
+        assert!(copies.contains("2 of 4 test samples"), "{copies}");
         let held_out = set(&[1.0, 2.0, 3.0], &[0, 1, 2], &[2.0], features);
         assert_eq!(doubt(held_out), "");
         let image = DataShape::images(1, 2, 1, 2);

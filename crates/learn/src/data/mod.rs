@@ -10,7 +10,7 @@ mod folders;
 mod idx;
 mod leaf;
 pub mod lidar;
-mod look;
+pub(crate) mod look;
 mod normalise;
 mod npz;
 mod overview;
