@@ -2,7 +2,7 @@
 //!
 //! Measures this machine as `hcddl profile --device` does, and meanwhile a step of plain SGD of each model of the table on one thread
 //! with batches of 1, 8, 32 and 128, and prints what the table predicts. Options, after `--`: `--models a,b` (only these),
-//! `--seconds 0.05` (for each step, in each of eight passes). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
+//! `--seconds 0.05` (for each step, in each of four passes). On a machine that is busy, run it alone on a core: `chrt -f 10 taskset -c 1 ...`.
 
 use hcddl::learn::calibrate::{self, check};
 use hcddl::learn::kernels::Isa;

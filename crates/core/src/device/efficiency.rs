@@ -4,6 +4,7 @@
 use crate::domain::math;
 use crate::domain::operation::{Kind, Operation, Operations};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Efficiencies of one kind of kernel over a grid of sizes.
@@ -13,7 +14,7 @@ pub struct Grid {
     /// Sizes that were measured, ascending, of each of the first sides; further sides count in proportion.
     pub axes: Vec<Vec<u32>>,
     /// Floating-point operations per second over those of the device, the last axis running fastest.
-    pub efficiency: Vec<f64>,
+    pub efficiency: Cow<'static, [f64]>,
 }
 
 /// A table of efficiencies, and of what memory gives by how much of it is used.

@@ -2,6 +2,7 @@
 
 pub mod efficiency;
 mod profiles;
+mod shipped;
 mod slow;
 pub mod slowdown;
 mod thermal;

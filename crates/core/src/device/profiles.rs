@@ -26,14 +26,14 @@
 //! scaled by clock), joules per byte; idle power of the Pi 5 and the PC, both powers of the mini PC; memory of the mini PC
 //! and the PC.
 
-use super::{Efficiency, Profile, SlowPhase, Thermal};
+use super::{Efficiency, Profile, SlowPhase, Thermal, shipped};
 use crate::domain::units::{Duration, Rate};
 use crate::domain::{Build, Choice, Name, OptionError, Pick, Pluggable, Row, Table, Tables, options};
 use crate::net::Distribution;
 use crate::net::profile::LinkProfile;
 use serde::Deserialize;
 use serde_json::Value;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// Makes a device from its options.
 pub type BuildDevice = Build<Profile>;
@@ -260,17 +260,6 @@ struct Warm {
     hard_clock: Option<f64>,
 }
 
-/// The table of the program, measured on a PC. Its `gather` is of another one, and its `unfold_strips` are its `unfold`.
-fn shipped() -> Arc<Efficiency> {
-    static TABLE: OnceLock<Arc<Efficiency>> = OnceLock::new();
-    let read = || {
-        let table: Efficiency =
-            serde_json::from_str(include_str!("efficiency.json")).expect("the table of the program is one");
-        Arc::new(table)
-    };
-    Arc::clone(TABLE.get_or_init(read))
-}
-
 /// Every device.
 #[must_use]
 pub fn table() -> Table<BuildDevice> {
@@ -356,7 +345,7 @@ fn efficiency(written: Option<Value>, gflops: f64) -> Result<Option<Arc<Efficien
     let allowed = "a share from above 0 to 1, a file that `hcddl profile --device` wrote, or what is in it";
     let refuse = |what: String| Err(OptionError::new("efficiency", what, allowed));
     let table = match written {
-        None => return Ok(gflops.is_finite().then(shipped)),
+        None => return Ok(gflops.is_finite().then(shipped::table)),
         Some(Value::Object(map)) => serde_json::from_value::<Efficiency>(Value::Object(map)),
         Some(other) => return refuse(format!("expected a share or a table, found `{other}`")),
     };

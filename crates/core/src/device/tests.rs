@@ -42,7 +42,7 @@ fn a_job_takes_the_larger_of_its_arithmetic_and_its_memory() {
 /// Products of a table of two points of n, 0.1 and 0.4 of 10 Gflop/s; sets beyond 1 MB come from memory, which copies 1 GB
 /// a second.
 fn small_table() -> Efficiency {
-    let grid = |efficiency: Vec<f64>, axes| Grid { axes, efficiency };
+    let grid = |efficiency: Vec<f64>, axes| Grid { axes, efficiency: efficiency.into() };
     let mut kinds: std::collections::BTreeMap<Kind, Grid> =
         Kind::ALL.into_iter().map(|kind| (kind, grid(vec![0.5], vec![vec![1]]))).collect();
     kinds.insert(Kind::Product, grid(vec![0.1, 0.4, 0.1, 0.4], vec![vec![1, 4], vec![16, 64]]));

@@ -21,6 +21,12 @@ pub enum Kind {
     ProductStrips,
     /// [`Kind::ProductDot`] with such rows.
     ProductDotStrips,
+    /// Product whose terms are listed, of convolutions that do not unfold their images: m, n, terms.
+    ProductIndirect,
+    /// The same with 32 columns, where the terms of a row of A lie whole planes apart: m, pixels of a plane, terms.
+    ProductPlanes,
+    /// Terms of such a product listed: terms, pixels of a window that lie inside of the image.
+    ListTerms,
     /// Columns of an image for a convolution: values of a run in memory, runs.
     Unfold,
     /// The same where windows are more than a pixel apart.
@@ -33,8 +39,16 @@ pub enum Kind {
     FoldStrided,
     /// Transposition: rows, columns.
     Transpose,
-    /// One weight of each window of 3 x 3, copied: values that are copied.
-    Gather,
+    /// Weights of a convolution packed with filters side by side: channels, filters, pixels of a window.
+    PackFilters,
+    /// The same with channels side by side.
+    PackChannels,
+    /// As [`Kind::PackFilters`] where images have one pixel, so that one weight of each window is packed.
+    GatherFilters,
+    /// The same with channels side by side.
+    GatherChannels,
+    /// Gradients of weights cleared, and in the end brought into the order of the weights: as [`Kind::PackFilters`].
+    UnpackWeights,
     /// Values set to one value: values.
     Fill,
     /// Values copied: values of a run, runs.
@@ -118,20 +132,27 @@ const TRANSCENDENTAL: f64 = 20.0;
 
 impl Kind {
     /// Every kind, in order.
-    pub const ALL: [Self; 51] = [
+    pub const ALL: [Self; 58] = [
         Self::Product,
         Self::ProductLeft,
         Self::ProductRight,
         Self::ProductDot,
         Self::ProductStrips,
         Self::ProductDotStrips,
+        Self::ProductIndirect,
+        Self::ProductPlanes,
+        Self::ListTerms,
         Self::Unfold,
         Self::UnfoldStrided,
         Self::UnfoldStrips,
         Self::Fold,
         Self::FoldStrided,
         Self::Transpose,
-        Self::Gather,
+        Self::PackFilters,
+        Self::PackChannels,
+        Self::GatherFilters,
+        Self::GatherChannels,
+        Self::UnpackWeights,
         Self::Fill,
         Self::Copy,
         Self::Add,
@@ -184,6 +205,8 @@ impl Kind {
                 | Self::ProductDot
                 | Self::ProductStrips
                 | Self::ProductDotStrips
+                | Self::ProductIndirect
+                | Self::ProductPlanes
         )
     }
 
@@ -194,9 +217,10 @@ impl Kind {
         let values = size.iter().map(|side| f64::from(*side)).product::<f64>();
         values
             * match self {
-                Self::Product | Self::ProductLeft | Self::ProductRight | Self::ProductStrips => 2.0,
-                Self::ProductDot | Self::ProductDotStrips => 2.0,
+                Self::ProductPlanes => 2.0 * 32.0 / f64::from(size[1]),
+                _ if self.is_product() => 2.0,
                 Self::Add | Self::ReluBackward | Self::Sgd => 2.0,
+                Self::ListTerms => 1.0 / f64::from(size[1]),
                 Self::Momentum => 4.0,
                 Self::Tanh | Self::Sigmoid | Self::Sine | Self::SineBackward => TRANSCENDENTAL,
                 Self::BatchNorm | Self::GroupNorm | Self::LayerNorm => 7.0,
@@ -224,10 +248,8 @@ impl Kind {
     pub fn measured_set(self, size: [u32; 3]) -> f64 {
         let [a, b, c] = size.map(f64::from);
         match self {
-            Self::Product | Self::ProductLeft | Self::ProductRight | Self::ProductStrips => {
-                4.0 * (a * c + c * b + a * b)
-            }
-            Self::ProductDot | Self::ProductDotStrips => 4.0 * (a * c + c * b + a * b),
+            Self::ProductPlanes => 4.0 * (a * b + 32.0) * c,
+            _ if self.is_product() => 4.0 * (a * c + c * b + a * b),
             Self::BatchNorm | Self::BatchNormBackward => 8.0 * a * b * 16.0,
             Self::GroupNorm | Self::GroupNormBackward => 8.0 * a * b * c.min(512.0),
             Self::Pool | Self::PoolBackward | Self::MeanPool | Self::MeanPoolBackward => {
@@ -235,7 +257,8 @@ impl Kind {
             }
             Self::Depthwise | Self::DepthwiseBackward => 8.0 * 16.0 * a * a * b.min(512.0),
             Self::LstmGates | Self::LstmGatesBackward | Self::GruGates | Self::GruGatesBackward => 32.0 * a,
-            Self::Gather => 36.0 * a,
+            Self::PackFilters | Self::PackChannels | Self::UnpackWeights => 4.0 * a * b * c,
+            Self::GatherFilters | Self::GatherChannels => 4.0 * a * b * c,
             _ => 8.0 * a * b,
         }
     }

@@ -1,5 +1,7 @@
 //! A call of each kind of kernel at a size, with its memory at hand.
 
+use super::direct;
+use super::values::{Call, Values, values, zeros};
 use crate::batch::Targets;
 use crate::layer::{
     self, Activation, AvgPool2d, Backward, BatchNorm, Chain, Conv2d, Embedding, Forward, GroupNorm, Layer,
@@ -7,53 +9,13 @@ use crate::layer::{
 };
 use crate::loss::Loss;
 use crate::optimizer::{self, LocalOptimizer, Step};
-use hcddl_core::domain::Stream;
 use hcddl_core::domain::operation::Kind;
 use hcddl_kernels::dropout::drop_out;
 use hcddl_kernels::fold::fold;
 use hcddl_kernels::unfold::{Strips, unfold, unfold_strips};
 use hcddl_kernels::{Isa, View, Window, elementwise, gates, gemm, gemm_dot, transpose};
 use std::hint::black_box;
-use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, LazyLock};
-
-type Call = Box<dyn FnMut()>;
-
-/// Memory as layers have it: from the start of a line of the cache. Whether loads touch two lines must not be a matter of chance here.
-struct Values {
-    all: Vec<f32>,
-    start: usize,
-    len: usize,
-}
-
-impl Deref for Values {
-    type Target = [f32];
-    fn deref(&self) -> &[f32] {
-        &self.all[self.start..self.start + self.len]
-    }
-}
-
-impl DerefMut for Values {
-    fn deref_mut(&mut self) -> &mut [f32] {
-        &mut self.all[self.start..self.start + self.len]
-    }
-}
-
-/// Values around 0, so that no branch is always taken.
-fn values(len: usize) -> Values {
-    static SOME: LazyLock<Vec<f32>> = LazyLock::new(|| {
-        let mut stream = Stream::new(1, "calibrate", 0, 0);
-        (0..65_537).map(|_| stream.uniform() as f32 - 0.5).collect()
-    });
-    let mut values = zeros(len);
-    values.chunks_mut(SOME.len()).for_each(|part| part.copy_from_slice(&SOME[..part.len()]));
-    values
-}
-
-fn zeros(len: usize) -> Values {
-    let all = vec![0f32; len + 32];
-    Values { start: (16 - all.as_ptr().addr() / 4 % 16) % 16, all, len }
-}
+use std::sync::Arc;
 
 /// The call of a kind at a size.
 pub(super) fn of(isa: Isa, kind: Kind, size: [usize; 3]) -> Call {
@@ -63,7 +25,11 @@ pub(super) fn of(isa: Isa, kind: Kind, size: [usize; 3]) -> Call {
         Kind::ProductStrips | Kind::ProductDotStrips => strips(isa, kind, size),
         Kind::Unfold | Kind::UnfoldStrided | Kind::Fold | Kind::FoldStrided => columns(isa, kind, a, b),
         Kind::UnfoldStrips => plain_strips(isa, a, b),
-        Kind::Gather => gather(a),
+        Kind::ProductIndirect => direct::product(isa, size),
+        Kind::ProductPlanes => direct::planes(isa, size),
+        Kind::ListTerms => direct::terms(a, b),
+        Kind::PackFilters | Kind::PackChannels | Kind::UnpackWeights => direct::weights(isa, kind, size, 2),
+        Kind::GatherFilters | Kind::GatherChannels => direct::weights(isa, kind, size, 1),
         Kind::Transpose | Kind::Copy | Kind::FillRows | Kind::SumRows => rows(isa, kind, a, b),
         Kind::BatchNorm => forward(isa, batch_norm(size), b),
         Kind::BatchNormBackward => backward(isa, batch_norm(size), b),
@@ -151,18 +117,6 @@ fn plain_strips(isa: Isa, run: usize, runs: usize) -> Call {
     let strips = Strips::new(window);
     let (image, mut to) = (values(channels * height * window.width), zeros(channels * strips.channel_len()));
     Box::new(move || unfold_strips(isa, strips, black_box(&image), black_box(&mut to)))
-}
-
-/// As weights are packed for images of one pixel: 32 filters side by side.
-fn gather(len: usize) -> Call {
-    const LANES: usize = 32;
-    let (weights, mut packed) = (values(9 * len), zeros(9 * 64 * LANES));
-    Box::new(move || {
-        for (filter, weights) in black_box(&weights[..]).chunks(9 * 64).enumerate() {
-            let packed = black_box(&mut packed[filter % LANES..]);
-            (4..weights.len()).step_by(9).for_each(|weight| packed[weight * LANES] = weights[weight]);
-        }
-    })
 }
 
 fn rows(isa: Isa, kind: Kind, a: usize, b: usize) -> Call {

@@ -1,6 +1,6 @@
 //! Steps of models, measured and predicted: what a table of efficiencies is worth.
 
-use super::timer;
+use super::timer::Timer;
 use crate::batch::{Batch, Targets};
 use crate::model::{self, DataShape, Input, Network, Output, Workspace};
 use crate::optimizer::{self, Step};
@@ -72,9 +72,9 @@ impl<'a> Steps<'a> {
     }
 
     /// A pass over all of them.
-    pub fn improve(&mut self) {
+    pub(super) fn improve(&mut self, timer: &mut Timer) {
         for (case, batch, seconds) in &mut self.all {
-            *seconds = seconds.min(case.measured(*batch, self.time));
+            *seconds = seconds.min(case.measured(*batch, timer, self.time));
         }
     }
 }
@@ -104,7 +104,7 @@ impl Case {
     }
 
     /// Seconds of such a step on one thread of this machine, the fastest within so much time.
-    fn measured(&self, samples: usize, time: Duration) -> f64 {
+    fn measured(&self, samples: usize, timer: &mut Timer, time: Duration) -> f64 {
         let batch = &self.batch(samples);
         let rule = optimizer::sgd(0.1);
         let (mut work, mut params) = (Workspace::default(), self.network.init(1));
@@ -117,7 +117,7 @@ impl Case {
             let (isa, x, gradient, start) = (work.isa, &mut params[..], &gradient[..], &start[..]);
             rule.step(Step { isa, lr: 1e-4, number: key, proximal: 0.0, x, gradient, start, moments });
         };
-        timer::seconds(step, time)
+        timer.seconds(step, time)
     }
 
     fn batch(&self, samples: usize) -> Batch {

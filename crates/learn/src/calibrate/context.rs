@@ -32,6 +32,17 @@ fn networks() -> Vec<(DataShape, usize, Value, Vec<usize>)> {
     let five = |filters: usize| json!({"name": "conv2d", "filters": filters, "kernel": 5});
     vec![
         (images(1, 6), 1, json!([classes]), vec![2, 48]),
+        (images(2, 24), 1, json!([classes]), vec![1, 4, 96]),
+        (
+            images(16, 6),
+            1,
+            head(
+                [(128, 1), (224, 2), (288, 1), (288, 1)]
+                    .map(|layer| vec![conv(layer.0, layer.1), json!("relu")])
+                    .into(),
+            ),
+            vec![1, 12, 64],
+        ),
         (
             images(1, 20),
             1,

@@ -1,12 +1,16 @@
 //! Sizes at which each kind of kernel is measured.
 
 use hcddl_core::domain::operation::Kind;
+use hcddl_kernels::gemm::K_BLOCK;
 
-/// Lengths of vectors.
-const VALUES: &[u32] =
-    &[1, 8, 16, 32, 64, 128, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304];
+/// Lengths of vectors: close together where they leave a cache.
+const VALUES: &[u32] = &[
+    1, 8, 16, 32, 64, 128, 256, 1024, 4096, 6144, 8192, 16_384, 32_768, 65_536, 98_304, 131_072, 196_608,
+    262_144, 524_288, 1_048_576, 2_097_152, 4_194_304, 8_388_608,
+];
 const M: &[u32] = &[1, 2, 4, 8, 12, 16, 32, 64, 128, 256, 1024];
-const N: &[u32] = &[1, 10, 16, 32, 64, 128, 256, 1024];
+/// One column is computed as a row, and 48 are a panel and a half.
+const N: &[u32] = &[1, 2, 10, 16, 32, 48, 64, 128, 256, 1024, 1040];
 /// Rows of 256 values and of multiples of that are where caches collide, so that others next to them are measured as well.
 const K: &[u32] = &[1, 4, 8, 16, 32, 64, 120, 128, 136, 248, 256, 264, 504, 512, 520, 1016, 1024, 1032, 4096];
 /// The same for a product whose left matrix is transposed: its rows are as long as the product is high.
@@ -15,6 +19,9 @@ const M_LEFT: &[u32] =
 const K_LEFT: &[u32] = &[1, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 4096];
 /// Of transpositions, which go in blocks of eight: windows have 9 and 25 weights.
 const SIDES: &[u32] = &[1, 2, 4, 8, 9, 16, 25, 32, 64, 128, 512, 4096];
+/// Of convolutions' weights; powers of two are where caches collide.
+const CHANNELS: &[u32] = &[16, 32, 64, 96, 128, 192, 256, 384, 512];
+const FILTERS: &[u32] = &[32, 64, 128, 256, 384, 512];
 const RUNS: &[u32] = &[1, 4, 32, 256, 2048, 16_384];
 
 /// The measured sizes of each of the first sides of a kind.
@@ -39,7 +46,15 @@ pub(super) fn axes(kind: Kind) -> Vec<&'static [u32]> {
             vec![&[1, 4, 8, 9, 12, 16, 17, 24, 25, 32, 33, 64, 512], &[24, 192, 1536, 12_288]]
         }
         Kind::Transpose => vec![SIDES, SIDES],
-        Kind::Gather => vec![&[64, 1024, 16_384, 65_536, 262_144, 1_048_576]],
+        Kind::ProductIndirect => {
+            vec![&[1, 2, 4, 8, 16, 64, 256], &[16, 32, 64, 128, 256, 512], &[4, 16, 64, 128, 256, 512]]
+        }
+        Kind::ProductPlanes => {
+            vec![&[1, 2, 4, 8, 16, 64], &[1, 4, 9, 16, 49], &[16, 64, 128, 192, 256, 384, 512]]
+        }
+        Kind::ListTerms => vec![&[K_BLOCK as u32], &[1, 4, 9, 25]],
+        Kind::PackFilters | Kind::PackChannels | Kind::UnpackWeights => vec![CHANNELS, FILTERS, &[9, 25]],
+        Kind::GatherFilters | Kind::GatherChannels => vec![CHANNELS, FILTERS, &[9]],
         Kind::Copy => vec![&[1, 4, 16, 64, 256, 1024, 4096, 65_536, 1_048_576, 4_194_304], &[1, 8, 64, 512]],
         Kind::FillRows | Kind::SumRows | Kind::LayerNorm | Kind::LayerNormBackward => {
             vec![&[1, 4, 10, 16, 32, 64, 128, 256, 1024, 4096], &[1, 4, 8, 32, 128, 1024, 4096]]

@@ -1,13 +1,15 @@
 //! Efficiencies of our kernels on this machine, measured: the table that devices' times are predicted from.
 //!
 //! Each kind of kernel is called over a grid of sizes with its data at hand, for a fraction of a millisecond in each of several passes; all
-//! of them take about two minutes on a PC. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
+//! of them take about two minutes on a PC, and up to twice as long where others keep disturbing it. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
 
 mod calls;
 pub mod check;
 mod context;
+mod direct;
 mod grids;
 mod timer;
+mod values;
 
 use hcddl_core::device::Efficiency;
 pub use hcddl_core::device::efficiency::Grid;
@@ -16,6 +18,7 @@ use hcddl_kernels::Isa;
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
+use timer::Timer;
 
 /// What was found.
 #[derive(Clone, Debug)]
@@ -59,28 +62,30 @@ pub fn speedup(threads: usize) -> f64 {
 }
 
 /// Passes over everything, of which the fastest counts. A neighbour disturbs for seconds, so passes tell more than as many samples in a row.
-const PASSES: usize = 8;
+const PASSES: usize = 4;
 /// Time of a point in a pass, unless a call takes longer.
 const POINT: Duration = Duration::from_micros(300);
 /// Seconds of a call that is measured in every other pass only.
 const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
-const LARGEST: f64 = 7e8;
+const LARGEST: f64 = 3e8;
 
 /// Measures every kind of kernel, memory, and what whole steps add. The steps `checked` are measured in the same passes, so that they
 /// meet the machine as the table does; it learns nothing from them.
 pub fn measure(checked: &mut check::Steps<'_>) -> Found {
+    let _small_pages = small_pages();
     let mut rates: BTreeMap<Kind, Grid> = Kind::ALL.map(|kind| (kind, unmeasured(kind))).into();
     let mut reach: Vec<(f64, f64)> = (15..=28).map(|power| (f64::from(1 << power), 0.0)).collect();
     let networks = context::cases();
     let mut steps = context::steps(&networks);
+    let timer = &mut Timer::new();
     for pass in 0..PASSES {
         for (kind, grid) in &mut rates {
-            improve(*kind, grid, pass % 2 == 0);
+            improve(timer, *kind, grid, pass % 2 == 0);
         }
-        reach.iter_mut().for_each(|(bytes, rate)| *rate = rate.max(copied(*bytes as usize)));
-        steps.improve();
-        checked.improve();
+        reach.iter_mut().for_each(|(bytes, rate)| *rate = rate.max(copied(timer, *bytes as usize)));
+        steps.improve(timer);
+        checked.improve(timer);
     }
     let flops_per_second = peak(&rates[&Kind::Product].efficiency);
     let memory_bytes_per_second = reach.last().map_or(1.0, |last| last.1);
@@ -98,6 +103,12 @@ pub fn measure(checked: &mut check::Steps<'_>) -> Found {
     found
 }
 
+/// Takes the memory that the program's allocator has in small pages, and touches none of it. On those a set that nearly fills a cache is up to a
+/// quarter slower, as chance has placed them; without them all that is measured lies in the same kind of pages.
+fn small_pages() -> Vec<Vec<u8>> {
+    (0..100).map(|_| black_box(Vec::with_capacity(400 << 10))).collect()
+}
+
 /// Three digits.
 fn rounded(value: f64) -> f64 {
     format!("{value:.2e}").parse().expect("a number that was just written")
@@ -113,11 +124,12 @@ fn peak(rates: &[f64]) -> f64 {
 /// The grid of a kind, with rates of 0.
 fn unmeasured(kind: Kind) -> Grid {
     let axes: Vec<Vec<u32>> = grids::axes(kind).iter().map(|axis| axis.to_vec()).collect();
-    Grid { efficiency: vec![0.0; axes.iter().map(Vec::len).product()], axes }
+    Grid { efficiency: vec![0.0; axes.iter().map(Vec::len).product()].into(), axes }
 }
 
 /// A pass over the rates of a kind, in operations per second: keeps the higher ones.
-fn improve(kind: Kind, Grid { axes, efficiency: rates }: &mut Grid, with_long: bool) {
+fn improve(timer: &mut Timer, kind: Kind, Grid { axes, efficiency: rates }: &mut Grid, with_long: bool) {
+    let rates = rates.to_mut();
     for point in 0..rates.len() {
         let (mut size, mut rest, mut stride, mut before) = (grids::rest(kind), point, 1, None);
         for (side, axis) in axes.iter().enumerate().rev() {
@@ -135,17 +147,17 @@ fn improve(kind: Kind, Grid { axes, efficiency: rates }: &mut Grid, with_long: b
             _ if !with_long && flops / rates[point] > LONG => rates[point],
             _ => {
                 let call = calls::of(Isa::best(), kind, size.map(|side| side as usize));
-                rates[point].max(flops / timer::seconds(call, POINT))
+                rates[point].max(flops / timer.seconds(call, POINT))
             }
         };
     }
 }
 
 /// Bytes per second that are copied from one half of a set of so many bytes to the other again and again.
-fn copied(bytes: usize) -> f64 {
+fn copied(timer: &mut Timer, bytes: usize) -> f64 {
     let (x, mut y) = (vec![1f32; bytes / 8], vec![1f32; bytes / 8]);
     let call = || black_box(&mut y[..]).copy_from_slice(black_box(&x));
-    bytes as f64 / 2.0 / timer::seconds(call, Duration::from_millis(15))
+    bytes as f64 / 2.0 / timer.seconds(call, Duration::from_millis(15))
 }
 
 #[cfg(test)]
@@ -155,9 +167,25 @@ mod tests {
     #[test]
     fn a_slower_pass_changes_no_rate() {
         let mut grid = unmeasured(Kind::LstmGates);
-        grid.efficiency[1] = 1e15;
-        improve(Kind::LstmGates, &mut grid, true);
+        grid.efficiency.to_mut()[1] = 1e15;
+        improve(&mut Timer::new(), Kind::LstmGates, &mut grid, true);
         assert!(grid.efficiency[1] == 1e15 && grid.efficiency.iter().all(|rate| *rate > 0.0), "{grid:?}");
+    }
+
+    #[test]
+    fn every_kind_can_be_called_along_each_axis_of_its_grid() {
+        for kind in Kind::ALL {
+            let axes = grids::axes(kind);
+            let mut least = grids::rest(kind).map(|side| side as usize);
+            least.iter_mut().zip(&axes).for_each(|(side, axis)| *side = axis[0] as usize);
+            for (side, axis) in axes.iter().enumerate() {
+                for point in axis.iter().filter(|point| **point <= 4096) {
+                    let mut size = least;
+                    size[side] = *point as usize;
+                    calls::of(Isa::best(), kind, size)();
+                }
+            }
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Two-dimensional convolution (cross-correlation), as PyTorch's `Conv2d` with zero padding.
 
-mod direct;
+pub(crate) mod direct;
 mod operations;
 #[cfg(test)]
 mod tests;

@@ -23,7 +23,7 @@ pub(super) fn rows(operation: Operation) -> Operation {
     Operation { shared: operation.flops() >= GAINS, ..operation }
 }
 
-/// An activation in place: `times` calls over so many values; nothing of the identity.
+/// An activation in place: `times` calls over so many values, each just written; nothing of the identity.
 pub(super) fn activation(activation: Activation, values: usize, times: usize, all: &mut Vec<Operation>) {
     let kind = match activation {
         Activation::Identity => return,
@@ -31,8 +31,7 @@ pub(super) fn activation(activation: Activation, values: usize, times: usize, al
         Activation::Tanh => Kind::Tanh,
         Activation::Sigmoid => Kind::Sigmoid,
     };
-    let operation = Operation::new(kind, [values], times);
-    all.push(rows(if times > 1 { operation.near(2 * values * times) } else { operation }));
+    all.push(rows(Operation::new(kind, [values], times)));
 }
 
 /// Its backward pass over all values at once, which reads outputs of the forward pass.

@@ -3,7 +3,7 @@
 mod activation;
 mod batch_norm;
 mod chain;
-mod conv2d;
+pub(crate) mod conv2d;
 pub mod costed;
 mod count;
 mod depthwise;

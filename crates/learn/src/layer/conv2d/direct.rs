@@ -7,13 +7,14 @@
 use super::{Conv2d, Filters, LARGE};
 use crate::layer::Layer;
 use crate::layer::share::cut;
+use hcddl_kernels::cache::prefetch;
 use hcddl_kernels::gemm::{K_BLOCK, Term, gemm_indirect};
 use hcddl_kernels::{Isa, elementwise, transpose, transpose_strided};
 
 /// Lanes of a vector.
 const LANES: usize = 16;
 /// Filters or channels whose weights are packed at a time.
-pub(super) const PANEL: usize = 32;
+pub(crate) const PANEL: usize = 32;
 /// Samples that go through them at a time.
 pub(super) const SAMPLES: usize = 64;
 /// Output pixels of an image of which much is padding.
@@ -22,6 +23,13 @@ const PIXELS: usize = 49;
 const ENOUGH: usize = 4;
 /// Output pixels of all samples that pay for transposing the weights.
 const WORTH: usize = 32;
+/// Filters by which packing looks ahead.
+const AHEAD: usize = 3;
+
+/// Prefetches a run of weights, if there is one. Packing reads runs that are too short and too far apart for the processor to foresee them.
+fn ask_for(weights: &[f32], start: usize, len: usize) {
+    weights.get(start..start + len).into_iter().for_each(prefetch);
+}
 
 impl Conv2d {
     pub(super) fn taps(&self) -> usize {
@@ -83,7 +91,12 @@ impl Conv2d {
     }
 
     /// The terms of an output pixel among the block of weights from `first` on: a pixel of the image, a row of packed weights.
-    fn terms_of<'a>(&self, place: usize, first: usize, terms: &'a mut [Term; K_BLOCK]) -> &'a [Term] {
+    pub(crate) fn terms_of<'a>(
+        &self,
+        place: usize,
+        first: usize,
+        terms: &'a mut [Term; K_BLOCK],
+    ) -> &'a [Term] {
         let Self { height, width, kernel, stride, padding, .. } = *self;
         let (row, column) = (place / self.output_size().1, place % self.output_size().1);
         let (lines, run) = (self.window().pixels(row, height), self.window().pixels(column, width));
@@ -104,7 +117,7 @@ impl Conv2d {
     }
 
     /// The block of these filters' weights from `first` on, as `[weights, PANEL]`.
-    fn pack(&self, isa: Isa, filters: &[f32], first: usize, packed: &mut [f32]) {
+    pub(crate) fn pack_filters(&self, isa: Isa, filters: &[f32], first: usize, packed: &mut [f32]) {
         let (depth, taps) = (self.depth(), self.taps());
         let len = K_BLOCK.min(depth - first);
         let Some(tap) = self.only_tap() else {
@@ -117,7 +130,37 @@ impl Conv2d {
         };
         let used = ((tap + taps - first % taps) % taps..len).step_by(taps);
         for (lane, filter) in filters.chunks_exact(depth).enumerate() {
+            ask_for(filters, (lane + AHEAD) * depth + first, len);
             used.clone().for_each(|weight| packed[weight * PANEL + lane] = filter[first + weight]);
+        }
+    }
+
+    /// Values that are packed for each tap; one more filter keeps the taps in different sets of the cache.
+    pub(crate) fn tap_len(&self) -> usize {
+        (self.filters + 1) * PANEL
+    }
+
+    /// The weights of the channels from this one on, as `[taps, filters, PANEL]`.
+    pub(crate) fn pack_channels(&self, isa: Isa, weight: &[f32], channel: usize, packed: &mut [f32]) {
+        let (taps, tap_len, n) = (self.taps(), self.tap_len(), PANEL.min(self.channels - channel));
+        let only_tap = self.only_tap();
+        for filter in 0..self.filters {
+            let (from, to) =
+                (&weight[(filter * self.channels + channel) * taps..], &mut packed[filter * PANEL..]);
+            ask_for(from, AHEAD * self.depth(), n * taps);
+            match only_tap {
+                Some(tap) => (0..n).for_each(|lane| to[tap * tap_len + lane] = from[lane * taps + tap]),
+                None => transpose_strided(isa, (n, taps), (from, taps), (to, tap_len)),
+            }
+        }
+    }
+
+    /// Turns gradients `[filters, taps, channels]` into the order of the weights.
+    pub(crate) fn unpack(&self, isa: Isa, weight: &mut [f32], scratch: &mut [f32]) {
+        let depth = self.depth();
+        for filter in weight.chunks_exact_mut(depth) {
+            scratch[..depth].copy_from_slice(filter);
+            transpose(isa, self.taps(), self.channels, scratch, filter);
         }
     }
 
@@ -143,7 +186,7 @@ impl Conv2d {
                 let sums = &mut sums[..samples * pixels * n];
                 elementwise::fill_rows(isa, sums, bias.get(filter..filter + n).unwrap_or(&[0.0; LANES]));
                 for first in (0..depth).step_by(K_BLOCK) {
-                    self.pack(isa, &weight[filter * depth..][..n * depth], first, packed);
+                    self.pack_filters(isa, &weight[filter * depth..][..n * depth], first, packed);
                     for place in 0..pixels {
                         let (terms, to) = (self.terms_of(place, first, &mut terms), &mut sums[place * n..]);
                         gemm_indirect(isa, [samples, n], terms, (x, inputs), packed, (to, pixels * n));
@@ -166,20 +209,12 @@ impl Conv2d {
         scratch: &mut [f32],
     ) {
         let (taps, plane, inputs, outputs) = (self.taps(), self.plane(), self.input_len(), self.output_len());
-        // [taps, filters, channels]; one more filter keeps the taps in different sets of the cache.
-        let (tap_len, pixels) = ((self.filters + 1) * PANEL, self.pixels());
+        let (tap_len, pixels) = (self.tap_len(), self.pixels());
         let (packed, sums) = scratch.split_at_mut(taps * tap_len);
         let terms: [Term; K_BLOCK] = std::array::from_fn(|f| [(f * pixels) as u32, (f * PANEL) as u32]);
         for channel in (0..self.channels).step_by(PANEL) {
             let n = PANEL.min(self.channels - channel);
-            for filter in 0..self.filters {
-                let (from, to) =
-                    (&weight[(filter * self.channels + channel) * taps..], &mut packed[filter * PANEL..]);
-                match self.only_tap() {
-                    Some(tap) => (0..n).for_each(|lane| to[tap * tap_len + lane] = from[lane * taps + tap]),
-                    None => transpose_strided(isa, (n, taps), (from, taps), (to, tap_len)),
-                }
-            }
+            self.pack_channels(isa, weight, channel, packed);
             for (dy, dx) in dy.chunks(SAMPLES * outputs).zip(dx.chunks_mut(SAMPLES * inputs)) {
                 let samples = dy.len() / outputs;
                 // [samples, pixels, channels]
@@ -241,10 +276,7 @@ impl Conv2d {
                 *sum += elementwise::sum(isa, plane);
             }
         }
-        for filter in weight.chunks_exact_mut(depth) {
-            scratch[..depth].copy_from_slice(filter);
-            transpose(isa, self.taps(), channels, scratch, filter);
-        }
+        self.unpack(isa, weight, scratch);
     }
 
     /// Block after block, the terms of a tap's gradient: an output of samples side by side, the channels of the pixel seen.

@@ -91,41 +91,49 @@ impl Conv2d {
         all.extend(turned(self.input_len(), samples));
     }
 
-    /// What a step does without unfolding. Products of listed terms count as those of strips, whose rows are listed too.
+    /// What a step does without unfolding.
     fn count_direct(&self, rows: usize, first: bool, all: &mut Vec<Operation>) {
         let (channels, filters, depth, weights) = (self.channels, self.filters, self.depth(), self.weights());
         let inside: usize = (0..self.taps()).map(|tap| self.seen_by(tap).count()).sum();
-        // Each of the three products has as many multiply-adds, in chains of about k.
+        // Multiply-adds of the pixels inside, in chains of about k.
         let product = |m: usize, n: usize, k: usize| {
             let k = k.clamp(1, K_BLOCK);
             let times = ((rows * inside) as f64 * (channels * filters) as f64 / (m * n * k) as f64).round();
-            count::rows(count::product(Kind::ProductStrips, [m, n, k], times as usize))
+            count::rows(count::product(Kind::ProductIndirect, [m, n, k], times as usize))
         };
         let (values_in, values_out) = (rows * self.input_len(), rows * self.output_len());
+        let turned = |kind, times| Operation::new(kind, [channels, filters, self.taps()], times).far(weights);
         if self.is_direct(rows) {
             let (parts, blocks) = (rows.div_ceil(SAMPLES), depth.div_ceil(K_BLOCK));
-            let gathered =
-                |times| self.only_tap().map(|_| Operation::new(Kind::Gather, [channels * filters], times));
-            let packed = transposes(PANEL, depth.div_ceil(blocks), parts * blocks * filters.div_ceil(PANEL));
-            all.push(gathered(parts).unwrap_or(packed).far(weights));
+            let [by_filters, by_channels] = match self.only_tap() {
+                Some(_) => [Kind::GatherFilters, Kind::GatherChannels],
+                None => [Kind::PackFilters, Kind::PackChannels],
+            };
+            all.push(turned(by_filters, parts));
             let terms = channels * inside / self.pixels() / blocks;
+            let lists = parts * filters.div_ceil(PANEL) * blocks * self.pixels();
+            all.push(Operation::new(Kind::ListTerms, [terms, inside.div_ceil(self.pixels())], lists));
             all.push(product(rows.div_ceil(parts), PANEL, terms).near(values_in));
-            all.push(count::rows(transposes(self.pixels(), filters, rows)).near(values_out));
+            all.push(Operation::new(Kind::FillRows, [PANEL, rows * self.pixels()], filters.div_ceil(PANEL)));
+            all.push(
+                count::rows(transposes(self.pixels(), PANEL, rows * filters.div_ceil(PANEL)))
+                    .near(values_out),
+            );
             count::activation(self.activation, values_out, 1, all);
             if !first {
-                let packed = transposes(PANEL, self.taps(), filters * channels.div_ceil(PANEL));
-                all.push(gathered(1).unwrap_or(packed).far(weights));
-                all.push(product(rows.div_ceil(parts), PANEL, filters));
-                all.push(count::rows(transposes(self.plane(), channels, rows)).near(values_in));
+                all.push(turned(by_channels, 1));
+                let (size, panels) =
+                    ([rows.div_ceil(parts), self.pixels(), filters], channels.div_ceil(PANEL));
+                all.push(Operation::new(Kind::Fill, [rows * self.plane() * PANEL], panels));
+                all.push(count::rows(Operation::new(Kind::ProductPlanes, size, parts * panels * inside)));
+                all.push(count::rows(transposes(self.plane(), PANEL, rows * panels)).near(values_in));
             }
         }
         if self.has_direct_weights(rows) {
-            all.push(Operation::new(Kind::Fill, [depth], filters).far(weights));
+            let (samples, taps) = (self.together(rows), self.only_tap().map_or(self.taps(), |_| 1));
             all.push(transposes(channels, self.plane(), rows).far(values_in));
-            let taps = self.only_tap().map_or(self.taps(), |_| 1);
-            all.push(product(filters, channels, self.together(rows) * inside / taps).near(values_out));
-            all.push(Operation::new(Kind::Copy, [depth], filters));
-            all.push(count::rows(transposes(self.taps(), channels, filters)).near(weights));
+            all.push(product(filters, channels, samples * inside / taps).near(values_out));
+            all.push(count::rows(turned(Kind::UnpackWeights, 1)));
         }
     }
 

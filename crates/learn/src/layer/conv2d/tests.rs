@@ -1,6 +1,7 @@
 use super::*;
 use crate::layer::harness::{self, Outcome};
 use hcddl_core::domain::Stream;
+use hcddl_core::domain::operation::Kind;
 
 /// Both passes by unfolding, which the golden tests hold against PyTorch.
 fn unfolded(conv: &Conv2d, pass: Pass, params: &[f32], x: &[f32], dy: &[f32]) -> Outcome {
@@ -42,4 +43,20 @@ fn direct_convolutions_have_the_bits_of_unfolded_ones() {
         weights += usize::from(conv.has_direct_weights(batch));
     }
     assert!(images > 30 && weights > 30, "only {images} and {weights} cases were direct");
+}
+
+/// Windows of 3 x 3 on 2 x 2 pixels: each of the four sees all four.
+#[test]
+fn a_direct_convolution_counts_three_products_without_padding_and_each_pass_over_its_weights() {
+    let conv = Conv2d { padding: 1, ..Conv2d::new((192, 2, 2), 384, 3) };
+    let mut all = Vec::new();
+    conv.count(128, false, &mut all);
+    let flops = |kind| all.iter().filter(|op| op.kind == kind).map(Operation::flops).sum::<f64>();
+    let (product, weights) = (2.0 * 128.0 * 16.0 * 192.0 * 384.0, 192.0 * 384.0 * 9.0);
+    assert_eq!(flops(Kind::ProductPlanes), product);
+    assert!((flops(Kind::ProductIndirect) / product - 2.0).abs() < 0.02, "{all:?}");
+    // Filters are packed for every 64 samples.
+    let passes =
+        [Kind::PackFilters, Kind::PackChannels, Kind::UnpackWeights].map(|kind| flops(kind) / weights);
+    assert_eq!(passes, [2.0, 1.0, 1.0]);
 }
