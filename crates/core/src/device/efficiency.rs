@@ -103,8 +103,7 @@ impl Efficiency {
     /// What is wrong with it and what is allowed.
     pub fn check(&self) -> Result<(), String> {
         for kind in Kind::ALL {
-            let grid =
-                self.kinds.get(&kind).ok_or_else(|| format!("`{kind:?}` is missing; measure again"))?;
+            let grid = self.kinds.get(&kind).ok_or_else(|| format!("`{kind:?}` is missing"))?;
             grid.check(kind)?;
         }
         let ascending = self.reach.windows(2).all(|pair| pair[0].0 < pair[1].0);

@@ -343,15 +343,20 @@ fn check(profile: &Profile) -> Result<(), OptionError> {
 /// The table that is written, or that of the program.
 fn efficiency(written: Option<Value>, gflops: f64) -> Result<Option<Arc<Efficiency>>, OptionError> {
     let allowed = "a share from above 0 to 1, a file that `hcddl profile --device` wrote, or what is in it";
-    let refuse = |what: String| Err(OptionError::new("efficiency", what, allowed));
     let table = match written {
         None => return Ok(gflops.is_finite().then(shipped::table)),
         Some(Value::Object(map)) => serde_json::from_value::<Efficiency>(Value::Object(map)),
-        Some(other) => return refuse(format!("expected a share or a table, found `{other}`")),
+        Some(other) => {
+            let what = format!("expected a share or a table, found `{other}`");
+            return Err(OptionError::new("efficiency", what, allowed));
+        }
     };
     match table.map_err(|error| error.to_string()).and_then(|table| table.check().map(|()| table)) {
         Ok(table) => Ok(Some(Arc::new(table))),
-        Err(problem) => refuse(problem),
+        Err(problem) => {
+            let hint = "if another version of hcddl wrote it, measure again".to_owned();
+            Err(OptionError { hint, ..OptionError::new("efficiency", problem, allowed) })
+        }
     }
 }
 

@@ -95,6 +95,19 @@ fn small_steps_take_one_thread_and_large_ones_all() {
 }
 
 #[test]
+fn a_table_of_other_kinds_is_refused_with_the_next_step() {
+    let mut table = json!(small_table());
+    assert!(named(&json!({"name": "pc", "efficiency": table})).is_ok());
+    let grid = table["kinds"].as_object_mut().unwrap().remove("gather_filters").unwrap();
+    let fewer = table.clone();
+    table["kinds"]["gather"] = grid;
+    for other in [fewer, table] {
+        let error = named(&json!({"name": "pc", "efficiency": other})).unwrap_err();
+        assert!(error.hint.contains("measure again"), "{error:?}");
+    }
+}
+
+#[test]
 fn jitter_keeps_the_mean_and_its_deviation() {
     let pi = named(&json!({"name": "pi-4b", "jitter": 0.4, "overhead": 0})).unwrap();
     let job = JobCost { flops: 22e9, bytes: 0.0, steps: 0, samples: 0, share: 1.0, predicted: None };
