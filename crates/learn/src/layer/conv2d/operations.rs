@@ -112,7 +112,7 @@ impl Conv2d {
             all.push(turned(by_filters, parts));
             let terms = channels * inside / self.pixels() / blocks;
             let lists = parts * filters.div_ceil(PANEL) * blocks * self.pixels();
-            all.push(Operation::new(Kind::ListTerms, [terms, inside.div_ceil(self.pixels())], lists));
+            all.push(Operation::new(Kind::ListTerms, [terms, inside.div_ceil(self.pixels()).max(1)], lists));
             all.push(product(rows.div_ceil(parts), PANEL, terms).near(values_in));
             all.push(Operation::new(Kind::FillRows, [PANEL, rows * self.pixels()], filters.div_ceil(PANEL)));
             all.push(

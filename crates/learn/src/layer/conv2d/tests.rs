@@ -60,3 +60,12 @@ fn a_direct_convolution_counts_three_products_without_padding_and_each_pass_over
         [Kind::PackFilters, Kind::PackChannels, Kind::UnpackWeights].map(|kind| flops(kind) / weights);
     assert_eq!(passes, [2.0, 1.0, 1.0]);
 }
+
+#[test]
+fn windows_that_lie_wholly_in_the_padding_count_finite_work() {
+    let conv = Conv2d { padding: 3, stride: 4, ..Conv2d::new((32, 1, 1), 32, 3) };
+    assert!(conv.is_direct(32) && (0..9).all(|tap| conv.seen_by(tap).count() == 0));
+    let mut all = Vec::new();
+    conv.count(32, false, &mut all);
+    assert!(all.iter().all(|operation| operation.flops().is_finite()), "{all:?}");
+}
