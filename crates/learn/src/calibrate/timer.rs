@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 /// Shortest time of a sample.
 const SAMPLE: Duration = Duration::from_micros(100);
-/// How many times as long as ever the probe takes on a core that is still quiet. On a Zen 5 it takes up to 1.05 times as long then, and 1.5 to 1.7
+/// The core counts as quiet while the reference takes at most so many times its shortest time. On a Zen 5 it takes up to 1.05 times as long then, and 1.5 to 1.7
 /// times while the core's other thread is busy, which lasts from milliseconds to seconds.
 const QUIET: f64 = 1.2;
 /// Seconds that may be waited for quiet beyond those that were spent on everything else.
@@ -16,7 +16,7 @@ const PATIENCE: f64 = 5.0;
 /// Measures calls while nobody disturbs: a sibling of the core, a neighbour of a virtual machine, heat.
 pub(super) struct Timer {
     /// Does the same short work each time, and returns its seconds.
-    probe: Box<dyn FnMut() -> f64>,
+    reference: Box<dyn FnMut() -> f64>,
     /// The least of these.
     fastest: f64,
     /// Seconds spent on waiting.
@@ -25,7 +25,7 @@ pub(super) struct Timer {
 }
 
 impl Timer {
-    /// Its probe are tiny products, some microseconds of them: they need every slot of the core and no memory.
+    /// Its reference is a run of tiny products, some microseconds of them: they need every slot of the core and no memory.
     pub(super) fn new() -> Self {
         let mut call = calls::of(Isa::best(), Kind::Product, [4, 16, 4]);
         Self::with(Box::new(move || {
@@ -35,8 +35,8 @@ impl Timer {
         }))
     }
 
-    fn with(probe: Box<dyn FnMut() -> f64>) -> Self {
-        Self { probe, fastest: f64::INFINITY, waited: 0.0, begin: Instant::now() }
+    fn with(reference: Box<dyn FnMut() -> f64>) -> Self {
+        Self { reference, fastest: f64::INFINITY, waited: 0.0, begin: Instant::now() }
     }
 
     /// Seconds of a call: the fastest of samples that take so much time together, or the only one. Disturbances only ever add time, so the least
@@ -60,11 +60,11 @@ impl Timer {
         fastest
     }
 
-    /// Until the probe is nearly as fast as ever, or all waiting so far has taken `limit` seconds.
+    /// Until the reference is near its shortest time, or all waiting so far has taken `limit` seconds.
     fn wait_for_quiet(&mut self, limit: f64) {
         while self.waited < limit {
-            let took = (self.probe)();
-            // A clock may be too coarse for the probe.
+            let took = (self.reference)();
+            // A clock may be too coarse for the reference.
             if took > 0.0 {
                 self.fastest = self.fastest.min(took);
             }
@@ -80,13 +80,13 @@ impl Timer {
 mod tests {
     use super::*;
 
-    fn scripted(probes: impl IntoIterator<Item = f64> + 'static) -> Timer {
-        let mut probes = probes.into_iter();
-        Timer::with(Box::new(move || probes.next().expect("no more probes than these")))
+    fn scripted(readings: impl IntoIterator<Item = f64> + 'static) -> Timer {
+        let mut readings = readings.into_iter();
+        Timer::with(Box::new(move || readings.next().expect("no more readings than these")))
     }
 
     #[test]
-    fn a_sample_begins_when_the_probe_is_fast_again() {
+    fn a_sample_begins_when_the_reference_is_fast_again() {
         let mut timer = scripted([0.0, 3.0, 2.0, 3.0, 3.0, 2.25]);
         (0..4).for_each(|_| timer.wait_for_quiet(100.0));
         assert_eq!((timer.fastest, timer.waited), (2.0, 6.0));
