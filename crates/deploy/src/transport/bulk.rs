@@ -14,6 +14,7 @@ use futures_util::{SinkExt, StreamExt};
 use hcddl_core::domain::digest::Checksum;
 use hcddl_core::domain::{Body, Message, Params};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use thiserror::Error;
@@ -202,24 +203,44 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
         Ok(self.frames.send(Envelope::Mark).await?)
     }
 
-    /// Sends a message.
+    /// Sends a message. What comes before and after its payloads goes in one call with them: by itself each part would be a packet,
+    /// and take the place of a full one in TCP's window.
     pub async fn send(&mut self, stamp: Stamp, message: &Message) -> Result<(), BulkError> {
         let mut start = Vec::new();
         heads::put(&mut start, message)?;
         let payloads = message.bodies.iter().map(heads::payload).collect::<Result<Vec<_>, _>>()?;
-        self.frames.send(Envelope::Message { life: stamp.life, ordinal: stamp.ordinal }).await?;
+        self.frames.feed(Envelope::Message { life: stamp.life, ordinal: stamp.ordinal }).await?;
+        let mut before = self.frames.get_mut().write_buffer_mut().split();
+        before.extend_from_slice(&start);
         let io = self.frames.get_mut().get_mut();
         let mut passed = Passed::new(self.encrypted);
-        write(io, &start, &mut passed).await?;
-        for payload in payloads {
-            match payload {
-                Payload::Bytes(bytes) => write(io, bytes, &mut passed).await?,
-                Payload::Values(values) => write_values(io, values, &mut passed).await?,
+        passed.add(&start).await;
+        let mut piece = Cow::<[u8]>::default();
+        for payload in &payloads {
+            for index in 0.. {
+                let Some(next) = piece_of(payload, index) else { break };
+                if !piece.is_empty() {
+                    unconstrained(io.write_all_buf(&mut (&mut before).chain(&*piece))).await?;
+                }
+                passed.add(&next).await;
+                piece = next;
             }
         }
-        io.write_all(&passed.checksum()).await?;
+        let sum = passed.checksum();
+        unconstrained(io.write_all_buf(&mut before.chain(&*piece).chain(&sum[..]))).await?;
         Ok(io.flush().await?)
     }
+}
+
+/// A payload as it is sent, [`PIECE`] bytes at a time.
+fn piece_of<'a>(payload: &Payload<'a>, index: usize) -> Option<Cow<'a, [u8]>> {
+    Some(match payload {
+        Payload::Bytes(bytes) => bytes.chunks(PIECE).nth(index)?.into(),
+        Payload::Values(values) => match values.chunks(PIECE / 4).nth(index)? {
+            values if cfg!(target_endian = "little") => bytemuck::cast_slice(values).into(),
+            values => values.iter().flat_map(|value| value.to_le_bytes()).collect(),
+        },
+    })
 }
 
 /// Asks the kernel for large pages under a new buffer: clearing it by pages of 4 KiB takes longer than filling it.
@@ -232,29 +253,6 @@ fn in_large_pages<T>(buffer: &[T]) {
         let _ =
             unsafe { rustix::mm::madvise(start as *mut _, end - start, rustix::mm::Advice::LinuxHugepage) };
     }
-}
-
-async fn write(io: &mut (impl AsyncWrite + Unpin), bytes: &[u8], passed: &mut Passed) -> std::io::Result<()> {
-    for piece in bytes.chunks(PIECE) {
-        passed.add(piece).await;
-        unconstrained(io.write_all(piece)).await?;
-    }
-    Ok(())
-}
-
-async fn write_values(
-    io: &mut (impl AsyncWrite + Unpin),
-    values: &[f32],
-    passed: &mut Passed,
-) -> std::io::Result<()> {
-    if cfg!(target_endian = "little") {
-        return write(io, bytemuck::cast_slice(values), passed).await;
-    }
-    for piece in values.chunks(PIECE / 4) {
-        let bytes: Vec<u8> = piece.iter().flat_map(|v| v.to_le_bytes()).collect();
-        write(io, &bytes, passed).await?;
-    }
-    Ok(())
 }
 
 fn from_little_endian(values: &mut [f32]) {

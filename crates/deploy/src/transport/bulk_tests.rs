@@ -3,7 +3,8 @@
 use super::*;
 use hcddl_core::domain::{Coded, Data, Head, Kind, Params};
 use proptest::prelude::*;
-use std::borrow::Cow;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 
 const LIMITS: Limits = Limits { bodies: 3, elements: 1 << 20, frame_bytes: 8 << 20 };
 const STAMP: Stamp = Stamp { life: 3, ordinal: 9 };
@@ -73,6 +74,48 @@ async fn a_stream_is_as_long_as_the_simulator_charges_plus_its_envelopes() {
         (4 + hcddl_files::bytes::to_bytes(&Envelope::Message { life: 0, ordinal: 0 }).unwrap().len(), 8);
     let expected = empty + envelope + message.bytes() as usize + checksum;
     assert_eq!(written(std::slice::from_ref(message)).await.len(), expected);
+}
+
+/// The bytes of each call that writes.
+#[derive(Default)]
+struct Calls(Vec<usize>);
+
+impl AsyncWrite for Calls {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<std::io::Result<usize>> {
+        self.poll_write_vectored(cx, &[std::io::IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        slices: &[std::io::IoSlice<'_>],
+    ) -> Poll<std::io::Result<usize>> {
+        let bytes = slices.iter().map(|slice| slice.len()).sum();
+        self.0.push(bytes);
+        Poll::Ready(Ok(bytes))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// The simulator sends a message in full segments.
+#[tokio::test]
+async fn envelope_heads_and_checksum_are_no_packets_of_their_own() {
+    for (message, pieces) in messages().iter().zip([1, 2, 1, 2]) {
+        let mut calls = Calls::default();
+        Writer::new(&mut calls, true).send(STAMP, message).await.unwrap();
+        assert_eq!(calls.0.len(), pieces, "{:?}", calls.0);
+    }
 }
 
 #[tokio::test]
