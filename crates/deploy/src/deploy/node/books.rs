@@ -102,8 +102,8 @@ impl<'a> Books<'a> {
         read.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
     }
 
-    /// Whether this node may make so many more steps. They are written down before they are made: what a process that is killed has
-    /// said by then is said.
+    /// Whether this node may make so many more steps. They are on the disk before they are made: what it has said when it is
+    /// killed, or its power is cut, is said.
     pub fn allows(&self, steps: u64, account: &Account) -> std::io::Result<bool> {
         if self.plan.learning.rule.privacy.is_none() {
             return Ok(true);
@@ -111,7 +111,7 @@ impl<'a> Books<'a> {
         let allows = self.probe.allows(self.place.me, steps, account);
         if allows {
             let all = account.batches[self.place.me.index()].saturating_add(steps);
-            hcddl_files::atomic::refresh(&self.place.own.join(node_file::SPENT), all.to_string().as_bytes())?;
+            hcddl_files::atomic::replace(&self.place.own.join(node_file::SPENT), all.to_string().as_bytes())?;
         }
         Ok(allows)
     }
