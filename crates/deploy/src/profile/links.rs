@@ -146,13 +146,13 @@ fn written(Line { up, down }: Line) -> Option<Value> {
     })
 }
 
-/// Latencies without those of messages that were sent again, since `loss` delays such messages in a simulation too. They took a
-/// round trip longer at least. A loss also holds up the message behind it, so twice its share may go.
+/// Latencies without those of messages that were sent again, since `loss` delays such messages in a simulation too. A loss also
+/// holds up the message behind it, by a part of a round trip, so twice its share may go.
 fn sent_once(mut latencies: Vec<f64>, loss: Option<f64>) -> Vec<f64> {
     let (Some(loss), Some(usual)) = (loss, median(latencies.clone())) else { return latencies };
     latencies.sort_by(f64::total_cmp);
     let least = latencies.len().saturating_sub((2.0 * loss * latencies.len() as f64).ceil() as usize);
-    latencies.truncate(latencies.partition_point(|latency| *latency <= 3.0 * usual).max(least));
+    latencies.truncate(latencies.partition_point(|latency| *latency <= 1.5 * usual).max(least));
     latencies
 }
 
@@ -251,6 +251,7 @@ mod tests {
             |late: usize, loss| sent_once([vec![300.0; late], vec![45.0; 1000 - late]].concat(), loss).len();
         assert_eq!([kept(7, Some(0.005)), kept(7, None), kept(0, Some(0.005))], [993, 1000, 1000]);
         assert_eq!(kept(100, Some(0.005)), 990, "loss does not explain a tenth");
+        assert_eq!(sent_once([vec![100.0; 3], vec![45.0; 997]].concat(), Some(0.005)).len(), 997);
     }
 
     /// Most messages lose packets and take a second, few lose none.
