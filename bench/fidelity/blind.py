@@ -121,8 +121,7 @@ class Lab:
         # The program gets there before the cables become slow.
         (self.folder / "first.yml").write_text(scenario("flat(6)", SEEN[1], "120 kB", 1, PACED))
         self.run("deploy", "first.yml", "-i", self.inventory, "--out", tempfile.mkdtemp(dir=self.folder))
-        for host in range(1, HOSTS + 1):
-            self.do("delay", f"h{host}", args.delay, args.rate, args.loss)
+        self.do("delay", "all", args.delay, args.rate, args.loss)
 
     def do(self, *words):
         subprocess.run([LAB, *map(str, words)], env=self.env, check=True, cwd=self.folder)

@@ -12,19 +12,21 @@ router=10.9.0.254
 
 down() {
     local ns
-    pkill -f "delay /run/netns/$prefix-" 2>/dev/null || true
+    pkill -f "delay .* /run/netns/$prefix-" 2>/dev/null || true
     for ns in $(ip netns list | awk '{print $1}' | grep "^$prefix-" || true); do ip netns del "$ns"; done
 }
 
 host() {
-    local name=$1 address=$2 mbit=$3 delay=$4 loss=$5
+    local name=$1 address=$2 mbit=$3 delay=$4 loss=$5 burst=8kb
+    # Above this rate one core cannot cut what a card is handed into pieces of 8 kB.
+    [ "$delay" != 0 ] || [ "$mbit" -le 300 ] || burst=128kb
     ip netns add "$prefix-$name"
     if [ "$delay" = 0 ]; then
         ip link add "v-$name" netns "$prefix-x" type veth peer name eth0 netns "$prefix-$name"
-        ip netns exec "$prefix-$name" tc qdisc add dev eth0 root tbf rate "${mbit}mbit" burst 8kb latency 300ms
-        ip netns exec "$prefix-x" tc qdisc add dev "v-$name" root tbf rate "${mbit}mbit" burst 8kb latency 300ms
+        ip netns exec "$prefix-$name" tc qdisc add dev eth0 root tbf rate "${mbit}mbit" burst $burst latency 300ms
+        ip netns exec "$prefix-x" tc qdisc add dev "v-$name" root tbf rate "${mbit}mbit" burst $burst latency 300ms
     else
-        chrt -f 40 "$FIDELITY_DIR/delay" "/run/netns/$prefix-$name" eth0 "/run/netns/$prefix-x" "v-$name" "$delay" "$mbit" "$loss" \
+        chrt -f 40 "$FIDELITY_DIR/delay" "$delay" "$mbit" "$loss" "/run/netns/$prefix-$name" eth0 "/run/netns/$prefix-x" "v-$name" \
             </dev/null >/dev/null 2>&1 &
         for _ in $(seq 100); do
             ip -n "$prefix-x" link show "v-$name" >/dev/null 2>&1 &&

@@ -1,7 +1,10 @@
-//! `delay NS_A IF_A NS_B IF_B DELAY_MS RATE_MBIT LOSS_PERCENT`: a cable between two network namespaces. Each end is a TAP
+//! `delay DELAY_MS RATE_MBIT LOSS_PERCENT (NS_A IF_A NS_B IF_B)..`: cables between network namespaces. Each end is a TAP
 //! device; frames are carried both ways with a delay, at a rate (0 for any) and with random loss. `20~5` as a delay is between 20
 //! and 25 ms, and `8/20` as a rate 8 Mb/s from A to B and 20 back. It stands in for `tc netem`, which not every kernel has.
-//! `lab.sh` compiles it with rustc alone, so it calls libc by hand.
+//!
+//! The ends B of several cables must be on one switch. A frame from one end A to another then changes cables here, without the kernel:
+//! that takes a quarter of the wake-ups, and so leaves the processors to the hosts. `lab.sh` compiles this with rustc alone, so it
+//! calls libc by hand.
 
 use std::collections::VecDeque;
 use std::ffi::CString;
@@ -58,37 +61,74 @@ fn tap(namespace: &str, name: &str) -> i32 {
     }
 }
 
-/// One direction.
+/// What all cables have in common.
+struct Medium {
+    delay_ms: f64,
+    jitter_ms: f64,
+    loss: f64,
+    state: u64,
+}
+
+impl Medium {
+    /// From 0 to below 1.
+    fn random(&mut self) -> f64 {
+        self.state ^= self.state << 13;
+        self.state ^= self.state >> 7;
+        self.state ^= self.state << 17;
+        (self.state >> 11) as f64 / (1u64 << 53) as f64
+    }
+}
+
+/// One direction of a cable.
 struct Direction {
     from: i32,
     to: i32,
-    /// Frames on their way and when they arrive.
-    flying: VecDeque<(Instant, Vec<u8>)>,
+    /// The address of the card that sends, once it has.
+    sender: [u8; 6],
+    /// Frames on their way: when they arrive, and the direction that they take next, unless they go to the kernel.
+    flying: VecDeque<(Instant, Option<usize>, Vec<u8>)>,
     /// When the wire is free again.
     free: Instant,
     bits_per_second: f64,
 }
 
 impl Direction {
-    fn deliver(&mut self) {
-        while self.flying.front().is_some_and(|(at, _)| *at <= Instant::now()) {
-            let (_, frame) = self.flying.pop_front().expect("there is a first one");
-            // SAFETY: the pointer and the length are those of the frame.
-            unsafe { write(self.to, frame.as_ptr(), frame.len()) };
-        }
-    }
-
-    fn accept(&mut self, frame: &[u8], delay: Duration) {
-        let now = Instant::now();
+    fn accept(&mut self, now: Instant, frame: Vec<u8>, next: Option<usize>, medium: &mut Medium) {
         let begins = self.free.max(now);
         let rate = self.bits_per_second;
         let wire = if rate > 0.0 { frame.len() as f64 * 8.0 / rate } else { 0.0 };
-        if begins - now <= QUEUE_MAX {
+        if medium.random() >= medium.loss && begins - now <= QUEUE_MAX {
             self.free = begins + Duration::from_secs_f64(wire);
+            let delay = Duration::from_secs_f64((medium.delay_ms + medium.jitter_ms * medium.random()) / 1e3);
             // None overtakes another.
-            let last = self.flying.back().map_or(now, |(at, _)| *at);
-            self.flying.push_back((last.max(self.free + delay), frame.to_vec()));
+            let last = self.flying.back().map_or(now, |(at, ..)| *at);
+            self.flying.push_back((last.max(self.free + delay), next, frame));
         }
+    }
+}
+
+/// Hands on what has arrived, the earliest first.
+fn deliver(directions: &mut [Direction], medium: &mut Medium) {
+    let first = |(index, direction): (usize, &Direction)| Some((direction.flying.front()?.0, index));
+    while let Some((at, index)) = directions.iter().enumerate().filter_map(first).min()
+        && at <= Instant::now()
+    {
+        match directions[index].flying.pop_front().expect("there is a first one") {
+            (_, Some(next), frame) => directions[next].accept(at, frame, None, medium),
+            // SAFETY: the pointer and the length are those of the frame.
+            (_, None, frame) => drop(unsafe { write(directions[index].to, frame.as_ptr(), frame.len()) }),
+        }
+    }
+}
+
+/// Takes what a device has sent. Even directions begin at ends A, and the way back follows each.
+fn receive(directions: &mut [Direction], index: usize, buffer: &mut [u8], medium: &mut Medium) {
+    // SAFETY: the buffer is as long as said.
+    while let length @ 14.. = unsafe { read(directions[index].from, buffer.as_mut_ptr(), buffer.len()) } {
+        directions[index].sender.copy_from_slice(&buffer[6..12]);
+        let is_receiver = |other: &usize| index.is_multiple_of(2) && directions[*other].sender == buffer[..6];
+        let next = (0..directions.len()).step_by(2).find(is_receiver).map(|other| other + 1);
+        directions[index].accept(Instant::now(), buffer[..length as usize].to_vec(), next, medium);
     }
 }
 
@@ -97,44 +137,36 @@ fn main() {
     let number = |word: &str| word.parse::<f64>().expect("a number");
     let two =
         |word: &str, sign: char| word.split_once(sign).map(|(first, second)| (number(first), number(second)));
-    let (a, b) = (tap(&words[1], &words[2]), tap(&words[3], &words[4]));
-    let (delay_ms, jitter_ms) = two(&words[5], '~').unwrap_or_else(|| (number(&words[5]), 0.0));
-    let (there, back) = two(&words[6], '/').unwrap_or_else(|| (number(&words[6]), number(&words[6])));
-    let loss = number(&words[7]) / 100.0;
+    let (delay_ms, jitter_ms) = two(&words[1], '~').unwrap_or_else(|| (number(&words[1]), 0.0));
+    let (there, back) = two(&words[2], '/').unwrap_or_else(|| (number(&words[2]), number(&words[2])));
+    let state = 0x9E37_79B9_7F4A_7C15_u64 ^ (u64::from(std::process::id()) << 32);
+    let mut medium = Medium { delay_ms, jitter_ms, loss: number(&words[3]) / 100.0, state };
     let direction = |from, to, mbit: f64| {
-        let bits_per_second = mbit * 1e6;
-        Direction { from, to, flying: VecDeque::new(), free: Instant::now(), bits_per_second }
+        let (flying, free) = (VecDeque::new(), Instant::now());
+        Direction { from, to, sender: [0; 6], flying, free, bits_per_second: mbit * 1e6 }
     };
-    let mut directions = [direction(a, b, there), direction(b, a, back)];
+    let cable = |ends: &[String]| {
+        let (a, b) = (tap(&ends[0], &ends[1]), tap(&ends[2], &ends[3]));
+        [direction(a, b, there), direction(b, a, back)]
+    };
+    let mut directions: Vec<Direction> = words[4..].chunks(4).flat_map(cable).collect();
+    let mut fds: Vec<_> = directions
+        .iter()
+        .map(|direction| PollFd { fd: direction.from, events: POLLIN, revents: 0 })
+        .collect();
     let mut buffer = vec![0u8; 65536];
-    let mut state = 0x9E37_79B9_7F4A_7C15_u64 ^ (u64::from(std::process::id()) << 32);
-    // From 0 to below 1.
-    let mut random = move || {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        (state >> 11) as f64 / (1u64 << 53) as f64
-    };
+    // A frame changes cables as of the moment when it arrived, so that can wait until it might be due on the second one.
+    let leisure = Duration::from_secs_f64(delay_ms / 1e3).min(Duration::from_millis(1));
     loop {
-        directions.iter_mut().for_each(Direction::deliver);
-        let next = directions.iter().filter_map(|direction| direction.flying.front()).map(|(at, _)| *at).min();
+        deliver(&mut directions, &mut medium);
+        let fronts = directions.iter().filter_map(|direction| direction.flying.front());
+        let next = fronts.map(|(at, next, _)| if next.is_some() { *at + leisure } else { *at }).min();
         let wait = next.map_or(Duration::from_secs(1), |at| at.saturating_duration_since(Instant::now()));
         let timeout = Timespec { seconds: wait.as_secs() as i64, nanos: i64::from(wait.subsec_nanos()) };
-        let mut fds = [a, b].map(|fd| PollFd { fd, events: POLLIN, revents: 0 });
-        // SAFETY: two descriptors and a timeout that live during the call.
-        unsafe { ppoll(fds.as_mut_ptr(), 2, &timeout, std::ptr::null()) };
-        for (direction, _) in directions.iter_mut().zip(&fds).filter(|(_, fd)| fd.revents != 0) {
-            loop {
-                // SAFETY: the buffer is as long as said.
-                let length = unsafe { read(direction.from, buffer.as_mut_ptr(), buffer.len()) };
-                if length <= 0 {
-                    break;
-                }
-                if random() >= loss {
-                    let delay = Duration::from_secs_f64((delay_ms + jitter_ms * random()) / 1e3);
-                    direction.accept(&buffer[..length as usize], delay);
-                }
-            }
+        // SAFETY: as many descriptors as said, and a timeout, which live during the call.
+        unsafe { ppoll(fds.as_mut_ptr(), fds.len() as u64, &timeout, std::ptr::null()) };
+        for index in (0..fds.len()).filter(|index| fds[*index].revents != 0) {
+            receive(&mut directions, index, &mut buffer, &mut medium);
         }
     }
 }

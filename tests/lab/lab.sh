@@ -11,6 +11,7 @@
 #   crash hK            kill every process of hK, as a power cut does      boot hK    start it again
 #   rate hK 50mbit|off  limit what hK sends and receives
 #   delay hK MS [MBIT [LOSS_PERCENT]] | delay hK off     delay, rate and loss in both directions (delay.rs)
+#   delay all ..        the same for every host, at less cost; frames between hosts then pass `isolate` and `partition`
 #
 # LAB_DIR: where its files are; LAB_PREFIX: of the names of its namespaces; LAB_NET: its network, three numbers.
 set -euo pipefail
@@ -214,24 +215,32 @@ undelay() {
     cable "$(namespace "$1")" "$1"
 }
 
-# In place of the cable, a program that carries frames between the host and the switch.
+# In place of the cables, a program that carries frames between hosts and the switch.
 delay() {
-    local name=$1 ns
-    ns=$(namespace "$name")
-    undelay "$name"
+    local names=$1 name ns ends=() shim
+    [ "$1" != all ] || names=$(ls "$dir/hosts")
+    for name in $names; do undelay "$name"; done
     [ "$2" = off ] && return
     [ -x "$dir/delay" ] || rustc --edition 2024 -O -o "$dir/delay" "$here/delay.rs"
-    ip -n "$switch" link del "p-$name"
-    "$dir/delay" "/run/netns/$ns" eth0 "/run/netns/$switch" "p-$name" "$2" "${3:-0}" "${4:-0}" \
-        </dev/null >>"$dir/hosts/$name/delay.log" 2>&1 &
-    echo $! >"$dir/hosts/$name/delay.pid"
-    for _ in $(seq 100); do
-        ip -n "$switch" link show "p-$name" >/dev/null 2>&1 && ip -n "$ns" link show eth0 >/dev/null 2>&1 && break
-        sleep 0.02
+    for name in $names; do
+        ip -n "$switch" link del "p-$name"
+        ends+=("/run/netns/$(namespace "$name")" eth0 "/run/netns/$switch" "p-$name")
     done
-    ip -n "$switch" link set "p-$name" master br0 up
-    ip -n "$ns" link set eth0 address "$(mac "$name")"
-    join_net "$ns" "$name"
+    "$dir/delay" "$2" "${3:-0}" "${4:-0}" "${ends[@]}" </dev/null >>"$dir/delay.log" 2>&1 &
+    shim=$!
+    # A cable waits for no processor. Not every sandbox allows this.
+    chrt --fifo --pid 10 "$shim" 2>/dev/null || true
+    for name in $names; do
+        ns=$(namespace "$name")
+        echo "$shim" >"$dir/hosts/$name/delay.pid"
+        for _ in $(seq 100); do
+            ip -n "$switch" link show "p-$name" >/dev/null 2>&1 && ip -n "$ns" link show eth0 >/dev/null 2>&1 && break
+            sleep 0.02
+        done
+        ip -n "$switch" link set "p-$name" master br0 up
+        ip -n "$ns" link set eth0 address "$(mac "$name")"
+        join_net "$ns" "$name"
+    done
 }
 
 command=${1:-help}
@@ -242,5 +251,5 @@ case $command in
     exec) name=$1; shift; exec nsenter -t "$(init_of "$name")" -a "$@" ;;
     isolate) ip -n "$switch" link set "p-$1" down ;;
     boot) boot "$1"; wait_for_ssh "$1" ;;
-    *) sed -n '2,17p' "$0" ;;
+    *) sed -n '2,16p' "$0" ;;
 esac
