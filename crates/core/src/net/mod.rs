@@ -54,7 +54,8 @@ pub struct FlowSpec {
 /// The connection that a transfer uses.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Way {
-    /// Which one; transfers of one connection go one after another.
+    /// Which one: the number of the sending node in the upper half, that of the receiving one in the lower. Transfers of one
+    /// connection go one after another.
     pub connection: u64,
     /// There and back when nothing else is on the way.
     pub round_trip: Span,
@@ -64,6 +65,13 @@ pub struct Way {
     pub segment: u64,
     /// The probability that a segment gets lost, from 0 to below 1, however empty the queues are.
     pub loss: f64,
+}
+
+impl Way {
+    /// Whether the sender has opened the connection, as the node with the higher number does: a child, or the later of two peers.
+    fn is_dialled(&self) -> bool {
+        self.connection >> 32 > self.connection & u64::from(u32::MAX)
+    }
 }
 
 impl Default for Way {

@@ -6,11 +6,15 @@ use crate::net::tcp::OPENING;
 use crate::net::{FlowId, Ports, Way};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use std::ops::Range;
 
 /// How long a receiver waits for a second segment before it acknowledges one (`TCP_DELACK_MIN` of Linux).
 pub(super) const DELAYED: Span = Span::from_millis(40);
 /// So many segments are acknowledged one by one after a gap (`TCP_MAX_QUICKACKS`).
 const QUICK: u32 = 16;
+/// So are these of a new connection, for each of which the receiver opens its window further (`tcp_grow_window`). Between them it has
+/// reached the size of its buffer, which grows once in a round trip (`tcp_rcv_space_adjust`). Traced under Linux 7.3.
+const OPENS: [Range<u64>; 3] = [0..22, 32..62, 72..OPENING];
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -70,10 +74,14 @@ impl Messages {
         self.of(segment).into_iter().for_each(|message| message.missing -= u64::from(segment.bytes));
     }
 
-    /// Takes the first one out if all of it has arrived.
+    /// Whether all of the first one has arrived.
+    pub(super) fn is_readable(&self) -> bool {
+        self.open.front().is_some_and(|message| message.missing == 0)
+    }
+
+    /// Takes it out if so.
     pub(super) fn read(&mut self) -> Option<FlowId> {
-        self.open.front().filter(|message| message.missing == 0)?;
-        self.open.pop_front().map(|message| message.id)
+        self.is_readable().then(|| self.open.pop_front())?.map(|message| message.id)
     }
 
     /// Returns the bytes that have not arrived.
@@ -96,13 +104,25 @@ pub(super) struct Receiver {
     pub answered: Time,
     /// Segments since the last gap.
     steady: u32,
+    /// Whether it has answered a greeting at once. Linux then expects data with which acknowledgements can go, and sends no early
+    /// ones (`inet_csk_in_pingpong_mode`).
+    replies: bool,
 }
 
 impl Receiver {
+    pub(super) fn new(replies: bool) -> Self {
+        Self { replies, steady: if replies { QUICK } else { 0 }, ..Self::default() }
+    }
+
     /// A packet comes, to be acknowledged at once unless `owes` is set afterwards.
-    pub(super) fn hear(&mut self, now: Time, number: u64) {
+    ///
+    /// One that `ends` a message does not wait for the timer: the program's answer acknowledges it, or else its reading does
+    /// (`tcp_cleanup_rbuf`). A late acknowledgement would queue behind that answer, lengthen the sender's time-out, and so spare
+    /// windows that real pauses halve.
+    pub(super) fn hear(&mut self, now: Time, number: u64, ends: bool) {
         self.steady = if number == self.expects { self.steady.saturating_add(1) } else { 1 };
-        (self.expects, self.heard, self.owes) =
-            (number + 1, now, !self.owes && self.steady > QUICK && number >= OPENING);
+        let opens = !self.replies && OPENS.iter().any(|opens| opens.contains(&number));
+        (self.expects, self.heard) = (number + 1, now);
+        self.owes = !(self.owes || self.steady <= QUICK || opens || ends);
     }
 }

@@ -4,18 +4,20 @@
 //! where slow start ends, what data one way does to the other. That costs about four events for each segment.
 //!
 //! As for every fabric, latency lies behind the lines, and the caller adds that of the last byte. Acknowledgements are
-//! never lost, and no time-out ends while an answer is on its way. Errors against the kernel's TCP are in docs/fidelity.md.
+//! never lost, and no time-out ends while an answer is on its way. Connections are those of `hcddl deploy`: their ends have greeted each
+//! other before the first message. Errors against the kernel's TCP are in docs/fidelity.md.
 
 mod connection;
 mod line;
 mod sender;
 #[cfg(test)]
 mod tests;
+mod writes;
 
 use super::tcp::{QUEUE_MIN, SEGMENT_BYTES};
 use super::{Arena, Bottleneck, Fabric, FabricState, FlowId, FlowSpec, PortId, Slot, TcpSettings};
 use crate::domain::{Queue, Span, Stream, Time};
-use connection::{Connection, DELAYED};
+use connection::{Connection, DELAYED, Receiver};
 use line::Line;
 use sender::Sender;
 use serde::{Deserialize, Serialize};
@@ -36,6 +38,8 @@ pub struct Packets {
     lines: Vec<Line>,
     connections: Arena<u64, Connection>,
     flows: Arena<FlowId, Slot>,
+    /// Connections on which a message has begun at this moment, until [`Event::Writes`].
+    writing: VecDeque<Slot>,
     /// Flows that have arrived and wait for [`Fabric::complete`].
     done: VecDeque<(Time, FlowId)>,
     /// Of events at the same moment the older one is first.
@@ -59,6 +63,8 @@ struct Packet {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Event {
+    /// Messages have begun.
+    Writes,
     /// The first packet of a line is through, unless the line's rate has changed.
     Leaves(PortId),
     /// An acknowledgement leaves the receiver, and reaches the sender.
@@ -95,6 +101,7 @@ impl Packets {
         self.events.pop();
         self.now = at;
         match event {
+            Event::Writes => self.write(),
             Event::Leaves(port) => self.leave(port),
             Event::Answers(connection, number) => {
                 let bytes = (ACK_BYTES * self.connections[connection].way.segment / SEGMENT_BYTES) as u32;
@@ -133,25 +140,20 @@ impl Packets {
 
     /// Sends what the window allows.
     fn send(&mut self, slot: Slot) {
-        loop {
+        while self.send_buffer(slot) > 0 {}
+    }
+
+    /// Returns its segments.
+    fn send_buffer(&mut self, slot: Slot) -> u64 {
+        let Connection { sender, messages, way, .. } = &mut self.connections[slot];
+        let segments = sender.buffer(self.now, messages.waiting().div_ceil(way.segment));
+        for _ in 0..segments {
             let Connection { sender, messages, way, .. } = &mut self.connections[slot];
-            let segments = sender.buffer(self.now, messages.waiting().div_ceil(way.segment));
-            if segments == 0 {
-                return;
-            }
-            for _ in 0..segments {
-                let Connection { sender, messages, way, .. } = &mut self.connections[slot];
-                let segment = messages.cut(self.now, way.segment).expect("so many were waiting");
-                let number = sender.send(segment);
-                self.forward(Packet {
-                    connection: slot,
-                    number,
-                    bytes: segment.bytes,
-                    hop: 0,
-                    is_ack: false,
-                });
-            }
+            let segment = messages.cut(self.now, way.segment).expect("so many were waiting");
+            let number = sender.send(segment);
+            self.forward(Packet { connection: slot, number, bytes: segment.bytes, hop: 0, is_ack: false });
         }
+        segments
     }
 
     /// Whether the sender feels that this packet waits.
@@ -212,7 +214,7 @@ impl Packets {
             return self.drop(packet);
         }
         messages.arrived(sender.segment(packet.number));
-        receiver.hear(self.now, packet.number);
+        receiver.hear(self.now, packet.number, messages.is_readable());
         self.answer(packet.connection);
         self.read(packet.connection);
     }
@@ -248,7 +250,7 @@ impl Packets {
             self.lines.push(Line::new(rate_max, self.settings.burst));
         }
         let (key, sender) = (way.connection, Sender::new(self.now, way.round_trip));
-        let (receiver, messages) = Default::default();
+        let (receiver, messages) = (Receiver::new(way.is_dialled()), Default::default());
         self.connections.insert(key, Connection { ports, way, sender, receiver, messages })
     }
 }
@@ -262,7 +264,10 @@ impl Fabric for Packets {
         let connection = &mut self.connections[slot];
         connection.messages.write(id, bytes.max(1));
         connection.sender.wake(self.now);
-        self.send(slot);
+        if self.writing.is_empty() {
+            self.schedule(self.now, Event::Writes);
+        }
+        self.writing.push_back(slot);
     }
 
     fn next(&mut self) -> Option<(Time, FlowId)> {

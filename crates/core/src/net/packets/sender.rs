@@ -60,10 +60,12 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// After a handshake that took `base`.
+    /// After a handshake and a greeting that took `base`, which HyStart remembers as the round trip without queues.
     pub(super) fn new(now: Time, base: Span) -> Self {
+        let mut cubic = Cubic::new();
+        cubic.shortest = base;
         Self {
-            cubic: Cubic::new(),
+            cubic,
             flight: VecDeque::new(),
             acked: 0,
             dropped: 0,
@@ -83,6 +85,11 @@ impl Sender {
         self.flight.len() as u64
     }
 
+    #[cfg(test)]
+    pub(super) fn threshold(&self) -> u64 {
+        self.cubic.threshold
+    }
+
     /// The number of the next packet.
     pub(super) fn next(&self) -> u64 {
         self.acked + self.flying()
@@ -92,6 +99,7 @@ impl Sender {
     pub(super) fn wake(&mut self, now: Time) {
         if self.flight.is_empty() {
             self.cubic.wake(now, now.since(self.last_sent), self.trips.timeout());
+            self.last_sent = now;
         }
     }
 
@@ -167,6 +175,7 @@ impl Sender {
             self.trips.end_round();
             self.round_until = next;
         }
+        self.cubic.count_round(now, until, next);
         self.cubic.measured(now, trip, until, next);
         let threshold = self.cubic.threshold;
         if self.recovery.take_if(|recovery| until >= recovery.until).is_some() {

@@ -42,6 +42,66 @@ fn slow_start_doubles_and_begins_anew_after_a_long_pause() {
     assert_eq!([trips(0), trips(250), trips(60_000)], [3.0, 0.0, 3.0]);
 }
 
+/// Messages of 400 kB begin at once from a server to so many workers, or back, over cables of 30 Mb/s with a round trip of 20 ms.
+/// Returns the windows at which their slow starts have ended, the largest first.
+fn slow_starts(workers: u32, up: bool, seed: u64) -> Vec<u64> {
+    let settings = TcpSettings { bottleneck: Bottleneck::Line, ..TcpSettings::default() };
+    let mut tcp = Packets::new(settings, seed, &vec![3.75e6; 2 * workers as usize + 2]);
+    let key = |worker: u32| u64::from(worker) << if up { 32 } else { 0 };
+    for worker in 1..=workers {
+        let (from, to) = if up { (worker, 0) } else { (0, worker) };
+        let mut spec = message(277, key(worker), &[2 * from, 2 * to + 1], &[2 * to, 2 * from + 1]);
+        spec.way.round_trip = Span::from_millis(20);
+        tcp.start(Time::ZERO, FlowId(worker.into()), spec);
+    }
+    drain(&mut tcp);
+    let of = |worker| tcp.connections[tcp.connections.slot(&key(worker)).unwrap()].sender.threshold();
+    let mut thresholds: Vec<u64> = (1..=workers).map(of).collect();
+    thresholds.sort_unstable_by(|a, b| b.cmp(a));
+    thresholds
+}
+
+/// What `tcp_probe` of Linux 7.3 showed in runs of `hcddl deploy` over such cables: mostly 68 and 28 for two messages, and 28 for all but
+/// the first of six; 66 or 68 for a worker's first update.
+#[test]
+fn slow_start_ends_where_the_kernels_does() {
+    let (mut unequal, mut equal) = (0, 0);
+    for seed in 0..60 {
+        match slow_starts(2, false, seed)[..] {
+            [64..=72, 28] => unequal += 1,
+            [_, (49..)] => equal += 1,
+            _ => {}
+        }
+        assert_eq!(slow_starts(6, false, seed)[2..], [28; 4], "seed {seed}");
+        let alone = slow_starts(1, true, seed)[0];
+        assert!((64..=70).contains(&alone), "seed {seed}: {alone}");
+    }
+    assert!(unequal >= 25 && equal >= 10, "{unequal} starts were unequal, {equal} equal");
+}
+
+#[test]
+fn who_was_called_acknowledges_in_pairs_but_the_end_of_a_message_at_once() {
+    let owed = |replies| {
+        let mut receiver = Receiver::new(replies);
+        [0, 1, 2, 3, 4].map(|number| {
+            receiver.hear(Time::ZERO, number, number == 4);
+            receiver.owes
+        })
+    };
+    assert_eq!([owed(true), owed(false)], [[true, false, true, false, false], [false; 5]]);
+    let dialled = |connection| Way { connection, ..Way::default() }.is_dialled();
+    assert_eq!([dialled((3 << 32) | 1), dialled((1 << 32) | 3)], [true, false]);
+}
+
+/// A pause of more than one time-out and less than two.
+#[test]
+fn two_messages_that_end_a_pause_halve_the_window_once() {
+    let mut tcp = lines(f64::INFINITY);
+    took(&mut tcp, 0, message(150, 0, &[0], &[1]));
+    (0..2).for_each(|id| tcp.start(Time(480 * MS), FlowId(id), message(30, 0, &[0], &[1])));
+    assert_eq!(drain(&mut tcp), [(480 * MS, 0), (480 * MS, 1)]);
+}
+
 #[test]
 fn a_card_holds_a_few_segments_and_a_line_behind_it_the_window() {
     let wait = |bottleneck| {

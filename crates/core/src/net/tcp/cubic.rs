@@ -98,17 +98,26 @@ impl Cubic {
         }
     }
 
+    /// Begins HyStart's next round if `acked` of `sent` packets end the last one. Linux does so from the first acknowledgement on,
+    /// also while the window is too small to be watched (`hystart_update`).
+    pub(in crate::net) fn count_round(&mut self, now: Time, acked: u64, sent: u64) {
+        if self.is_near_its_end(WATCHED) {
+            let round = &mut **self.hystart.get_or_insert_default();
+            if acked > round.until {
+                *round =
+                    HyStart { until: sent, began: now, train_end: now, samples: 0, shortest: Span(u64::MAX) };
+            }
+        }
+    }
+
     /// A round trip was measured, when `acked` of `sent` packets were acknowledged.
     pub(in crate::net) fn measured(&mut self, now: Time, trip: Span, acked: u64, sent: u64) {
         self.shortest = self.shortest.min(trip);
         if !self.is_near_its_end(0) {
             return;
         }
+        self.count_round(now, acked, sent);
         let round = &mut **self.hystart.get_or_insert_default();
-        if acked > round.until {
-            *round =
-                HyStart { until: sent, began: now, train_end: now, samples: 0, shortest: Span(u64::MAX) };
-        }
         if (round.train_end..=round.train_end + TRAIN).contains(&now) {
             round.train_end = now;
         }
