@@ -22,6 +22,7 @@ import math
 import os
 import pathlib
 import queue
+import random
 import re
 import statistics
 import subprocess
@@ -31,7 +32,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = pathlib.Path(__file__).resolve().parent
 LAB = HERE.parents[1] / "tests/lab/lab.sh"
 HOSTS = 7
-SEEDS = range(1, 21)
+SEEDS = range(1, 51)
 PACED = "devices: {default: instant, workers: {name: fixed, step_time: 20ms}}"
 PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 
@@ -197,6 +198,14 @@ def error(real, predicted):
     return predicted / real - 1 if real else math.inf if predicted else 0.0
 
 
+def by_chance(doubts):
+    """Where the median and the largest of errors with these deviations lie in nine of ten cases."""
+    draws = random.Random(1)
+    trials = [[abs(draws.gauss(0, doubt)) for doubt in doubts] for _ in range(2000)]
+    twentieths = (statistics.quantiles(map(summary, trials), n=20) for summary in (statistics.median, max))
+    return (f"{cuts[0]:.1%} to {cuts[-1]:.1%}" for cuts in twentieths)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hcddl", type=pathlib.Path, default=HERE.parents[1] / "target/release/hcddl")
@@ -235,6 +244,8 @@ def main():
         of = [doubt for doubt in of if not math.isnan(doubt)]
         if of:
             print(f"{what}: the deployed means have a standard error of {statistics.median(of):.1%} in the median, {max(of):.1%} at most")
+            medians, worsts = by_chance(of)
+            print(f"{what}: so a model without error would show a median error of {medians}, and a worst one of {worsts}")
 
 
 main()

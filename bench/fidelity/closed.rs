@@ -1,8 +1,9 @@
-//! `closed PREFIX MODE WORKERS BYTES STEP_MS SECONDS`: a parameter server and its workers over the kernel's TCP.
+//! `closed PREFIX MODE WORKERS BYTES STEP_MS SECONDS GREETINGS`: a parameter server and its workers over the kernel's TCP.
 //! Worker i lives in the namespace PREFIX-wi, the server in PREFIX-s (`lab.sh`). Each worker gets the model (BYTES), waits
 //! STEP_MS as if it computed, and sends an update (BYTES); MODE is `async` (the server answers each update at once) or
 //! `sync` (it waits for all). Prints one line: commits, ms per commit, mean, deviation and 99th percentile of staleness;
-//! the first fifth of the commits is left out. Compiled with rustc alone, so it calls libc by hand.
+//! the first fifth of the commits is left out. Before that each worker and the server exchange GREETINGS pairs of small messages, as
+//! those of `hcddl deploy` do: TCP learns the shortest round trip from them. Compiled with rustc alone, so it calls libc by hand.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -17,6 +18,8 @@ unsafe extern "C" {
 
 const CLONE_NEWNET: i32 = 0x4000_0000;
 const ADDRESS: &str = "10.9.0.1:7000";
+/// Between the greetings and the first model, so that delayed acknowledgements are over.
+const SETTLE: Duration = Duration::from_millis(100);
 
 /// This thread goes on in another network namespace.
 fn enter(namespace: &str) {
@@ -74,6 +77,17 @@ impl Shared {
     }
 }
 
+/// So many small messages each way; the caller begins.
+fn greet(stream: &mut TcpStream, greetings: usize, calls: bool) {
+    stream.set_nodelay(true).expect("a TCP socket");
+    let mut words = [0; 64];
+    for turn in 0..2 * greetings {
+        let said =
+            if (turn % 2 == 0) == calls { stream.write_all(&words) } else { stream.read_exact(&mut words) };
+        said.expect("the other end is there");
+    }
+}
+
 fn serve(mut stream: TcpStream, bytes: usize, shared: &Shared) {
     let mut buffer = vec![0u8; bytes];
     let mut seen = 0;
@@ -97,6 +111,7 @@ fn main() {
     let number = |index: usize| words[index].parse::<f64>().expect("a number");
     let (prefix, workers, bytes) = (words[1].clone(), number(3) as usize, number(4) as usize);
     let (step, seconds) = (Duration::from_secs_f64(number(5) / 1e3), number(6));
+    let greetings = number(7) as usize;
     let shared = Arc::new(Shared {
         workers,
         sync: words[2] == "sync",
@@ -110,9 +125,17 @@ fn main() {
         enter(&name);
         let listener = TcpListener::bind(ADDRESS).expect("the port is free");
         listens.send(()).expect("main waits");
-        let streams: Vec<TcpStream> = (0..workers).map(|_| listener.accept().expect("a worker").0).collect();
+        let accept = |_| {
+            let (mut stream, _) = listener.accept().expect("a worker");
+            std::thread::spawn(move || {
+                greet(&mut stream, greetings, false);
+                stream
+            })
+        };
+        let greeting: Vec<_> = (0..workers).map(accept).collect();
+        let streams: Vec<_> = greeting.into_iter().map(|thread| thread.join().expect("it greets")).collect();
+        std::thread::sleep(SETTLE * u32::from(greetings > 0));
         for stream in streams {
-            stream.set_nodelay(true).expect("a TCP socket");
             let shared = Arc::clone(&at);
             std::thread::spawn(move || serve(stream, bytes, &shared));
         }
@@ -122,8 +145,8 @@ fn main() {
         let name = format!("{prefix}-w{worker}");
         std::thread::spawn(move || {
             enter(&name);
-            let stream = TcpStream::connect(ADDRESS).expect("the server listens");
-            stream.set_nodelay(true).expect("a TCP socket");
+            let mut stream = TcpStream::connect(ADDRESS).expect("the server listens");
+            greet(&mut stream, greetings, true);
             work(stream, bytes, step);
         });
     }
