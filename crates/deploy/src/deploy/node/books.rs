@@ -97,13 +97,12 @@ impl<'a> Books<'a> {
     }
 
     /// Steps that former lives of this node have made or begun, where samples are private.
-    pub fn spent(&self) -> u64 {
-        let read = std::fs::read_to_string(self.place.own.join(node_file::SPENT));
-        read.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
+    pub fn spent(&self) -> anyhow::Result<u64> {
+        super::read_count(&self.place.own.join(node_file::SPENT))
     }
 
-    /// Whether this node may make so many more steps. They are on the disk before they are made: what it has said when it is
-    /// killed, or its power is cut, is said.
+    /// Whether this node may make so many more steps. They are on the disk before they are made: updates that have left
+    /// must still count after a crash or a power cut.
     pub fn allows(&self, steps: u64, account: &Account) -> std::io::Result<bool> {
         if self.plan.learning.rule.privacy.is_none() {
             return Ok(true);

@@ -189,14 +189,22 @@ fn read_deployment(dir: &Path) -> anyhow::Result<Deployment> {
     Ok(deployment)
 }
 
+/// The number that a file holds; zero if there is no such file. One that cannot be read is an error, since zero would let a node
+/// repeat a life or spend its privacy again.
+fn read_count<T: std::str::FromStr + Default>(path: &Path) -> anyhow::Result<T> {
+    match fs::read_to_string(path) {
+        Ok(text) => text.trim().parse().ok().with_context(|| {
+            format!("`{}` is damaged: expected a number; restore it, or begin a new run", path.display())
+        }),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(T::default()),
+        Err(error) => Err(error).with_context(|| format!("cannot read `{}`", path.display())),
+    }
+}
+
 /// Counts the lives of a node, across crashes.
 pub(crate) fn next_life(own: &Path) -> anyhow::Result<u32> {
     let path = own.join(node_file::LIVES);
-    let life = match fs::read_to_string(&path) {
-        Ok(text) => text.trim().parse::<u32>().with_context(|| format!("`{}` is damaged", path.display()))?,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => 0,
-        Err(error) => return Err(error).with_context(|| format!("cannot read `{}`", path.display())),
-    };
+    let life: u32 = read_count(&path)?;
     atomic::replace(&path, (life + 1).to_string().as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))?;
     Ok(life)
@@ -312,4 +320,23 @@ fn links_config(
         limits,
         pieces: false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_damaged_count_is_not_taken_for_zero() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(node_file::SPENT);
+        assert_eq!(read_count::<u64>(&path).unwrap(), 0);
+        fs::write(&path, "120\n").unwrap();
+        assert_eq!(read_count::<u64>(&path).unwrap(), 120);
+        for damaged in [&b""[..], b"-3", b"12x", b"\xff"] {
+            fs::write(&path, damaged).unwrap();
+            let error = read_count::<u64>(&path).unwrap_err().to_string();
+            assert!(error.contains("spent`"), "{error}");
+        }
+    }
 }

@@ -121,7 +121,7 @@ impl<'a, W: World> Stage<'a, W> {
             None => Begin::Restart(None),
         };
         core.account.presence.all_there();
-        core.account.batches[me.index()] = core.account.batches[me.index()].max(books.spent());
+        core.account.batches[me.index()] = core.account.batches[me.index()].max(books.spent()?);
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));
