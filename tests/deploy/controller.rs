@@ -105,7 +105,9 @@ fn a_local_run_ends_with_its_results_and_nothing_else() {
     let (code, said, notes) = site.deploy(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(code, Some(0), "{said}{notes}");
     assert_eq!(said.matches("finished").count(), 3, "{said}");
-    assert!(notes.contains("progress: 3 nodes: "), "{notes}");
+    // The root may have committed before the first line, which then begins with its version.
+    let is_progress = |line: &str| line.starts_with("progress: ") && line.contains(" 3 nodes: ");
+    assert!(notes.lines().any(is_progress), "{notes}");
     let mut files: Vec<String> = fs::read_dir(site.path("out"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
