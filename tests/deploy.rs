@@ -290,12 +290,17 @@ fn servers_tell_their_figures() {
     run.ask_for_metrics(port);
     let children = run.start_all();
     run.reach("global", 20);
-    let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     let mut page = String::new();
-    stream.read_to_string(&mut page).unwrap();
-    let commits = page.lines().find(|line| line.starts_with("hcddl_commits_total{")).expect(&page);
-    assert!(commits.rsplit(' ').next().unwrap().parse::<u64>().unwrap() >= 20, "{page}");
+    // The page follows the file that `reach` reads.
+    let has_followed = eventually(|| {
+        let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
+        stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+        page.clear();
+        stream.read_to_string(&mut page).unwrap();
+        let commits = page.lines().find(|line| line.starts_with("hcddl_commits_total{"));
+        commits.is_some_and(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap() >= 20)
+    });
+    assert!(has_followed, "{page}");
     assert!(page.contains("node=\"global\""), "{page}");
     run.wait(children);
 }

@@ -238,6 +238,7 @@ fn what_a_killed_supervisor_left_is_found_and_ended() {
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert!(code == Some(0) && said.contains("3 nodes: 3 running"), "{said}");
     kill_process(pid(&status["pid"]), Signal::KILL).unwrap();
+    assert!(crate::common::eventually(|| !alive(pid(&status["pid"]))), "the supervisor outlives SIGKILL");
     let node = pid(&status["nodes"][1]["pid"]);
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert!(code == Some(1) && said.contains("its supervisor is gone: its process was killed"), "{said}");

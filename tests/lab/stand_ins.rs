@@ -48,9 +48,12 @@ fn one_run_at_a_time_and_a_detached_one_is_found_again() {
     assert_eq!(code, 1, "{notes}");
     assert!(notes.contains(&format!("is taken by the run `{run}`")), "{notes}");
     std::thread::sleep(Duration::from_secs(3));
+    // On a busy machine nodes may take longer than the lease to begin.
+    let all_run =
+        crate::common::eventually(|| lab.deploy(&["status", &run]).1.contains("3 nodes: 3 running"));
     let (code, said, notes) = lab.deploy(&["status", &run]);
     assert_eq!(code, 0, "a detached run has no lease: {said}{notes}");
-    assert!(said.contains("3 nodes: 3 running"), "{said}");
+    assert!(all_run, "{said}");
     let (code, said, _) = lab.deploy(&["logs", &dir, "worker"]);
     assert_eq!((code, said.as_str()), (0, "worker1 begins\n"));
     let (code, said, notes) = lab.deploy(&["check", "scenario.yml", "-i", &lab.inventory()]);
