@@ -20,7 +20,7 @@ const TIME: Duration = Duration::from_millis(50);
 const NOTHING: &[u8] = b"{}\n";
 
 /// Measures, writes the table to a new file and prints the device that uses it.
-pub fn measure(out: Option<&Path>) -> anyhow::Result<Ending> {
+pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending> {
     let path = out.unwrap_or(Path::new("device.json"));
     // What an interrupted measurement has left is no result.
     if path.exists() && std::fs::read(path).is_ok_and(|text| text != NOTHING) {
@@ -30,11 +30,13 @@ pub fn measure(out: Option<&Path>) -> anyhow::Result<Ending> {
     // What cannot be written is told before the work.
     atomic::replace(path, NOTHING)?;
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    output::note("measuring", &format!("kernels for {}, about two minutes", Isa::best().name()));
+    let passes = passes.unwrap_or(calibrate::PASSES);
+    let what = format!("kernels for {}; passes: {passes}, of about half a minute each", Isa::best().name());
+    output::note("measuring", &what);
     let mut cases = check::cases();
     cases.retain(|case| CHECKED.contains(&case.model));
     let mut steps = check::Steps::new(cases.iter().flat_map(|case| BATCHES.map(|batch| (case, batch))), TIME);
-    let found = calibrate::measure(&mut steps);
+    let found = calibrate::measure(passes, &mut steps);
     let speedup = calibrate::speedup(threads);
     let mut text = serde_json::to_string(&found.efficiency)?;
     text.push('\n');

@@ -31,6 +31,9 @@ pub struct ProfileArgs {
     /// This machine alone, in about two minutes: how fast its kernels are, as a device for scenarios
     #[arg(long, conflicts_with_all = ["file", "inventory", "inventory_json", "local", "join", "group", "limit"])]
     device: bool,
+    /// With --device: how often everything is measured, of which the fastest counts; give more where others use the machine too [default: 4]
+    #[arg(long, value_name = "N", requires = "device", conflicts_with = "file", value_parser = clap::value_parser!(u16).range(1..=100))]
+    passes: Option<u16>,
     /// Where the two short runs, the profile and its certificate are kept; must be empty or new [default:
     /// runs/<UTC>-profile-<name>; of a run, its directory]; with --device the file of the table, must be new [default:
     /// device.json]
@@ -54,7 +57,7 @@ struct Seen<'a> {
 /// of an inventory, where a scenario is trained for a moment.
 pub fn execute(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     if args.device {
-        return device::measure(args.out.as_deref());
+        return device::measure(args.out.as_deref(), args.passes);
     }
     let path = args.target.file()?;
     if !path.is_dir() {

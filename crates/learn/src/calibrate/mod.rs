@@ -61,8 +61,8 @@ pub fn speedup(threads: usize) -> f64 {
     (together / alone).clamp(1.0, threads as f64)
 }
 
-/// Passes over everything, of which the fastest counts. A neighbour disturbs for seconds, so passes tell more than as many samples in a row.
-const PASSES: usize = 4;
+/// The usual passes over everything, of which the fastest counts. A neighbour disturbs for seconds, so passes tell more than as many samples in a row.
+pub const PASSES: u16 = 4;
 /// Time of a point in a pass, unless a call takes longer.
 const POINT: Duration = Duration::from_micros(300);
 /// Seconds of a call that is measured in every other pass only.
@@ -71,15 +71,15 @@ const LONG: f64 = 1e-3;
 const LARGEST: f64 = 3e8;
 
 /// Measures every kind of kernel, memory, and what whole steps add. The steps `checked` are measured in the same passes, so that they
-/// meet the machine as the table does; it learns nothing from them.
-pub fn measure(checked: &mut check::Steps<'_>) -> Found {
+/// meet the machine as the table does; it learns nothing from them. There is one pass at least.
+pub fn measure(passes: u16, checked: &mut check::Steps<'_>) -> Found {
     let _small_pages = small_pages();
     let mut rates: BTreeMap<Kind, Grid> = Kind::ALL.map(|kind| (kind, unmeasured(kind))).into();
     let mut reach: Vec<(f64, f64)> = (15..=28).map(|power| (f64::from(1 << power), 0.0)).collect();
     let networks = context::cases();
     let mut steps = context::steps(&networks);
     let timer = &mut Timer::new();
-    for pass in 0..PASSES {
+    for pass in 0..passes.max(1) {
         for (kind, grid) in &mut rates {
             improve(timer, *kind, grid, pass % 2 == 0);
         }
