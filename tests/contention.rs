@@ -202,6 +202,24 @@ fn messages_a_little_longer_than_the_first_window_pass_as_they_do_in_the_kernel(
     is_as_in_the_kernel("async,8,20000,100,5,5,0.1,16", "{name: tcp, bottleneck: line}");
 }
 
+/// A window doubles with each round trip, so on a long, fast line their number decides.
+#[test]
+fn round_trips_of_tcp_leave_out_what_passes_in_the_hosts() {
+    for resolution in ["windows", "packets"] {
+        let first_model = |latency: &str, host_delay: &str| {
+            let text = format!(
+                "topology: flat(1)\ntraining: {{rounds: 1}}\ndevices: {{default: instant}}\nnetwork: {{lan: {{latency: {latency}}}, \
+                 contention: {{name: tcp, resolution: {resolution}, host_delay: {host_delay}}}}}"
+            );
+            let (_, log) = custom(&text, |_| Arc::new(Million)).logged();
+            let span = log.spans.iter().find(|span| span.kind == SpanKind::Send && span.label == "assign");
+            span.map(|span| span.end.since(span.start).0).expect("a model was sent")
+        };
+        assert_eq!(first_model("30ms", "10ms"), first_model("20ms", "0s") + 10_000_000, "{resolution}");
+        assert_eq!(first_model("30ms", "1s"), first_model("0s", "0s") + 30_000_000, "{resolution}");
+    }
+}
+
 /// Payload bytes of all messages of a run over a network of WiFi, for each second of it.
 fn throughput(topology: &str, more: &str, contention: &str) -> (Case, f64) {
     let text = format!(

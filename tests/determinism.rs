@@ -189,7 +189,7 @@ fn digests_are(golden: &[(&str, &str, &str)], sets: impl Fn(&str) -> Vec<&'stati
 #[test]
 fn digests_are_those_of_every_machine() {
     digests_are(GOLDEN, |_| Vec::new());
-    let by_packets = ("faults", "80760c20479bd1218e24b47b38acdbe4", "7944166ef4f5f49ae893bbdad4614146");
+    let by_packets = ("faults", "e739a4a44bf896d0c085113cd6ae96ab", "7944166ef4f5f49ae893bbdad4614146");
     digests_are(&[by_packets], |_| vec!["network.contention={name: tcp, resolution: packets}"]);
 }
 

@@ -63,6 +63,12 @@ fn synchronous_runs_have_the_weights_of_their_simulation() {
             assert_eq!(lab.left_on(host), "", "{host}");
         }
     }
+    // What a profile takes TCP's round trips from.
+    let trace = fs::read_to_string(lab.work.path().join("flat/nodes/global/life0/trace.csv")).unwrap();
+    let handshakes = trace.lines().filter(|row| row.starts_with("handshake,"));
+    let mut others: Vec<_> = handshakes.filter_map(|row| row.split(',').nth(3)).collect();
+    others.dedup();
+    assert_eq!(others, ["1", "2", "3", "4"], "{trace}");
 }
 
 #[test]

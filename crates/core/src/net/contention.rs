@@ -38,12 +38,17 @@ struct Tcp {
     /// What is followed through the queues: parts of `windows`, or `packets`, which has fewer estimates and takes time
     /// for each byte that is sent; with `cubic` only.
     resolution: Resolution,
+    /// How much of each link's mean latency passes in the programs at its two ends, a duration. Kernels acknowledge without
+    /// them, so a round trip of TCP is shorter than two latencies by twice as much. `hcddl profile` measures it.
+    host_delay: Duration,
 }
 
 impl Default for Tcp {
     fn default() -> Self {
-        let TcpSettings { queue, burst, bottleneck, congestion, resolution } = TcpSettings::default();
-        Self { queue: Duration(queue), burst: Bytes(burst), bottleneck, congestion, resolution }
+        let TcpSettings { queue, burst, bottleneck, congestion, resolution, host_delay } =
+            TcpSettings::default();
+        let (queue, host_delay) = (Duration(queue), Duration(host_delay));
+        Self { queue, burst: Bytes(burst), bottleneck, congestion, resolution, host_delay }
     }
 }
 
@@ -69,11 +74,11 @@ pub fn table() -> Table<BuildContention> {
     let tcp = Row {
         name: "tcp",
         summary: "queues, and windows of TCP that are kept between messages",
-        example: "{name: tcp, queue: 300ms, burst: 0B, bottleneck: card, congestion: cubic, resolution: windows}",
+        example: "{name: tcp, queue: 300ms, burst: 0B, bottleneck: card, congestion: cubic, resolution: windows, host_delay: 0ns}",
         positional: &["queue"],
         options: options::<Tcp>,
         build: (|choice, _| {
-            let Tcp { queue, burst, bottleneck, congestion, resolution } = choice.options()?;
+            let Tcp { queue, burst, bottleneck, congestion, resolution, host_delay } = choice.options()?;
             let allowed = "more than 0, up to 60s";
             let fits = queue.0 > Span::ZERO && queue.0 <= Span::from_millis(60_000);
             OptionError::check(fits, "queue", queue, allowed)?;
@@ -91,6 +96,7 @@ pub fn table() -> Table<BuildContention> {
                 bottleneck,
                 congestion,
                 resolution,
+                host_delay: host_delay.0,
             }))
         }) as BuildContention,
     };

@@ -119,7 +119,7 @@ impl NodeResult {
     pub(crate) fn ended(
         mut self,
         reason: Reason,
-        traffic: Traffic,
+        traffic: &Traffic,
         round_trips: BTreeMap<String, Span>,
     ) -> Self {
         self.reason = Some(reason);

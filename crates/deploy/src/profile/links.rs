@@ -5,7 +5,7 @@
 //! Rates are found in `lines`.
 
 use super::Interval;
-use super::distribution::{fit, median};
+use super::distribution::{fit, median, nanos};
 use super::lines::{Line, Lines, Traffic};
 use crate::deploy::trace::observed::{Observed, Ping, Sent};
 use hcddl_core::domain::{NodeId, Time};
@@ -25,6 +25,9 @@ const UNUSUAL: (f64, f64) = (0.2, 50_000.0);
 const SYMMETRIC: f64 = 0.95;
 /// Bits per second beyond which a rate is no limit.
 pub(super) const NO_LIMIT: f64 = 100e9;
+
+/// Where even the fastest message takes so many nanoseconds longer than kernels do, these shook hands with a tunnel or a proxy.
+const TUNNEL: f64 = 2e6;
 
 /// Segments that are enough to tell how often they get lost.
 const SEGMENTS: u64 = 2_000;
@@ -65,12 +68,14 @@ fn contention(rate: Option<f64>, is_bbr: bool) -> Value {
 }
 
 /// What the kernels of all hosts told of TCP.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Wire {
     /// The probability that a packet gets lost, if it is not queues that lose some.
     loss: Option<f64>,
     /// Whether most was sent under BBR.
     is_bbr: bool,
+    /// Half of each handshake's round trip, in nanoseconds.
+    one_way: Vec<(Link, f64)>,
 }
 
 impl Wire {
@@ -79,13 +84,25 @@ impl Wire {
         let sum = |of: fn(&Observed) -> u64| runs.iter().map(|run| of(run)).fold(0, u64::saturating_add);
         let segments = (sum(|run| run.segments.0), sum(|run| run.segments.1));
         let first = runs.first().and_then(|run| loss(run.segments));
-        Self { loss: first.and(loss(segments).or(first)), is_bbr: sum(|run| run.by_bbr) > segments.0 / 2 }
+        let handshakes = runs.iter().flat_map(|run| &run.handshakes);
+        Self {
+            loss: first.and(loss(segments).or(first)),
+            is_bbr: sum(|run| run.by_bbr) > segments.0 / 2,
+            one_way: handshakes.map(|(one, other, took)| (link(*one, *other), took.0 as f64 / 2.0)).collect(),
+        }
     }
+}
+
+/// How much of the `mean` of some `latencies` passes in the programs, since kernels alone are as fast as `one_way`; all in nanoseconds.
+fn host_delay(mean: f64, latencies: &[f64], one_way: Vec<f64>) -> Option<f64> {
+    let network = median(one_way)?;
+    let is_direct = latencies.iter().any(|latency| *latency < network + TUNNEL);
+    (is_direct && mean > network).then_some(mean - network)
 }
 
 /// The section.
 pub(super) fn section(plan: &Plan, traffic: &Traffic<'_>, pings: &[&Ping], wire: Wire) -> Value {
-    let Wire { loss, is_bbr } = wire;
+    let Wire { loss, is_bbr, one_way } = wire;
     let nanoseconds =
         |(link, small): (Link, Vec<Interval>)| (link, small.iter().map(|one| one.nanoseconds()).collect());
     let links: BTreeMap<Link, Vec<f64>> =
@@ -102,14 +119,21 @@ pub(super) fn section(plan: &Plan, traffic: &Traffic<'_>, pings: &[&Ping], wire:
         }
         _ => true,
     };
-    let alike = links.values().filter(|latencies| is_usual(latencies));
+    let (alike, unusual): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        links.into_iter().partition(|(_, latencies)| is_usual(latencies));
     let mut lan = json!({});
     if let Some(line) = lines.usual.and_then(written) {
         lan = line;
         lan["profile"] = json!({"name": "lan-gige", "efficiency": EFFICIENCY});
     }
-    if let Some(latency) = fit(&sent_once(alike.flatten().copied().collect(), loss)) {
+    let mut contention = contention(lines.usual.map(|line| line.up.min(line.down)), is_bbr);
+    let latencies = sent_once(alike.values().flatten().copied().collect(), loss);
+    if let Some(latency) = fit(&latencies) {
         lan["latency"] = latency.written;
+        let one_way = one_way.iter().filter(|(link, _)| alike.contains_key(link)).map(|(_, took)| *took);
+        if let Some(delay) = host_delay(latency.mean, &latencies, one_way.collect()) {
+            contention["host_delay"] = json!(nanos(delay));
+        }
     }
     if let Some(loss) = loss {
         lan["loss"] = json!(loss);
@@ -119,16 +143,13 @@ pub(super) fn section(plan: &Plan, traffic: &Traffic<'_>, pings: &[&Ping], wire:
     let mut set = |link: &Link, key: &str, value: Value| {
         named.entry(*link).or_insert_with(|| json!({"between": [name(&link.0), name(&link.1)]}))[key] = value;
     };
-    for (link, latencies) in links.iter().filter(|(_, latencies)| !is_usual(latencies)) {
-        fit(&sent_once(latencies.clone(), loss))
-            .into_iter()
-            .for_each(|own| set(link, "latency", own.written));
+    for (link, latencies) in unusual {
+        fit(&sent_once(latencies, loss)).into_iter().for_each(|own| set(&link, "latency", own.written));
     }
     for (link, rate) in &lines.narrow {
         bits(*rate).into_iter().for_each(|rate| set(link, "rate", rate));
     }
-    let narrowest = lines.usual.map(|line| line.up.min(line.down));
-    let mut section = json!({"lan": lan, "contention": contention(narrowest, is_bbr)});
+    let mut section = json!({"lan": lan, "contention": contention});
     for (node, line) in &lines.own {
         written(*line).into_iter().for_each(|line| section["lines"][name(node)] = line);
     }
@@ -229,102 +250,4 @@ fn quiet(small: &[(Interval, bool)]) -> Vec<Interval> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use hcddl_plan::fixture;
-
-    const MS: u64 = 1_000_000;
-
-    #[test]
-    fn packets_that_get_lost_are_told_from_full_queues() {
-        assert_eq!(loss((100_000, 512)), Some(0.0051));
-        let of = |runs: [(u64, u64); 2]| {
-            Wire::of(&runs.map(|segments| Observed { segments, ..Observed::default() }).each_ref()).loss
-        };
-        assert_eq!([of([(2_000, 14), (2_000, 6)]), of([(2_000, 0), (2_000, 20)])], [Some(0.005), None]);
-        assert_eq!([loss((100_000, 50)), loss((500, 20)), loss((0, 0)), loss((9_000, 9_000))], [None; 4]);
-    }
-
-    #[test]
-    fn messages_that_were_sent_again_tell_nothing_of_latency() {
-        let kept =
-            |late: usize, loss| sent_once([vec![300.0; late], vec![45.0; 1000 - late]].concat(), loss).len();
-        assert_eq!([kept(7, Some(0.005)), kept(7, None), kept(0, Some(0.005))], [993, 1000, 1000]);
-        assert_eq!(kept(100, Some(0.005)), 990, "loss does not explain a tenth");
-        assert_eq!(sent_once([vec![100.0; 3], vec![45.0; 997]].concat(), Some(0.005)).len(), 997);
-    }
-
-    /// Most messages lose packets and take a second, few lose none.
-    #[test]
-    fn where_packets_get_lost_the_fastest_message_shows_the_rate() {
-        let plan = fixture::tree(1, 1);
-        let took = |i: u64| if i == 7 { 105 * MS } else { 1005 * MS };
-        let messages: Vec<_> = (0..20).map(|i| sent(2, 1, i * 2000 * MS, took(i), 100_000)).collect();
-        let ping = |i: u64| {
-            let [sent, there, back] = [1500, 1505, 1510].map(|at| Time((i * 2000 + at) * MS));
-            Ping { from: NodeId(2), to: NodeId(1), sent, there, back }
-        };
-        let pings: Vec<_> = (0..20).map(ping).collect();
-        let (messages, pings): (Vec<_>, Vec<_>) = (messages.iter().collect(), pings.iter().collect());
-        let mut traffic = Traffic { calm: messages, ..Traffic::default() };
-        let of = |loss| section(&plan, &traffic, &pings, Wire { loss, is_bbr: false });
-        let rate = |loss| of(loss)["lan"]["rate"].clone();
-        assert_eq!([rate(Some(0.005)), rate(None)], [json!("8368201bit"), json!("836820bit")]);
-        assert_eq!(of(Some(0.005))["lan"]["loss"], 0.005);
-        // A device may say anything.
-        traffic.delivered = [0.0, 1_200_000.0, u64::MAX as f64].map(|rate| (NodeId(2), rate)).into();
-        let wire = Wire { loss: Some(0.005), is_bbr: false };
-        assert_eq!(section(&plan, &traffic, &pings, wire)["lan"]["rate"], "10041841bit");
-    }
-
-    #[test]
-    fn a_line_has_two_rates_where_they_differ() {
-        let of = |down: f64| written(Line { up: 119_500.0, down: 119_500.0 * down }).unwrap();
-        assert_eq!(of(1.02), json!({"rate": "1020000bit"}));
-        assert_eq!(of(1.1), json!({"up": "1000000bit", "down": "1100000bit"}));
-    }
-
-    /// Payload of gigabit Ethernet, of a shaped line, and of no limit at all.
-    #[test]
-    fn queues_are_in_cards_where_lines_are_as_fast_as_these() {
-        let (free, card) = (json!({"name": "tcp"}), json!({"name": "tcp", "resolution": "packets"}));
-        let line = json!({"name": "tcp", "bottleneck": "line", "resolution": "packets"});
-        for (bits, expected) in [(941e6, &card), (28.4e6, &line), (300e6, &line), (1e12, &free)] {
-            assert_eq!(contention(Some(bits / 8.0), false), *expected, "{bits}");
-        }
-        assert_eq!(contention(None, false), free);
-        assert_eq!(contention(Some(941e6 / 8.0), true), json!({"name": "tcp", "congestion": "bbr"}));
-    }
-
-    fn sent(from: u32, to: u32, at: u64, took: u64, bytes: u64) -> Sent {
-        let (from, to) = (NodeId(from), NodeId(to));
-        Sent { from, to, at: Time(at), heard: Some(Time(at + took)), bytes, kind: "update".to_owned() }
-    }
-
-    #[test]
-    fn latency_and_rate_are_those_of_the_link_also_where_transfers_share() {
-        let plan = fixture::tree(1, 2);
-        let mut messages = Vec::new();
-        let mut pings = Vec::new();
-        for i in 0..40u64 {
-            let at = i * 1000 * MS;
-            // 5 ms, and 1,000,000 bytes per second for two transfers at a time.
-            messages.push(sent(2, 1, at, 205 * MS, 100_000));
-            messages.push(sent(3, 1, at, 205 * MS, 100_000));
-            for (from, at) in [(2, at + 500 * MS), (3, at + 600 * MS), (2, at + 100 * MS)] {
-                // The last one meets a transfer, and waits.
-                let waits = if at % (1000 * MS) == 100 * MS { 90 * MS } else { 0 };
-                let (sent, there, back) = (at, at + 5 * MS + waits, at + 10 * MS + waits);
-                let (from, to) = (NodeId(from), NodeId(1));
-                pings.push(Ping { from, to, sent: Time(sent), there: Time(there), back: Time(back) });
-            }
-        }
-        let (messages, pings): (Vec<_>, Vec<_>) = (messages.iter().collect(), pings.iter().collect());
-        let section =
-            section(&plan, &Traffic { calm: messages, ..Traffic::default() }, &pings, Wire::default());
-        assert_eq!(section["lan"]["latency"], "5000000ns", "{section}");
-        let rate = section["lan"]["rate"].as_str().unwrap().trim_end_matches("bit").parse::<f64>().unwrap();
-        assert!((rate * EFFICIENCY / 8e6 - 1.0).abs() < 0.05, "{section}");
-        assert!(section.get("links").is_none(), "{section}");
-    }
-}
+mod tests;

@@ -13,8 +13,8 @@ use super::wire::Limits;
 use hcddl_core::domain::{Lane, Message, NodeId, Span};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use thiserror::Error;
 use tokio::net::TcpListener;
@@ -135,7 +135,7 @@ pub enum Input {
 pub struct Credit(#[allow(dead_code)] pub(super) Option<OwnedSemaphorePermit>);
 
 /// Bytes over all connections since the start, encryption and acknowledgements of TCP left out.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Bytes sent.
     pub sent: u64,
@@ -149,6 +149,8 @@ pub struct Traffic {
     pub by_bbr: u64,
     /// The fastest that payload was delivered on a connection, in bytes per second.
     pub rate: u64,
+    /// Round trips of TCP's handshakes at the last meeting with each neighbour on another host.
+    pub handshakes: BTreeMap<NodeId, Vec<Span>>,
 }
 
 /// Why links could not be started.
@@ -296,6 +298,7 @@ impl Links {
             again: totals.again.load(Relaxed),
             by_bbr: totals.by_bbr.load(Relaxed),
             rate: totals.rate.load(Relaxed),
+            handshakes: totals.handshakes.lock().unwrap_or_else(PoisonError::into_inner).clone(),
         }
     }
 

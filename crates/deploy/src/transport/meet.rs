@@ -11,7 +11,7 @@ use super::wire::{Limits, WIRE_VERSION};
 use bytes::BytesMut;
 use hcddl_core::domain::NodeId;
 use ractor::ActorRef;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -169,6 +169,10 @@ async fn join(
     edge: EdgeSender,
 ) -> Result<Meeting, String> {
     let meters = [control.meter.clone(), bulk.meter.clone()];
+    // The first packet of a caller may have waited for an answer of ARP.
+    let handshakes =
+        meters.iter().skip(usize::from(!is_server)).filter_map(|meter| meter.handshake).collect();
+    process.totals.handshakes.lock().unwrap_or_else(PoisonError::into_inner).insert(node, handshakes);
     let mut session = process.control.open(node, connection, control, is_server, edge);
     let ready = session.ready(process.name(node), standing.life);
     let remote = tokio::time::timeout(process.handshake_timeout, ready)

@@ -1,5 +1,6 @@
 //! What the kernel tells of connections.
 
+use hcddl_core::domain::Span;
 use tokio::net::TcpStream;
 
 /// What this end has sent.
@@ -32,6 +33,16 @@ pub(super) fn segments(tcp: &TcpStream) -> Option<Segments> {
     (length >= 4 * (SENT + 1)).then_some(Segments { sent: info[SENT], again: info[AGAIN], rate })
 }
 
+/// The kernel's estimate of the round trip. Until something is sent it is that of the handshake, in which no program had a part.
+#[cfg(target_os = "linux")]
+pub(super) fn round_trip(tcp: &TcpStream) -> Option<Span> {
+    /// The place of `tcpi_rtt` in `struct tcp_info`, in fours of bytes. It is 0 after a handshake that had to be repeated.
+    const MICROSECONDS: usize = 17;
+    let mut info = [0u32; MICROSECONDS + 1];
+    option(tcp, libc::TCP_INFO, &mut info)?;
+    (info[MICROSECONDS] > 0).then(|| Span::from_micros(info[MICROSECONDS].into()))
+}
+
 /// Whether congestion of what this end sends is controlled by BBR.
 #[cfg(target_os = "linux")]
 pub(super) fn is_bbr(tcp: &TcpStream) -> bool {
@@ -60,6 +71,12 @@ pub(super) fn segments(_: &TcpStream) -> Option<Segments> {
 
 /// As on Linux.
 #[cfg(not(target_os = "linux"))]
+pub(super) fn round_trip(_: &TcpStream) -> Option<Span> {
+    None
+}
+
+/// As on Linux.
+#[cfg(not(target_os = "linux"))]
 pub(super) fn is_bbr(_: &TcpStream) -> bool {
     false
 }
@@ -75,6 +92,13 @@ mod tests {
         let mut one = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut other, _) = listener.accept().await.unwrap();
         assert_eq!(segments(&one), Some(Segments::default()));
+        for end in [&one, &other] {
+            assert!(
+                round_trip(end).is_some_and(|trip| trip < Span::from_millis(200)),
+                "{:?}",
+                round_trip(end)
+            );
+        }
         let usual = std::fs::read_to_string("/proc/sys/net/ipv4/tcp_congestion_control").unwrap();
         assert_eq!(is_bbr(&one), usual.trim() == "bbr", "{usual}");
         one.write_all(&vec![1; 1 << 20]).await.unwrap();

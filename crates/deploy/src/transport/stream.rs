@@ -1,12 +1,14 @@
 //! A TCP connection, encrypted or not, that counts what passes and remembers when it last heard anything.
 
 use super::identity::Tls;
-use super::segments::{Segments, is_bbr, segments};
+use super::segments::{Segments, is_bbr, round_trip, segments};
+use hcddl_core::domain::{NodeId, Span};
 use rustls::pki_types::CertificateDer;
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -25,6 +27,8 @@ pub(super) struct Totals {
     pub by_bbr: AtomicU64,
     /// The fastest that payload was delivered on a connection, in bytes per second.
     pub rate: AtomicU64,
+    /// Round trips of TCP's handshakes at the last meeting with each neighbour.
+    pub handshakes: Mutex<BTreeMap<NodeId, Vec<Span>>>,
 }
 
 /// A connection's rate is looked at again no sooner.
@@ -36,12 +40,14 @@ pub(super) struct Meter {
     start: Instant,
     /// Nanoseconds after `start`.
     heard: AtomicU64,
+    /// The round trip of TCP's handshake, if it was with another host and the kernel tells.
+    pub handshake: Option<Span>,
     totals: Arc<Totals>,
 }
 
 impl Meter {
-    fn new(totals: Arc<Totals>) -> Arc<Self> {
-        Arc::new(Self { start: Instant::now(), heard: AtomicU64::new(0), totals })
+    fn new(totals: Arc<Totals>, handshake: Option<Span>) -> Arc<Self> {
+        Arc::new(Self { start: Instant::now(), heard: AtomicU64::new(0), handshake, totals })
     }
 
     /// The last time that bytes arrived; the start when none has.
@@ -111,9 +117,9 @@ struct Metered {
 impl Metered {
     fn new(tcp: TcpStream, totals: &Arc<Totals>) -> io::Result<(Self, Arc<Meter>)> {
         tcp.set_nodelay(true)?;
-        let meter = Meter::new(totals.clone());
         let is_bbr = is_bbr(&tcp);
         let is_within = tcp.peer_addr()?.ip() == tcp.local_addr()?.ip();
+        let meter = Meter::new(totals.clone(), round_trip(&tcp).filter(|_| !is_within));
         let (counted, looked) = (Segments::default(), Duration::ZERO);
         Ok((Self { tcp, meter: meter.clone(), counted, looked, is_bbr, is_within }, meter))
     }
@@ -212,6 +218,7 @@ mod tests {
         let totals = Arc::default();
         let address = listener.local_addr().unwrap().to_string();
         let mut one = Stream::connect(&address, None, "other", &totals).await.unwrap();
+        assert_eq!(one.meter.handshake, None);
         let (mut other, _) = listener.accept().await.unwrap();
         let read = tokio::spawn(async move { other.read_to_end(&mut Vec::new()).await.unwrap() });
         one.io.write_all(&vec![1; 1 << 20]).await.unwrap();

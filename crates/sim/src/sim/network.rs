@@ -313,7 +313,7 @@ impl<'a> ModelledNetwork<'a> {
             }
         });
         let way = match self.plan.network.contention {
-            Contention::Tcp(_) => self.connection(route, edge_key),
+            Contention::Tcp(tcp) => self.connection(route, edge_key, tcp.host_delay),
             _ => {
                 ports.sort_unstable();
                 Way::default()
@@ -331,10 +331,10 @@ impl<'a> ModelledNetwork<'a> {
     }
 
     /// The connection of a directed pair.
-    fn connection(&self, route: &Route<'_>, edge_key: u64) -> Way {
+    fn connection(&self, route: &Route<'_>, edge_key: u64, host_delay: Span) -> Way {
         let segment = (SEGMENT_BYTES as f64 * route.airtime).ceil() as u64;
-        let round_trip =
-            self.latencies[usize::from(route.index)] + self.latencies[usize::from(route.index_back)];
+        let one_way = |link: u16| Span(self.latencies[usize::from(link)].0.saturating_sub(host_delay.0));
+        let round_trip = one_way(route.index) + one_way(route.index_back);
         let back = route.back.into_iter().flatten().collect();
         Way { connection: edge_key, round_trip, back, segment, loss: route.link.loss }
     }

@@ -13,7 +13,7 @@ const WRITE: u64 = 45;
 /// How often another message has the next write, and how often two have it side by side. Counted in runs of `hcddl deploy` on two
 /// cores (docs/fidelity.md).
 const OVERTAKEN: f64 = 1.0 / 3.0;
-const SIDE_BY_SIDE: f64 = 1.0 / 3.0;
+const SIDE_BY_SIDE: f64 = 0.1;
 
 impl Packets {
     /// Sends what their windows allow of the messages that have just begun.

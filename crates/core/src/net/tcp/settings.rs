@@ -49,6 +49,8 @@ pub struct TcpSettings {
     pub congestion: Congestion,
     /// Which of the two it is.
     pub resolution: Resolution,
+    /// The part of a link's latency that passes in the programs at its ends, not in the round trips of TCP.
+    pub host_delay: Span,
 }
 
 impl Default for TcpSettings {
@@ -60,6 +62,7 @@ impl Default for TcpSettings {
             bottleneck,
             congestion,
             resolution: Resolution::Windows,
+            host_delay: Span::ZERO,
         }
     }
 }

@@ -249,7 +249,7 @@ impl<'a> Books<'a> {
         &mut self,
         now: Time,
         over: &End,
-        traffic: Traffic,
+        traffic: &Traffic,
         account: &mut Account,
     ) -> anyhow::Result<()> {
         let top = super::evaluates(self.plan, self.place.me);
@@ -269,9 +269,14 @@ impl<'a> Books<'a> {
         let result = self.with_privacy(result, account);
         self.recorder.close()?;
         if traffic.segments > 0 {
-            let Traffic { segments, again, by_bbr, rate, .. } = traffic;
+            let Traffic { segments, again, by_bbr, rate, .. } = *traffic;
             self.trace.push(&Row::Wire { at: now, segments, again, by_bbr });
             self.trace.push(&Row::Rate { at: now, bytes_per_second: rate });
+        }
+        for (node, trips) in &traffic.handshakes {
+            trips
+                .iter()
+                .for_each(|took| self.trace.push(&Row::Handshake { at: now, node: *node, took: *took }));
         }
         self.trace.flush();
         if let Some(values) = self.model.values().filter(|_| top) {

@@ -180,7 +180,7 @@ impl<W: World> Stage<'_, W> {
         let over = self.over.clone().expect("only when the run is over");
         let saved = self.world.saved(true);
         let (now, traffic) = (self.now(), self.world.traffic());
-        let ended = self.books.finish(now, &over, traffic, &mut self.core.account);
+        let ended = self.books.finish(now, &over, &traffic, &mut self.core.account);
         // Asked to end all at once, some below have said their last word already.
         let waiting: BTreeSet<NodeId> = &self.below() - &self.understood;
         // Without its results the run is not over: resumed, it goes on, and needs everybody.

@@ -9,6 +9,7 @@
 //! | `ping` | sent | back | neighbour | the neighbour's clock between | its life | |
 //! | `wire` | end of this life | those sent under BBR | | segments of TCP with data | how many of them were sent again | |
 //! | `rate` | end of this life | | | | payload that a connection delivered in a second, at best | |
+//! | `handshake` | end of this life | | neighbour | the round trip of a handshake of TCP with it | | |
 //!
 //! All times are nanoseconds. The date decides nothing: it tells where a reading of an external meter belongs, and stands
 //! in where no message crossed between two nodes.
@@ -18,7 +19,7 @@ pub mod merge;
 pub mod observed;
 
 use anyhow::Context;
-use hcddl_core::domain::{NodeId, Time};
+use hcddl_core::domain::{NodeId, Span, Time};
 use hcddl_core::node::work::Work;
 use std::fmt::Write as _;
 use std::fs::File;
@@ -104,6 +105,15 @@ pub enum Row {
         /// Bytes per second.
         bytes_per_second: u64,
     },
+    /// A handshake of TCP, as the kernel timed it.
+    Handshake {
+        /// When the life ended.
+        at: Time,
+        /// The other end.
+        node: NodeId,
+        /// There and back.
+        took: Span,
+    },
 }
 
 /// Count and bytes of a job, as a row has them.
@@ -171,6 +181,9 @@ impl Writer {
                 writeln!(line, "wire,{},{by_bbr},,{segments},{again},", at.0)
             }
             Row::Rate { at, bytes_per_second } => writeln!(line, "rate,{},,,,{bytes_per_second},", at.0),
+            Row::Handshake { at, node, took } => {
+                writeln!(line, "handshake,{},,{},{},,", at.0, node.0, took.0)
+            }
         };
         if file.write_all(line.as_bytes()).is_err() {
             self.file = None;
@@ -241,6 +254,7 @@ fn row(line: &str, nodes: usize) -> Option<Row> {
             by_bbr: if until.is_empty() { 0 } else { count(until)? },
         },
         "rate" => Row::Rate { at: time(at)?, bytes_per_second: count(bytes)? },
+        "handshake" => Row::Handshake { at: time(at)?, node: other()?, took: Span(time(number)?.0) },
         _ => return None,
     };
     match &row {
@@ -289,6 +303,7 @@ mod tests {
             Row::Ping { sent: Time(10), back: Time(12), node: NodeId(0), life: 1, theirs: Time(1_000) },
             Row::Wire { at: Time(13), segments: 900, again: 4, by_bbr: 900 },
             Row::Rate { at: Time(13), bytes_per_second: 1_000_000 },
+            Row::Handshake { at: Time(13), node: NodeId(1), took: Span(2) },
         ]
     }
 
@@ -302,7 +317,7 @@ mod tests {
         let path = dir.path().join(FILE);
         let text = std::fs::read_to_string(&path).unwrap();
         std::fs::write(&path, &text[..text.len() - 3]).unwrap();
-        assert_eq!(read(dir.path(), 2), (rows()[..5].to_vec(), 0));
+        assert_eq!(read(dir.path(), 2), (rows()[..6].to_vec(), 0));
     }
 
     #[test]
@@ -316,6 +331,7 @@ mod tests {
             "ping,1,2,0,3,-1,",
             "wire,1,,,3,4,",
             "wire,1,5,,4,3,",
+            "handshake,1,,2,5,,",
             "x,1,2,3,4,5,6",
             "job,1",
         ];

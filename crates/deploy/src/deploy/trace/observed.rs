@@ -4,7 +4,7 @@
 use super::clocks::{Bounds, Clock, Life, clocks};
 use super::{ROWS_MAX, Row, lives, read};
 use crate::deploy::node_file;
-use hcddl_core::domain::{NodeId, Time};
+use hcddl_core::domain::{NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
 use hcddl_sim::record::order::{self, What};
 use std::collections::BTreeMap;
@@ -74,6 +74,8 @@ pub struct Observed {
     pub by_bbr: u64,
     /// The fastest that each life of a node saw its payload delivered, in bytes per second.
     pub rates: Vec<(NodeId, f64)>,
+    /// Round trips of TCP's handshakes between two nodes, in which their programs had no part.
+    pub handshakes: Vec<(NodeId, NodeId, Span)>,
     /// Between two lives: node, from, to.
     pub down: Vec<(NodeId, Time, Time)>,
     /// How each life's clock is read.
@@ -186,6 +188,7 @@ impl Observed {
                         self.by_bbr = self.by_bbr.saturating_add(by_bbr);
                     }
                     Row::Rate { bytes_per_second, .. } => self.rates.push((node, bytes_per_second as f64)),
+                    Row::Handshake { node: other, took, .. } => self.handshakes.push((node, other, took)),
                 }
             }
             before = Some((me, on(last)));
@@ -199,7 +202,7 @@ fn last_of(rows: &[Row]) -> Time {
         Some(Row::Born { at, .. } | Row::Sent { at, .. } | Row::Wire { at, .. } | Row::Rate { at, .. }) => {
             *at
         }
-        Some(Row::Job { begin: at, .. } | Row::Ping { sent: at, .. }) => *at,
+        Some(Row::Job { begin: at, .. } | Row::Ping { sent: at, .. } | Row::Handshake { at, .. }) => *at,
         None => Time::ZERO,
     }
 }
