@@ -7,6 +7,7 @@ The accuracy whose time is compared comes from the simulations alone: nine tenth
 and .8 at most. Batches are large and that bound low, so that accuracy still rises there: where it has levelled off, chance decides when it is reached.
 
     bench/fidelity/blind.py [--hcddl FILE] [--rate MBIT] [--delay MS] [--loss PERCENT] [--runs 5] [--seconds 12] [--only REGEX]
+    --draw N           which numbers of workers and sizes of models; once the errors of a draw have led to a change, take another
     --rate 8/20        Mb/s from a host and to it; --delay 20~5: between 20 and 25 ms each way
     --labs N           so many labs side by side; the processors should stay below 60 % busy, which is printed
     --out DIR          keeps the runs there, and deploys nothing again that is there
@@ -36,34 +37,44 @@ SEEDS = range(1, 51)
 PACED = "devices: {default: instant, workers: {name: fixed, step_time: 20ms}}"
 PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 
-# Hidden units of a perceptron over the digits, whose model then has so many bytes.
-SIZES = {"120 kB": 400, "400 kB": 1333, "1.2 MB": 4000}
-
-TREE = "{name: tree, fanout: [2, 2]}"
+# A perceptron over the digits has so many bytes for each hidden unit.
+UNIT = 300
 SEEN = ("flat(6)", "tiers: {global: {policy: async}}", "400 kB")
-# Topology, who does what, size of the model.
-OTHERS = [
-    ("flat(1)", "tiers: {global: {policy: async}}", "400 kB"),
-    ("flat(2)", "tiers: {global: {policy: async}}", "400 kB"),
-    ("flat(3)", "tiers: {global: {policy: async}}", "120 kB"),
-    ("flat(6)", "tiers: {global: {policy: async}}", "120 kB"),
-    ("flat(3)", "tiers: {global: {policy: async}}", "400 kB"),
-    ("flat(4)", "tiers: {global: {policy: async}}", "1.2 MB"),
-    ("flat(6)", "tiers: {global: {policy: async, compression: {up: fp16, down: fp16}}}", "400 kB"),
-    ("flat(6)", "tiers: {global: {policy: ssp(2)}}", "400 kB"),
-    ("flat(6)", "tiers: {global: {policy: fedbuff(3)}}", "400 kB"),
-    ("flat(3)", "tiers: {global: {policy: sync}}", "120 kB"),
-    ("flat(6)", "tiers: {global: {policy: sync}}", "400 kB"),
-    ("flat(4)", "tiers: {global: {policy: sync}}", "1.2 MB"),
-    ("flat(6)", "tiers: {global: {policy: sync, compression: {up: top_k(0.1)}}}", "1.2 MB"),
-    ("flat(6)", "tiers: {global: {policy: k_sync(4)}}", "400 kB"),
-    (TREE, "tiers: {global: {policy: sync}, local: {policy: sync}}", "400 kB"),
-    (TREE, "tiers: {global: {policy: sync}, local: {policy: async}}", "400 kB"),
-    (TREE, "tiers: {global: {policy: fedasync}, local: {policy: sync}}", "400 kB"),
-    (TREE, "tiers: {global: {policy: fedasync}, local: {policy: async}}", "400 kB"),
-    ("ring(6)", "peers: {algorithm: ring_all_reduce}", "400 kB"),
-    ("ring(6)", "peers: {algorithm: d_psgd}", "120 kB"),
-]
+# A server that makes a step for each update needs a smaller one than the usual .1, with which accuracy jumps up and down.
+SMALL_STEP = "optimizer: sgd(0.03)"
+
+
+def others(draw):
+    """Twenty scenarios of the same kinds for each draw: topology, who does what, size of the model."""
+    draws = random.Random(draw)
+    small, medium, large = (f"{10 * draws.randint(least, most)} kB" for least, most in [(8, 16), (25, 50), (80, 130)])
+    tree = "{name: tree, fanout: [2, 2]}"
+
+    def flat(least, most, tier, size):
+        return f"flat({draws.randint(least, most)})", f"tiers: {{global: {{policy: {tier}}}}}", size
+
+    return [
+        flat(1, 1, f"async, {SMALL_STEP}", medium),
+        flat(2, 2, f"async, {SMALL_STEP}", medium),
+        flat(2, 4, f"async, {SMALL_STEP}", small),
+        flat(5, 6, f"async, {SMALL_STEP}", small),
+        flat(3, 5, f"async, {SMALL_STEP}", medium),
+        flat(3, 6, f"async, {SMALL_STEP}", large),
+        flat(3, 6, f"async, {SMALL_STEP}, compression: {{up: fp16, down: fp16}}", medium),
+        flat(4, 6, f"ssp({draws.randint(1, 3)}), {SMALL_STEP}", medium),
+        flat(4, 6, f"fedbuff({draws.randint(2, 3)})", medium),
+        flat(2, 6, "sync", small),
+        flat(2, 6, "sync", medium),
+        flat(2, 4, "sync", large),
+        flat(3, 6, "sync, compression: {up: top_k(0.1)}", large),
+        flat(5, 6, f"k_sync({draws.randint(3, 4)})", medium),
+        (tree, "tiers: {global: {policy: sync}, local: {policy: sync}}", medium),
+        (tree, "tiers: {global: {policy: sync}, local: {policy: async}}", medium),
+        (tree, "tiers: {global: {policy: fedasync}, local: {policy: sync}}", medium),
+        (tree, "tiers: {global: {policy: fedasync}, local: {policy: async}}", medium),
+        (f"ring({draws.randint(4, 6)})", "peers: {algorithm: ring_all_reduce}", medium),
+        (f"ring({draws.randint(4, 6)})", "peers: {algorithm: d_psgd}", small),
+    ]
 
 
 def scenario(topology, who, size, seconds, devices):
@@ -71,7 +82,7 @@ def scenario(topology, who, size, seconds, devices):
     return f"""name: blind
 topology: {topology}
 data: {{name: digits, limit_test: 360}}
-model: {{name: mlp, hidden: [{SIZES[size]}]}}
+model: {{name: mlp, hidden: [{int(size.split()[0]) * 1000 // UNIT}]}}
 {who}
 training: {{max_time: {seconds}s, batch: 128, local: {{steps: 1}}}}
 evaluation: {{every: 1{", per_node: true" if "peers" in who else ""}}}
@@ -139,7 +150,10 @@ def deploy(args, folder, cases):
     """Makes the profile and the deployed runs that the folder lacks."""
     todo, busy = queue.SimpleQueue(), []
     for again, (name, (topology, who, size)) in itertools.product(range(args.runs), cases.items()):
-        (folder / f"{name}.yml").write_text(scenario(topology, who, size, args.seconds, PACED_PEERS if "peers" in who else PACED))
+        file, text = folder / f"{name}.yml", scenario(topology, who, size, args.seconds, PACED_PEERS if "peers" in who else PACED)
+        if file.exists() and file.read_text() != text:
+            raise SystemExit(f"{file} is another scenario; give the --draw and --seconds of that folder, or a new --out")
+        file.write_text(text)
         if not (folder / f"{name}-{again}/commits.csv").exists():
             todo.put((f"{name}.yml", "--out", f"{name}-{again}"))
     if todo.empty() and (folder / "profile").exists():
@@ -211,7 +225,7 @@ def main():
     parser.add_argument("--hcddl", type=pathlib.Path, default=HERE.parents[1] / "target/release/hcddl")
     for name, default in [("rate", "30"), ("delay", "5"), ("loss", "0")]:
         parser.add_argument(f"--{name}", default=default)
-    for name, default in [("runs", 5), ("seconds", 12), ("labs", 1)]:
+    for name, default in [("draw", 1), ("runs", 5), ("seconds", 12), ("labs", 1)]:
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--only", default="")
     parser.add_argument("--out", type=pathlib.Path)
@@ -220,7 +234,7 @@ def main():
     args = parser.parse_args()
     folder = (args.out or pathlib.Path(tempfile.mkdtemp(prefix="hcddl-blind-"))).resolve()
     folder.mkdir(parents=True, exist_ok=True)
-    cases = {f"run{number}": case for number, case in enumerate(OTHERS) if re.search(args.only, " ".join(case))}
+    cases = {f"run{number}": case for number, case in enumerate(others(args.draw)) if re.search(args.only, " ".join(case))}
     deploy(args, folder, cases)
     if args.deploy_only:
         return
