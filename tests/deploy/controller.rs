@@ -93,6 +93,12 @@ fn alive(pid: Pid) -> bool {
     !status.is_empty() && !status.contains("State:\tZ")
 }
 
+/// Returns once it is gone, which takes a while on a busy machine.
+fn kill(pid: Pid) {
+    kill_process(pid, Signal::KILL).unwrap();
+    assert!(crate::common::eventually(|| !alive(pid)), "{pid:?} outlives SIGKILL");
+}
+
 fn finish(child: Child) -> (Option<i32>, String) {
     let output = child.wait_with_output().unwrap();
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
@@ -222,7 +228,7 @@ fn a_run_goes_on_after_its_supervisor_was_killed() {
     let site = Site::new(10_000);
     site.detach();
     let status = site.wait_until_running();
-    kill_process(pid(&status["pid"]), Signal::KILL).unwrap();
+    kill(pid(&status["pid"]));
     site.rounds(1);
     let (code, _, notes) = site.deploy(&["run", "--resume", "out", "--node-program", "as recorded"]);
     assert_eq!(code, Some(0), "{notes}");
@@ -237,8 +243,7 @@ fn what_a_killed_supervisor_left_is_found_and_ended() {
     let status = site.wait_until_running();
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert!(code == Some(0) && said.contains("3 nodes: 3 running"), "{said}");
-    kill_process(pid(&status["pid"]), Signal::KILL).unwrap();
-    assert!(crate::common::eventually(|| !alive(pid(&status["pid"]))), "the supervisor outlives SIGKILL");
+    kill(pid(&status["pid"]));
     let node = pid(&status["nodes"][1]["pid"]);
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert!(code == Some(1) && said.contains("its supervisor is gone: its process was killed"), "{said}");

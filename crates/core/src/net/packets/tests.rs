@@ -76,7 +76,7 @@ fn slow_start_ends_where_the_kernels_does() {
         let alone = slow_starts(1, true, seed)[0];
         assert!((64..=70).contains(&alone), "seed {seed}: {alone}");
     }
-    // Of 41 traced starts of two, 4 were equal and 9 nearly so.
+    // Of 37 deployed starts of two messages, 4 were equal and 7 nearly so.
     assert!(unequal >= 40 && (3..=15).contains(&equal), "{unequal} starts were unequal, {equal} equal");
 }
 
