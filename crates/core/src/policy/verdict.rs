@@ -15,7 +15,7 @@ pub struct Verdict {
     pub replies: ByNode<Assignment>,
     /// Children whose running work is not wanted any more; they are free at once.
     pub cancel: BTreeSet<NodeId>,
-    /// Answers to children that [ask](Policy::asked).
+    /// Answers to children that [ask](super::Policy::asked).
     pub orders: BTreeMap<NodeId, Order>,
     /// Changes the policy's one timer.
     pub timer: Option<TimerRequest>,
