@@ -79,6 +79,7 @@ fn settings_without_effect() {
     .unwrap();
     for (file, set, expected) in [
         ("p.yml", "training.optimizer=adam", "`training.optimizer` has no effect: the formula"),
+        ("s.yml", "network.contention={name: tcp, host_delay: 1s}", "more than a link's mean latency of"),
         ("p.yml", "training.proximal=0.1", "`training.proximal` has no effect: the formula"),
         (
             "s.yml",

@@ -70,7 +70,21 @@ pub(super) fn resolve(
         reliable,
         resend_after: file.resend_after.0,
     };
+    warn_of_host_delay(cx, &plan);
     Ok((plan, hosts))
+}
+
+/// A host delay is a part of each latency, so what goes beyond one is lost.
+fn warn_of_host_delay(cx: &mut Resolver<'_>, plan: &NetworkPlan) {
+    let crate::plan::Contention::Tcp(tcp) = plan.contention else { return };
+    let shortest = plan.links.iter().filter_map(|link| link.latency.mean()).min();
+    if let Some(latency) = shortest.filter(|latency| *latency < tcp.host_delay) {
+        cx.warnings.push(format!(
+            "`network.contention.host_delay` is {}, more than a link's mean latency of {latency}, of which it is a part: \
+             round trips of TCP take no time there; include it in `latency`",
+            tcp.host_delay
+        ));
+    }
 }
 
 /// The named cell of each machine that is in one.
