@@ -124,10 +124,23 @@ fn finish(profile: &Profile, out: &Path) -> anyhow::Result<Ending> {
         );
         output::note("warning", &text);
     }
+    if let Some(text) = uncertain_rates(profile) {
+        output::note("warning", &text);
+    }
     let text = block::block(&profile.sections());
     put(&out.join(PROFILE), &text)?;
     output::result(&text)?;
     Ok(Ending::Done)
+}
+
+/// Measurements show what connections did, and those that lose packets may never show what their line can do.
+fn uncertain_rates(profile: &Profile) -> Option<String> {
+    let lan = &profile.network["lan"];
+    let loss = lan["loss"].as_f64().filter(|_| lan.get("rate").or(lan.get("down")).is_some())?;
+    Some(format!(
+        "{:.2} % of the packets were lost, so the lines may never have been full and may be faster than found; if you know their rates, write them into `network.lan` of {PROFILE}",
+        100.0 * loss
+    ))
 }
 
 fn put(path: &Path, text: &str) -> anyhow::Result<()> {
@@ -256,5 +269,22 @@ impl<'a> Seen<'a> {
         let interrupt = Arc::new(AtomicBool::new(false));
         session.run(session.learner()?, &options, &mut watch, interrupt, None)?;
         Ok(watch.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rates_of_lines_that_lose_packets_come_with_a_warning() {
+        let warning = |lan| {
+            let network = serde_json::json!({"lan": lan});
+            uncertain_rates(&Profile { devices: serde_json::json!({}), network, pauses: vec![] })
+        };
+        let lossy = warning(serde_json::json!({"up": "8mbit", "down": "10mbit", "loss": 0.0049}));
+        assert!(lossy.is_some_and(|text| text.starts_with("0.49 % of the packets")));
+        assert_eq!(warning(serde_json::json!({"rate": "8mbit"})), None);
+        assert_eq!(warning(serde_json::json!({"loss": 0.0049})), None);
     }
 }

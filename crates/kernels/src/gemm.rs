@@ -155,7 +155,8 @@ pub fn gemm(isa: Isa, m: usize, n: usize, k: usize, a: View, b: View, c: &mut [f
 }
 
 /// Columns of a tile.
-fn panel_width(isa: Isa) -> usize {
+#[must_use]
+pub fn panel_width(isa: Isa) -> usize {
     if isa == Isa::Avx512 { 2 * LANES } else { LANES }
 }
 

@@ -31,6 +31,14 @@ pub struct Efficiency {
     /// How many times as long as the sum of their kernels whole steps take: those that lie in caches, and those that do
     /// not. Between an eighth of the last cache and all of it, something between.
     pub context: [f64; 2],
+    /// Columns of a product that are computed at a time; a part of a panel takes as long as a whole one.
+    #[serde(default = "narrow_panel")]
+    pub panel: u32,
+}
+
+/// That of every instruction set but AVX-512, and what layers count in.
+pub(super) fn narrow_panel() -> u32 {
+    16
 }
 
 /// Thousands of numbers are no text: their sum tells tables apart.
@@ -117,6 +125,9 @@ impl Efficiency {
         if !self.context.iter().all(|factor| *factor > 0.0 && factor.is_finite()) {
             return Err("`context` needs two factors above 0".to_owned());
         }
+        if !(1..=1024).contains(&self.panel) {
+            return Err(format!("`panel` is {}; allowed: 1 to 1024 columns", self.panel));
+        }
         Ok(())
     }
 
@@ -145,6 +156,13 @@ impl Efficiency {
         math::exp((1.0 - share) * math::ln(low.1) + share * math::ln(high.1))
     }
 
+    /// The size whose work a call does: a product that is wider than a panel fills its last one.
+    fn computed(&self, kind: Kind, [m, n, k]: [u32; 3]) -> [u32; 3] {
+        let has_columns = !matches!(kind, Kind::ProductDot | Kind::ProductDotStrips | Kind::ProductPlanes);
+        let fills = kind.is_product() && has_columns && n > self.panel;
+        [m, n.checked_next_multiple_of(self.panel).filter(|_| fills).unwrap_or(n), k]
+    }
+
     /// Seconds that operations take one after another on one thread of so many operations per second, of a step that
     /// touches `working_set` bytes (sets count `scale` times, in caches of another size): of each what its kernel takes
     /// when it is measured alone, and what fetching its values takes longer than there. Values that were last touched a
@@ -164,8 +182,9 @@ impl Efficiency {
         let mut seconds = Seconds::default();
         for operation in all {
             let Operation { kind, size, far_bytes: far, near_bytes: near, .. } = *operation;
+            let size = self.computed(kind, size);
             let efficiency = self.kinds.get(&kind).map_or(1.0, |grid| grid.at(size));
-            let alone = operation.flops() / (efficiency * flops);
+            let alone = operation.times * kind.flops(size) / (efficiency * flops);
             let set = kind.measured_set(size);
             let longer = |bytes: f64, from: f64| bytes * (per_byte(from) - per_byte(set)).max(0.0);
             let fetching = longer(far, working_set) + MOVED * longer(near, 2.0 * near);

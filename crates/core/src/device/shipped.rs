@@ -4,7 +4,7 @@
 //! same instructions; those that only move values times .46, which is how the transposes of the two compare.
 
 use super::Efficiency;
-use super::efficiency::Grid;
+use super::efficiency::{Grid, narrow_panel};
 use crate::domain::operation::Kind;
 use std::sync::{Arc, LazyLock};
 
@@ -33,7 +33,13 @@ pub(super) fn table() -> Arc<Efficiency> {
                 Grid { axes: axes.iter().map(|axis| axis.to_vec()).collect(), efficiency: efficiency.into() },
             )
         });
-        Arc::new(Efficiency { kinds: kinds.collect(), reach: reach.to_vec(), cache, context })
+        Arc::new(Efficiency {
+            kinds: kinds.collect(),
+            reach: reach.to_vec(),
+            cache,
+            context,
+            panel: narrow_panel(),
+        })
     });
     Arc::clone(&TABLE)
 }

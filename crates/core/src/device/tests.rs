@@ -46,7 +46,18 @@ fn small_table() -> Efficiency {
     let mut kinds: std::collections::BTreeMap<Kind, Grid> =
         Kind::ALL.into_iter().map(|kind| (kind, grid(vec![0.5], vec![vec![1]]))).collect();
     kinds.insert(Kind::Product, grid(vec![0.1, 0.4, 0.1, 0.4], vec![vec![1, 4], vec![16, 64]]));
-    Efficiency { kinds, reach: vec![(1e6, 4.0), (2e6, 1.0)], cache: 1e6, context: [1.0, 1.0] }
+    Efficiency { kinds, reach: vec![(1e6, 4.0), (2e6, 1.0)], cache: 1e6, context: [1.0, 1.0], panel: 32 }
+}
+
+#[test]
+fn a_part_of_a_panel_takes_as_long_as_a_whole_one() {
+    let table = small_table();
+    let took = |kind, n| table.seconds(&[Operation::new(kind, [4, n, 100], 1)], 1e4, 1.0, 10e9, 1e9).alone;
+    assert_eq!(took(Kind::ProductLeft, 48), took(Kind::ProductLeft, 64));
+    assert!(took(Kind::ProductLeft, 16) < took(Kind::ProductLeft, 32), "one vector is a tile of its own");
+    assert!(took(Kind::ProductDot, 48) < took(Kind::ProductDot, 64));
+    let error = Efficiency { panel: 0, ..table }.check().unwrap_err();
+    assert_eq!(error, "`panel` is 0; allowed: 1 to 1024 columns");
 }
 
 #[test]

@@ -2,10 +2,8 @@
 //! predictor as others have left them. Measured with networks of every kind of layer, none of which is a model of the
 //! table, so that models can be predicted and compared.
 
-use super::Found;
 use super::check::{Case, Steps};
 use crate::model::{DataShape, Input, Output};
-use hcddl_core::domain::math;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -97,6 +95,15 @@ fn networks() -> Vec<(DataShape, usize, Value, Vec<usize>)> {
             ),
             vec![1, 6, 40],
         ),
+        (images(1, 24), 1, json!(["linear(96)", "relu", classes]), vec![2, 12, 64, 200]),
+        (images(1, 16), 1, json!(["linear(64)", "tanh", "linear(32)", "tanh", classes]), vec![1, 12, 64]),
+        (images(3, 16), 1, json!([classes]), vec![16, 64, 200]),
+        (
+            images(1, 24),
+            1,
+            json!([five(4), "relu", "max_pool(2)", "flatten", "linear(32)", "relu", classes]),
+            vec![1, 4, 24, 160],
+        ),
         (images(3, 28), 1, head([(24, 1); 12].map(block("batch_norm")).into()), vec![2, 48]),
         (
             images(24, 24),
@@ -130,20 +137,4 @@ pub(super) fn cases() -> Vec<(Case, Vec<usize>)> {
 /// Their steps, yet to be measured.
 pub(super) fn steps(cases: &[(Case, Vec<usize>)]) -> Steps<'_> {
     Steps::new(cases.iter().flat_map(|(case, batches)| batches.iter().map(move |batch| (case, *batch))), TIME)
-}
-
-/// Geometric means of measured over predicted steps: of those that lie in caches, and of those that do not.
-pub(super) fn over_kernels(steps: &Steps<'_>, found: &Found) -> [f64; 2] {
-    let (mut sums, mut counts) = ([0.0; 2], [0.0; 2]);
-    for (case, batch, seconds) in &steps.all {
-        let all = case.operations(*batch);
-        // Those in between say something about both.
-        let inside = 1.0 - found.efficiency.share_outside(all.working_set);
-        let ratio = math::ln(seconds / found.seconds(&all));
-        for (i, weight) in [inside, 1.0 - inside].into_iter().enumerate() {
-            sums[i] += weight * ratio;
-            counts[i] += weight;
-        }
-    }
-    [0, 1].map(|i| super::rounded(math::exp(sums[i] / f64::max(counts[i], 1e-9))))
 }

@@ -5,12 +5,12 @@ use hcddl_kernels::gemm::K_BLOCK;
 
 /// Lengths of vectors: close together where they leave a cache.
 const VALUES: &[u32] = &[
-    1, 8, 16, 32, 64, 128, 256, 1024, 4096, 6144, 8192, 16_384, 32_768, 65_536, 98_304, 131_072, 196_608,
-    262_144, 524_288, 1_048_576, 2_097_152, 4_194_304, 8_388_608,
+    1, 8, 16, 32, 64, 128, 256, 1024, 4096, 6144, 8192, 16_384, 32_768, 65_536, 98_304, 114_688, 131_072,
+    196_608, 262_144, 524_288, 1_048_576, 2_097_152, 4_194_304, 8_388_608,
 ];
 const M: &[u32] = &[1, 2, 4, 8, 12, 16, 32, 64, 128, 256, 1024];
-/// One column is computed as a row, and 48 are a panel and a half.
-const N: &[u32] = &[1, 2, 10, 16, 32, 48, 64, 128, 256, 1024, 1040];
+/// One column is computed as a row. Whole panels, and neighbours of the widths at which caches collide most.
+const N: &[u32] = &[1, 2, 10, 16, 32, 64, 128, 256, 480, 512, 544, 992, 1024, 1056];
 /// Rows of 256 values and of multiples of that are where caches collide, so that others next to them are measured as well.
 const K: &[u32] = &[1, 4, 8, 16, 32, 64, 120, 128, 136, 248, 256, 264, 504, 512, 520, 1016, 1024, 1032, 4096];
 /// The same for a product whose left matrix is transposed: its rows are as long as the product is high.
@@ -87,4 +87,14 @@ pub(super) fn rest(kind: Kind) -> [u32; 3] {
         Kind::Depthwise | Kind::DepthwiseBackward => [1, 1, 9],
         _ => [1; 3],
     }
+}
+
+/// The size that is measured at a point of a grid, the last axis running fastest.
+pub(super) fn size(kind: Kind, axes: &[Vec<u32>], mut point: usize) -> [u32; 3] {
+    let mut size = rest(kind);
+    for (side, axis) in axes.iter().enumerate().rev() {
+        size[side] = axis[point % axis.len()];
+        point /= axis.len();
+    }
+    size
 }

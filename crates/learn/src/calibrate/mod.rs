@@ -1,13 +1,14 @@
 //! Efficiencies of our kernels on this machine, measured: the table that devices' times are predicted from.
 //!
 //! Each kind of kernel is called over a grid of sizes with its data at hand, for a fraction of a millisecond in each of several passes; all
-//! of them take about two minutes on a PC, and up to twice as long where others keep disturbing it. Whole steps of some networks tell what the sum of kernels leaves out (`context`).
+//! of them take about two minutes on a PC, and up to twice as long where others keep disturbing it. Whole steps of some networks tell what the sum of kernels leaves out (`context`, `in_steps`).
 
 mod calls;
 pub mod check;
 mod context;
 mod direct;
 mod grids;
+mod in_steps;
 mod timer;
 mod values;
 
@@ -15,6 +16,7 @@ use hcddl_core::device::Efficiency;
 pub use hcddl_core::device::efficiency::Grid;
 use hcddl_core::domain::operation::{Kind, Operations};
 use hcddl_kernels::Isa;
+use hcddl_kernels::gemm::panel_width;
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -97,10 +99,11 @@ pub fn measure(passes: u16, checked: &mut check::Steps<'_>) -> Found {
     let reach: Vec<(f64, f64)> = reach.collect();
     // The largest set that is at least twice as fast as memory.
     let cache = reach.iter().rev().find(|(_, rate)| *rate >= 2.0).map_or(reach[0].0, |(bytes, _)| *bytes);
-    let efficiency = Efficiency { kinds: kinds.collect(), reach, cache, context: [1.0; 2] };
-    let mut found = Found { flops_per_second, memory_bytes_per_second, efficiency };
-    found.efficiency.context = context::over_kernels(&steps, &found);
-    found
+    let panel = panel_width(Isa::best()) as u32;
+    let efficiency = Efficiency { kinds: kinds.collect(), reach, cache, context: [1.0; 2], panel };
+    let steps: Vec<_> =
+        steps.all.iter().map(|(case, batch, took)| (case.operations(*batch), *took)).collect();
+    in_steps::fitted(&Found { flops_per_second, memory_bytes_per_second, efficiency }, &steps)
 }
 
 /// Takes the memory that the program's allocator has in small pages, and touches none of it. On those a set that nearly fills a cache is up to a
@@ -131,10 +134,9 @@ fn unmeasured(kind: Kind) -> Grid {
 fn improve(timer: &mut Timer, kind: Kind, Grid { axes, efficiency: rates }: &mut Grid, with_long: bool) {
     let rates = rates.to_mut();
     for point in 0..rates.len() {
-        let (mut size, mut rest, mut stride, mut before) = (grids::rest(kind), point, 1, None);
-        for (side, axis) in axes.iter().enumerate().rev() {
+        let (size, mut rest, mut stride, mut before) = (grids::size(kind, axes, point), point, 1, None);
+        for axis in axes.iter().rev() {
             let at = rest % axis.len();
-            size[side] = axis[at];
             // The neighbour with one side smaller that is the largest share of the size.
             if at > 0 && before.is_none_or(|(_, other)| axis[at] > other) {
                 before = Some((point - stride, axis[at]));
