@@ -8,6 +8,7 @@ and .8 at most. Batches are large and that bound low, so that accuracy still ris
 
     bench/fidelity/blind.py [--hcddl FILE] [--rate MBIT] [--delay MS] [--loss PERCENT] [--runs 5] [--seconds 12] [--only REGEX]
     --draw N           which numbers of workers and sizes of models; once the errors of a draw have led to a change, take another
+    --large-seconds N  how long the three scenarios with a large model run, which commit seldom and in bursts
     --rate 8/20        Mb/s from a host and to it; --delay 20~5: between 20 and 25 ms each way
     --labs N           so many labs side by side; the processors should stay below 60 % busy, which is printed
     --out DIR          keeps the runs there, and deploys nothing again that is there
@@ -39,6 +40,8 @@ PACED_PEERS = "devices: {default: {name: fixed, step_time: 20ms}}"
 
 # A perceptron over the digits has so many bytes for each hidden unit.
 UNIT = 300
+# Small, medium and large models: from and to, in tens of kB.
+SIZES = [(8, 16), (25, 50), (80, 130)]
 SEEN = ("flat(6)", "tiers: {global: {policy: async}}", "400 kB")
 # A server that makes a step for each update needs a smaller one than the usual .1, with which accuracy jumps up and down.
 SMALL_STEP = "optimizer: sgd(0.03)"
@@ -47,7 +50,7 @@ SMALL_STEP = "optimizer: sgd(0.03)"
 def others(draw):
     """Twenty scenarios of the same kinds for each draw: topology, who does what, size of the model."""
     draws = random.Random(draw)
-    small, medium, large = (f"{10 * draws.randint(least, most)} kB" for least, most in [(8, 16), (25, 50), (80, 130)])
+    small, medium, large = (f"{10 * draws.randint(least, most)} kB" for least, most in SIZES)
     tree = "{name: tree, fanout: [2, 2]}"
 
     def flat(least, most, tier, size):
@@ -75,6 +78,12 @@ def others(draw):
         (f"ring({draws.randint(4, 6)})", "peers: {algorithm: ring_all_reduce}", medium),
         (f"ring({draws.randint(4, 6)})", "peers: {algorithm: d_psgd}", small),
     ]
+
+
+def duration(args, size):
+    """Seconds of a run with a model of this size."""
+    is_large = int(size.split()[0]) >= 10 * SIZES[-1][0]
+    return args.large_seconds if is_large and args.large_seconds else args.seconds
 
 
 def scenario(topology, who, size, seconds, devices):
@@ -150,9 +159,9 @@ def deploy(args, folder, cases):
     """Makes the profile and the deployed runs that the folder lacks."""
     todo, busy = queue.SimpleQueue(), []
     for again, (name, (topology, who, size)) in itertools.product(range(args.runs), cases.items()):
-        file, text = folder / f"{name}.yml", scenario(topology, who, size, args.seconds, PACED_PEERS if "peers" in who else PACED)
+        file, text = folder / f"{name}.yml", scenario(topology, who, size, duration(args, size), PACED_PEERS if "peers" in who else PACED)
         if file.exists() and file.read_text() != text:
-            raise SystemExit(f"{file} is another scenario; give the --draw and --seconds of that folder, or a new --out")
+            raise SystemExit(f"{file} is another scenario; give the --draw, --seconds and --large-seconds of that folder, or a new --out")
         file.write_text(text)
         if not (folder / f"{name}-{again}/commits.csv").exists():
             todo.put((f"{name}.yml", "--out", f"{name}-{again}"))
@@ -185,15 +194,15 @@ def deploy(args, folder, cases):
 
 def compare(args, folder, name, case, profile):
     """Prints a row. Deployed and predicted means of time per commit, time to accuracy and staleness."""
-    file = folder / f"{name}-sim.yml"
-    file.write_text(scenario(*case, args.seconds, profile))
+    file, seconds = folder / f"{name}-sim.yml", duration(args, case[2])
+    file.write_text(scenario(*case, seconds, profile))
     with tempfile.TemporaryDirectory(dir=folder) as out:
         simulated = [pathlib.Path(out) / str(seed) for seed in SEEDS]
         for run in simulated:
             # Data and first weights stay those of the deployed runs.
             seed = f"seeds.interleaving={run.name}"
             subprocess.run([args.hcddl, "sim", file, "--set", seed, "--out", run, "-q"], check=True, stdout=subprocess.DEVNULL)
-        reached = min(max(a for time, a in accuracies(run) if time <= args.seconds * 2 / 3) for run in simulated)
+        reached = min(max(a for time, a in accuracies(run) if time <= seconds * 2 / 3) for run in simulated)
         target = min(0.9 * reached, 0.8)
         deployed = [folder / f"{name}-{again}" for again in range(args.runs)]
         real, model = (list(zip(*((*figures(run), time_to(target, run)) for run in runs))) for runs in (deployed, simulated))
@@ -225,7 +234,7 @@ def main():
     parser.add_argument("--hcddl", type=pathlib.Path, default=HERE.parents[1] / "target/release/hcddl")
     for name, default in [("rate", "30"), ("delay", "5"), ("loss", "0")]:
         parser.add_argument(f"--{name}", default=default)
-    for name, default in [("draw", 1), ("runs", 5), ("seconds", 12), ("labs", 1)]:
+    for name, default in [("draw", 1), ("runs", 5), ("seconds", 12), ("large-seconds", 0), ("labs", 1)]:
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--only", default="")
     parser.add_argument("--out", type=pathlib.Path)

@@ -5,6 +5,7 @@
 //! a server is found to be faster than its workers. These are lower bounds where a line was never full. Where packets get lost, TCP is
 //! slower than its line most of the time: what the line can do is the fastest that a kernel saw payload delivered, as BBR takes it
 //! (N. Cardwell et al., BBR: congestion-based congestion control, ACM Queue 14:5, 2016), or the fastest message where kernels do not tell.
+//! Towards a node it is the fastest that payload arrived from all sides together.
 
 use super::distribution::median;
 use super::links::{LARGE, Link, NO_LIMIT, link};
@@ -38,6 +39,8 @@ pub(super) struct Traffic<'a> {
     pub crowded: Vec<&'a Sent>,
     /// The fastest that kernels saw a node's payload delivered, in bytes per second.
     pub delivered: Vec<(NodeId, f64)>,
+    /// The fastest that payload reached a node from all sides together, in bytes per second.
+    pub arrived: Vec<(NodeId, f64)>,
 }
 
 /// Bytes of payload per second, towards the network and from it.
@@ -69,9 +72,8 @@ impl Lines {
         let of_way = |(way, all): (Way, Vec<Transfer>)| Some((way, rate(&all, latency(way), is_lossy)?));
         let mut ways: BTreeMap<Way, f64> = transfers(&traffic.calm).into_iter().filter_map(of_way).collect();
         // A device may say anything.
-        for (node, delivered) in
-            traffic.delivered.iter().filter(|(_, rate)| is_lossy && *rate < NO_LIMIT / 8.0)
-        {
+        let counts = |(_, rate): &&(NodeId, f64)| is_lossy && *rate < NO_LIMIT / 8.0;
+        for (node, delivered) in traffic.delivered.iter().filter(counts) {
             let own = ways.range_mut((*node, NodeId(0))..=(*node, NodeId(u32::MAX)));
             own.for_each(|(_, rate)| *rate = rate.max(*delivered));
         }
@@ -81,7 +83,8 @@ impl Lines {
                 ends.entry(end).and_modify(|most| *most = most.max(*rate)).or_insert(*rate);
             }
         }
-        for (end, carried) in carried(&traffic.crowded, latency) {
+        let arrived = traffic.arrived.iter().filter(counts).map(|(node, rate)| ((*node, false), *rate));
+        for (end, carried) in carried(&traffic.crowded, latency).into_iter().chain(arrived) {
             ends.entry(end).and_modify(|most| *most = most.max(carried));
         }
         let line = |node: NodeId| {

@@ -104,6 +104,7 @@ impl Profile {
             calm: messages,
             crowded: crowded.observed.messages.iter().filter(|message| is_used(message.at)).collect(),
             delivered: runs.iter().flat_map(|run| run.rates.iter().copied()).collect(),
+            arrived: runs.iter().flat_map(|run| run.arrived.iter().copied()).collect(),
         };
         let network = links::section(plan, &traffic, &pings, links::Wire::of(&runs));
         Self { devices: devices::section(plan, &jobs), network, pauses }

@@ -149,6 +149,8 @@ pub struct Traffic {
     pub by_bbr: u64,
     /// The fastest that payload was delivered on a connection, in bytes per second.
     pub rate: u64,
+    /// The fastest that payload arrived over all connections together, in bytes per second.
+    pub arrived: u64,
     /// Round trips of TCP's handshakes at the last meeting with each neighbour on another host.
     pub handshakes: BTreeMap<NodeId, Vec<Span>>,
 }
@@ -298,6 +300,7 @@ impl Links {
             again: totals.again.load(Relaxed),
             by_bbr: totals.by_bbr.load(Relaxed),
             rate: totals.rate.load(Relaxed),
+            arrived: totals.arrivals.lock().unwrap_or_else(PoisonError::into_inner).peak(),
             handshakes: totals.handshakes.lock().unwrap_or_else(PoisonError::into_inner).clone(),
         }
     }

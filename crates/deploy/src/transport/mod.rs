@@ -1,5 +1,6 @@
 //! What travels between processes: how it is written down, and the connections it takes.
 
+mod arrivals;
 mod bulk;
 mod ciphers;
 mod control;

@@ -3,7 +3,7 @@
 use hcddl_core::domain::Span;
 use tokio::net::TcpStream;
 
-/// What this end has sent.
+/// What this end has sent and received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Segments {
     /// Segments with data.
@@ -12,25 +12,33 @@ pub(super) struct Segments {
     pub again: u32,
     /// Payload delivered lately, in bytes per second, while there was enough to send.
     pub rate: u64,
+    /// Segments with data that arrived, also out of order.
+    pub received: u32,
+    /// Payload of the full ones among them, in bytes.
+    pub size: u32,
+    /// Bytes that arrived with all before them.
+    pub in_order: u64,
 }
 
 /// Nothing where the kernel does not tell.
 #[cfg(target_os = "linux")]
 pub(super) fn segments(tcp: &TcpStream) -> Option<Segments> {
-    /// Places in `struct tcp_info` of `linux/tcp.h`, in fours of bytes: `tcpi_total_retrans`, `tcpi_data_segs_out` (Linux 4.6), and
-    /// both halves of `tcpi_delivery_rate` (Linux 4.9).
+    /// Places in `struct tcp_info` of `linux/tcp.h`, in fours of bytes: `tcpi_rcv_mss`, `tcpi_total_retrans`, `tcpi_bytes_received`,
+    /// `tcpi_data_segs_in` and `tcpi_data_segs_out` (Linux 4.6), and `tcpi_delivery_rate` (Linux 4.9).
+    const SIZE: usize = 5;
     const AGAIN: usize = 25;
+    const IN_ORDER: usize = 32;
+    const RECEIVED: usize = 38;
     const SENT: usize = 39;
     const RATE: usize = 40;
     let mut info = [0u32; RATE + 2];
     let length = option(tcp, libc::TCP_INFO, &mut info)?;
-    let halves = [info[RATE], info[RATE + 1]].map(u64::from);
-    let rate = if cfg!(target_endian = "little") {
-        halves[0] | halves[1] << 32
-    } else {
-        halves[1] | halves[0] << 32
-    };
-    (length >= 4 * (SENT + 1)).then_some(Segments { sent: info[SENT], again: info[AGAIN], rate })
+    let [rate, in_order] = [RATE, IN_ORDER].map(|place| {
+        let [first, second] = [info[place], info[place + 1]].map(u64::from);
+        if cfg!(target_endian = "little") { first | second << 32 } else { second | first << 32 }
+    });
+    let [sent, again, received, size] = [SENT, AGAIN, RECEIVED, SIZE].map(|place| info[place]);
+    (length >= 4 * (SENT + 1)).then_some(Segments { sent, again, rate, received, size, in_order })
 }
 
 /// The kernel's estimate of the round trip. Until something is sent it is that of the handshake, in which no program had a part.
@@ -91,14 +99,19 @@ mod tests {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut one = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut other, _) = listener.accept().await.unwrap();
-        assert_eq!(segments(&one), Some(Segments::default()));
+        assert_eq!(Segments { size: 0, ..segments(&one).unwrap() }, Segments::default());
         assert!(round_trip(&one).is_some() && round_trip(&other).is_some());
         let usual = std::fs::read_to_string("/proc/sys/net/ipv4/tcp_congestion_control").unwrap();
         assert_eq!(is_bbr(&one), usual.trim() == "bbr", "{usual}");
         one.write_all(&vec![1; 1 << 20]).await.unwrap();
         drop(one.shutdown().await);
         assert_eq!(other.read_to_end(&mut Vec::new()).await.unwrap(), 1 << 20);
-        let Segments { sent, again, rate } = segments(&one).unwrap();
+        let Segments { sent, again, rate, .. } = segments(&one).unwrap();
+        let Segments { received, size, in_order, .. } = segments(&other).unwrap();
+        // The end of the stream counts as a byte.
+        assert_eq!(in_order, (1 << 20) + 1);
+        assert!((sent - again..=sent).contains(&received), "{received} of {sent}");
+        assert!(u64::from(received) * u64::from(size) >= 1 << 20, "{received} of {size} bytes");
         // Those of the loopback device are 64 KiB long at most.
         assert!(sent >= 16 && again <= sent, "{sent} segments, {again} again");
         assert!((1_000_000..1 << 50).contains(&rate), "{rate} B/s");

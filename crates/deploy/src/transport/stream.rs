@@ -1,5 +1,6 @@
 //! A TCP connection, encrypted or not, that counts what passes and remembers when it last heard anything.
 
+use super::arrivals::Arrivals;
 use super::identity::Tls;
 use super::segments::{Segments, is_bbr, round_trip, segments};
 use hcddl_core::domain::{NodeId, Span};
@@ -8,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -27,6 +28,8 @@ pub(super) struct Totals {
     pub by_bbr: AtomicU64,
     /// The fastest that payload was delivered on a connection, in bytes per second.
     pub rate: AtomicU64,
+    /// What came from other hosts.
+    pub arrivals: Mutex<Arrivals>,
     /// Round trips of TCP's handshakes at the last meeting with each neighbour.
     pub handshakes: Mutex<BTreeMap<NodeId, Vec<Span>>>,
 }
@@ -107,8 +110,8 @@ struct Metered {
     meter: Arc<Meter>,
     /// Segments that are counted already.
     counted: Segments,
-    /// When they were, after the start.
-    looked: Duration,
+    /// When they were.
+    looked: Instant,
     is_bbr: bool,
     /// Whether both ends are on one host: then it says nothing about lines.
     is_within: bool,
@@ -120,12 +123,14 @@ impl Metered {
         let is_bbr = is_bbr(&tcp);
         let is_within = tcp.peer_addr()?.ip() == tcp.local_addr()?.ip();
         let meter = Meter::new(totals.clone(), round_trip(&tcp).filter(|_| !is_within));
-        let (counted, looked) = (Segments::default(), Duration::ZERO);
+        let (counted, looked) = (Segments::default(), meter.start);
         Ok((Self { tcp, meter: meter.clone(), counted, looked, is_bbr, is_within }, meter))
     }
 
     /// Counts the segments since the last time.
     fn count(&mut self) {
+        let during = self.looked..Instant::now();
+        self.looked = during.end;
         if !self.is_within
             && let Some(now) = segments(&self.tcp)
         {
@@ -135,18 +140,26 @@ impl Metered {
             totals.by_bbr.fetch_add(if self.is_bbr { sent } else { 0 }, Relaxed);
             totals.again.fetch_add(now.again.wrapping_sub(self.counted.again).into(), Relaxed);
             totals.rate.fetch_max(now.rate, Relaxed);
+            // Bytes in order may have come long before the one that was missing, and segments may be short: the less of both is safe.
+            let segments = u64::from(now.received.wrapping_sub(self.counted.received)) * u64::from(now.size);
+            let came = segments.min(now.in_order.saturating_sub(self.counted.in_order));
+            if came > 0 {
+                totals.arrivals.lock().unwrap_or_else(PoisonError::into_inner).add(came, during);
+            }
             self.counted = now;
+        }
+    }
+
+    fn count_if_due(&mut self) {
+        if self.looked.elapsed() > LOOK {
+            self.count();
         }
     }
 
     fn sent(&mut self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         if let Poll::Ready(Ok(bytes)) = &written {
             self.meter.totals.sent.fetch_add(*bytes as u64, Relaxed);
-            let now = self.meter.start.elapsed();
-            if now > self.looked + LOOK {
-                self.looked = now;
-                self.count();
-            }
+            self.count_if_due();
         }
         written
     }
@@ -171,6 +184,7 @@ impl AsyncRead for Metered {
             let meter = &self.meter;
             meter.totals.received.fetch_add(bytes as u64, Relaxed);
             meter.heard.store(meter.start.elapsed().as_nanos() as u64, Relaxed);
+            self.count_if_due();
         }
         read
     }
@@ -227,5 +241,23 @@ mod tests {
         assert_eq!(read.await.unwrap(), 1 << 20);
         let told = [&totals.sent, &totals.segments, &totals.rate].map(|count| count.load(Relaxed));
         assert_eq!(told, [1 << 20, 0, 0]);
+    }
+
+    /// The kernel takes two addresses of the loopback device for two hosts.
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn short_segments_arrive_with_their_own_bytes() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.2:0").await.unwrap();
+        let mut one = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let totals = Arc::default();
+        let (mut other, _) = Metered::new(listener.accept().await.unwrap().0, &totals).unwrap();
+        for _ in 0..100 {
+            one.write_all(&[1; 10]).await.unwrap();
+            other.read_exact(&mut [0; 10]).await.unwrap();
+        }
+        drop(other);
+        // At best all in one window, a fifth of a second.
+        let peak = totals.arrivals.lock().unwrap().peak();
+        assert!((1..=5_000).contains(&peak), "{peak} B/s");
     }
 }

@@ -269,9 +269,9 @@ impl<'a> Books<'a> {
         let result = self.with_privacy(result, account);
         self.recorder.close()?;
         if traffic.segments > 0 {
-            let Traffic { segments, again, by_bbr, rate, .. } = *traffic;
+            let Traffic { segments, again, by_bbr, rate, arrived, .. } = *traffic;
             self.trace.push(&Row::Wire { at: now, segments, again, by_bbr });
-            self.trace.push(&Row::Rate { at: now, bytes_per_second: rate });
+            self.trace.push(&Row::Rate { at: now, delivered: rate, arrived });
         }
         for (node, trips) in &traffic.handshakes {
             trips

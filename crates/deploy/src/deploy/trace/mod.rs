@@ -8,7 +8,7 @@
 //! | `sent` | handed to the links | | receiver | ordinal, as in the order log | heads included | kind of message |
 //! | `ping` | sent | back | neighbour | the neighbour's clock between | its life | |
 //! | `wire` | end of this life | those sent under BBR | | segments of TCP with data | how many of them were sent again | |
-//! | `rate` | end of this life | | | | payload that a connection delivered in a second, at best | |
+//! | `rate` | end of this life | | | payload that arrived in a second, at best | payload that a connection delivered in a second, at best | |
 //! | `handshake` | end of this life | | neighbour | the round trip of a handshake of TCP with it | | |
 //!
 //! All times are nanoseconds. The date decides nothing: it tells where a reading of an external meter belongs, and stands
@@ -98,12 +98,14 @@ pub enum Row {
         /// How many were sent where BBR controls congestion.
         by_bbr: u64,
     },
-    /// The fastest that the kernel saw a connection of this life deliver payload.
+    /// The fastest that payload moved in this life.
     Rate {
         /// When the life ended.
         at: Time,
-        /// Bytes per second.
-        bytes_per_second: u64,
+        /// Bytes per second that the kernel saw one connection deliver.
+        delivered: u64,
+        /// Bytes per second that came in over all connections together.
+        arrived: u64,
     },
     /// A handshake of TCP, as the kernel timed it.
     Handshake {
@@ -180,7 +182,7 @@ impl Writer {
             Row::Wire { at, segments, again, by_bbr } => {
                 writeln!(line, "wire,{},{by_bbr},,{segments},{again},", at.0)
             }
-            Row::Rate { at, bytes_per_second } => writeln!(line, "rate,{},,,,{bytes_per_second},", at.0),
+            Row::Rate { at, delivered, arrived } => writeln!(line, "rate,{},,,{arrived},{delivered},", at.0),
             Row::Handshake { at, node, took } => {
                 writeln!(line, "handshake,{},,{},{},,", at.0, node.0, took.0)
             }
@@ -253,7 +255,11 @@ fn row(line: &str, nodes: usize) -> Option<Row> {
             // Older runs do not tell.
             by_bbr: if until.is_empty() { 0 } else { count(until)? },
         },
-        "rate" => Row::Rate { at: time(at)?, bytes_per_second: count(bytes)? },
+        "rate" => Row::Rate {
+            at: time(at)?,
+            delivered: count(bytes)?,
+            arrived: if number.is_empty() { 0 } else { count(number)? },
+        },
         "handshake" => Row::Handshake { at: time(at)?, node: other()?, took: Span(time(number)?.0) },
         _ => return None,
     };
@@ -302,7 +308,7 @@ mod tests {
             Row::Sent { at: Time(9), to: NodeId(1), ordinal: 4, bytes: 400, kind: "update".to_owned() },
             Row::Ping { sent: Time(10), back: Time(12), node: NodeId(0), life: 1, theirs: Time(1_000) },
             Row::Wire { at: Time(13), segments: 900, again: 4, by_bbr: 900 },
-            Row::Rate { at: Time(13), bytes_per_second: 1_000_000 },
+            Row::Rate { at: Time(13), delivered: 1_000_000, arrived: 2_000_000 },
             Row::Handshake { at: Time(13), node: NodeId(1), took: Span(2) },
         ]
     }

@@ -74,6 +74,8 @@ pub struct Observed {
     pub by_bbr: u64,
     /// The fastest that each life of a node saw its payload delivered, in bytes per second.
     pub rates: Vec<(NodeId, f64)>,
+    /// The fastest that payload reached each life from all its neighbours together, in bytes per second.
+    pub arrived: Vec<(NodeId, f64)>,
     /// Round trips of TCP's handshakes between two nodes, in which their programs had no part.
     pub handshakes: Vec<(NodeId, NodeId, Span)>,
     /// Between two lives: node, from, to.
@@ -187,7 +189,10 @@ impl Observed {
                         self.segments = (all.saturating_add(segments), repeated.saturating_add(again));
                         self.by_bbr = self.by_bbr.saturating_add(by_bbr);
                     }
-                    Row::Rate { bytes_per_second, .. } => self.rates.push((node, bytes_per_second as f64)),
+                    Row::Rate { delivered, arrived, .. } => {
+                        self.rates.push((node, delivered as f64));
+                        self.arrived.push((node, arrived as f64));
+                    }
                     Row::Handshake { node: other, took, .. } => self.handshakes.push((node, other, took)),
                 }
             }

@@ -33,7 +33,7 @@ fn fitted(server: [u64; 2], workers: [[u64; 2]; 4]) -> ([u64; 2], Vec<(u32, [u64
         }
     }
     let traffic =
-        Traffic { calm: calm.iter().collect(), crowded: crowded.iter().collect(), delivered: vec![] };
+        Traffic { calm: calm.iter().collect(), crowded: crowded.iter().collect(), ..Traffic::default() };
     let latencies = (1..=4).map(|worker| ((NodeId(0), NodeId(worker)), 1e6)).collect();
     let lines = Lines::fit(&plan, &traffic, &latencies, false);
     assert_eq!(lines.narrow, BTreeMap::new());

@@ -44,6 +44,12 @@ fn where_packets_get_lost_the_fastest_message_shows_the_rate() {
     traffic.delivered = [0.0, 1_200_000.0, u64::MAX as f64].map(|rate| (NodeId(2), rate)).into();
     let wire = Wire { loss: Some(0.005), ..Wire::default() };
     assert_eq!(section(&plan, &traffic, &pings, wire)["lan"]["rate"], "10041841bit");
+    // What arrived from all sides shows more of a line than messages did.
+    let answer = sent(1, 2, 60_000 * MS, 1005 * MS, 100_000);
+    traffic.calm.push(&answer);
+    traffic.arrived = [0.0, 2_390_000.0, u64::MAX as f64].map(|rate| (NodeId(2), rate)).into();
+    let lan = |loss| section(&plan, &traffic, &pings, Wire { loss, ..Wire::default() })["lan"].clone();
+    assert_eq!([&lan(Some(0.005))["down"], &lan(None)["rate"]], ["20000000bit", "836820bit"]);
 }
 
 /// Messages take 5 ms, and 7 when a program wakes up late; node 4 is far away.
