@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// Time whose bytes are counted together.
 const SLOT: Duration = Duration::from_millis(20);
 /// Slots over which a rate is taken. With fewer, jitter shows as rate (a tenth in one slot); with more, the line is seldom full throughout.
-const WINDOW: usize = 10;
+const PERIOD: usize = 10;
 /// Slots that are kept: a connection tells of bytes behind a lost packet only when that has come again.
 const KEPT: usize = 64;
 
@@ -19,7 +19,7 @@ pub(super) struct Arrivals {
     /// The end of the last slot.
     end: Instant,
     slots: [f64; KEPT],
-    /// Bytes of the fullest window so far.
+    /// Bytes of the fullest period so far.
     most: f64,
 }
 
@@ -45,12 +45,12 @@ impl Arrivals {
                 *slot += bytes as f64 * common / (from - to);
             }
         }
-        self.most = self.slots.windows(WINDOW).map(|window| window.iter().sum()).fold(self.most, f64::max);
+        self.most = self.slots.windows(PERIOD).map(|period| period.iter().sum()).fold(self.most, f64::max);
     }
 
     /// The highest rate so far, in bytes per second.
     pub fn peak(&self) -> u64 {
-        (self.most / (SLOT.as_secs_f64() * WINDOW as f64)).round() as u64
+        (self.most / (SLOT.as_secs_f64() * PERIOD as f64)).round() as u64
     }
 }
 

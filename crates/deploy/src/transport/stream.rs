@@ -28,7 +28,7 @@ pub(super) struct Totals {
     pub by_bbr: AtomicU64,
     /// The fastest that payload was delivered on a connection, in bytes per second.
     pub rate: AtomicU64,
-    /// What came from other hosts.
+    /// What came from other hosts, also from strangers until they were refused.
     pub arrivals: Mutex<Arrivals>,
     /// Round trips of TCP's handshakes at the last meeting with each neighbour.
     pub handshakes: Mutex<BTreeMap<NodeId, Vec<Span>>>,
@@ -140,7 +140,7 @@ impl Metered {
             totals.by_bbr.fetch_add(if self.is_bbr { sent } else { 0 }, Relaxed);
             totals.again.fetch_add(now.again.wrapping_sub(self.counted.again).into(), Relaxed);
             totals.rate.fetch_max(now.rate, Relaxed);
-            // Bytes in order may have come long before the one that was missing, and segments may be short: the less of both is safe.
+            // Bytes in order may have come long before the one that was missing, and segments may be short: the smaller count is safe.
             let segments = u64::from(now.received.wrapping_sub(self.counted.received)) * u64::from(now.size);
             let came = segments.min(now.in_order.saturating_sub(self.counted.in_order));
             if came > 0 {
@@ -243,7 +243,7 @@ mod tests {
         assert_eq!(told, [1 << 20, 0, 0]);
     }
 
-    /// The kernel takes two addresses of the loopback device for two hosts.
+    /// The ends have different addresses of the loopback device, so they count as two hosts.
     #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn short_segments_arrive_with_their_own_bytes() {
@@ -256,7 +256,7 @@ mod tests {
             other.read_exact(&mut [0; 10]).await.unwrap();
         }
         drop(other);
-        // At best all in one window, a fifth of a second.
+        // At best all in one period, a fifth of a second.
         let peak = totals.arrivals.lock().unwrap().peak();
         assert!((1..=5_000).contains(&peak), "{peak} B/s");
     }

@@ -258,6 +258,7 @@ fn row(line: &str, nodes: usize) -> Option<Row> {
         "rate" => Row::Rate {
             at: time(at)?,
             delivered: count(bytes)?,
+            // Older runs do not tell.
             arrived: if number.is_empty() { 0 } else { count(number)? },
         },
         "handshake" => Row::Handshake { at: time(at)?, node: other()?, took: Span(time(number)?.0) },

@@ -74,7 +74,7 @@ pub struct Observed {
     pub by_bbr: u64,
     /// The fastest that each life of a node saw its payload delivered, in bytes per second.
     pub rates: Vec<(NodeId, f64)>,
-    /// The fastest that payload reached each life from all its neighbours together, in bytes per second.
+    /// The fastest that payload reached each life over all its connections together, in bytes per second.
     pub arrived: Vec<(NodeId, f64)>,
     /// Round trips of TCP's handshakes between two nodes, in which their programs had no part.
     pub handshakes: Vec<(NodeId, NodeId, Span)>,
