@@ -8,6 +8,7 @@ mod common;
 mod contention;
 mod deploy;
 mod determinism;
+mod device;
 mod energy;
 mod explore;
 mod faults;

@@ -8,7 +8,7 @@ use hcddl_learn::calibrate::{self, Found, check};
 use hcddl_learn::kernels::Isa;
 use serde_json::json;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Models of the self check, and its batches.
 const CHECKED: [&str; 5] = ["mlp", "lenet", "cnn", "gru_tagger", "resnet18_gn"];
@@ -31,12 +31,15 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     atomic::replace(path, NOTHING)?;
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let passes = passes.unwrap_or(calibrate::PASSES);
-    let what = format!("kernels for {}; passes: {passes}, of about half a minute each", Isa::best().name());
+    let what =
+        format!("kernels for {}; passes: {passes}, of about a quarter of a minute each", Isa::best().name());
     output::note("measuring", &what);
     let mut cases = check::cases();
     cases.retain(|case| CHECKED.contains(&case.model));
     let mut steps = check::Steps::new(cases.iter().flat_map(|case| BATCHES.map(|batch| (case, batch))), TIME);
+    let begin = Instant::now();
     let found = calibrate::measure(passes, &mut steps);
+    let took = time_taken(begin.elapsed(), found.waited);
     let speedup = calibrate::speedup(threads);
     let mut text = serde_json::to_string(&found.efficiency)?;
     text.push('\n');
@@ -45,6 +48,7 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
         output::note("efficiency", &line);
     }
     self_check(&found, &steps);
+    output::note("measured", &took);
     // A thread of a large step has what remains when all compute.
     let gflops = found.flops_per_second * speedup / 1e9;
     let device = json!({
@@ -57,6 +61,13 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     });
     output::result(&block::block(&json!({"devices": {"default": device}})))?;
     Ok(Ending::Done)
+}
+
+/// How long it took, and what to do if much of that was waiting.
+fn time_taken(all: Duration, waited: Duration) -> String {
+    let advice =
+        if waited > all / 3 { "; on so busy a machine more `--passes` give a better table" } else { "" };
+    format!("in {} s, {} s of them waiting for an undisturbed core{advice}", all.as_secs(), waited.as_secs())
 }
 
 /// Three digits.

@@ -28,7 +28,7 @@ use std::time::SystemTime;
 pub struct ProfileArgs {
     #[command(flatten)]
     target: TargetArgs,
-    /// This machine alone, in about two minutes: how fast its kernels are, as a device for scenarios
+    /// This machine alone, in about a minute: how fast its kernels are, as a device for scenarios
     #[arg(long, conflicts_with_all = ["file", "inventory", "inventory_json", "local", "join", "group", "limit"])]
     device: bool,
     /// With --device: how often everything is measured, of which the fastest counts; give more where others use the machine too [default: 4]

@@ -73,8 +73,12 @@ impl<'a> Steps<'a> {
 
     /// A pass over all of them.
     pub(super) fn improve(&mut self, timer: &mut Timer) {
-        for (case, batch, seconds) in &mut self.all {
-            *seconds = seconds.min(case.measured(*batch, timer, self.time));
+        for of_case in self.all.chunk_by_mut(|one, other| std::ptr::eq(one.0, other.0)) {
+            // Drawing the weights of a large model takes longer than its steps.
+            let start = of_case[0].0.network.init(1);
+            for (case, batch, seconds) in of_case {
+                *seconds = seconds.min(case.measured(&start, *batch, timer, self.time));
+            }
         }
     }
 }
@@ -103,18 +107,17 @@ impl Case {
         all
     }
 
-    /// Seconds of such a step on one thread of this machine, the fastest within so much time.
-    fn measured(&self, samples: usize, timer: &mut Timer, time: Duration) -> f64 {
+    /// Seconds of such a step on one thread of this machine, the fastest within so much time, from the weights `start` on.
+    fn measured(&self, start: &[f32], samples: usize, timer: &mut Timer, time: Duration) -> f64 {
         let batch = &self.batch(samples);
         let rule = optimizer::sgd(0.1);
-        let (mut work, mut params) = (Workspace::default(), self.network.init(1));
-        let start = params.clone();
+        let (mut work, mut params) = (Workspace::default(), start.to_vec());
         let (mut gradient, mut key) = (vec![0.0; params.len()], 0);
         let step = || {
             key += 1;
             self.network.gradient(&mut work, &params, batch, key, &mut gradient);
             let moments = [&mut [][..], &mut [][..]];
-            let (isa, x, gradient, start) = (work.isa, &mut params[..], &gradient[..], &start[..]);
+            let (isa, x, gradient) = (work.isa, &mut params[..], &gradient[..]);
             rule.step(Step { isa, lr: 1e-4, number: key, proximal: 0.0, x, gradient, start, moments });
         };
         timer.seconds(step, time)

@@ -90,7 +90,8 @@ mod tests {
         };
         let (kinds, reach) = (Kind::ALL.map(half).into(), vec![(1.0, 1.0)]);
         let efficiency = Efficiency { kinds, reach, cache: 16e6, context: [1.0; 2], panel: 32 };
-        let alone = Found { flops_per_second: 1e11, memory_bytes_per_second: 1e10, efficiency };
+        let waited = std::time::Duration::ZERO;
+        let alone = Found { flops_per_second: 1e11, memory_bytes_per_second: 1e10, efficiency, waited };
         let machine = with(&alone, [0.02, 0.2, 0.3, 0.4], |value| value);
         let mut steps = Vec::new();
         for (case, batches) in context::cases() {

@@ -1,7 +1,7 @@
 //! Efficiencies of our kernels on this machine, measured: the table that devices' times are predicted from.
 //!
 //! Each kind of kernel is called over a grid of sizes with its data at hand, for a fraction of a millisecond in each of several passes; all
-//! of them take about two minutes on a PC, and up to twice as long where others keep disturbing it. Whole steps of some networks tell what the sum of kernels leaves out (`context`, `in_steps`).
+//! of them take about a minute on a PC, and up to twice as long where others keep disturbing it. Whole steps of some networks tell what the sum of kernels leaves out (`context`, `in_steps`).
 
 mod calls;
 pub mod check;
@@ -31,13 +31,15 @@ pub struct Found {
     pub memory_bytes_per_second: f64,
     /// Efficiencies relative to these.
     pub efficiency: Efficiency,
+    /// Time in which nothing was measured because others slowed the core down.
+    pub waited: Duration,
 }
 
 impl Found {
     /// Seconds that a step takes on one thread.
     #[must_use]
     pub fn seconds(&self, all: &Operations) -> f64 {
-        let Self { flops_per_second: flops, memory_bytes_per_second: memory, efficiency } = self;
+        let Self { flops_per_second: flops, memory_bytes_per_second: memory, efficiency, .. } = self;
         efficiency.seconds(&all.step, all.working_set, 1.0, *flops, *memory).on(1.0)
     }
 }
@@ -71,6 +73,8 @@ const POINT: Duration = Duration::from_micros(300);
 const LONG: f64 = 1e-3;
 /// Operations from which on a point is not measured but takes the efficiency of its smaller neighbour.
 const LARGEST: f64 = 3e8;
+/// The same in bytes that a call works on. A backward pass takes twice as many, and a Raspberry Pi may have no more than 512 MB.
+const LARGEST_SET: f64 = (128 << 20) as f64;
 
 /// Measures every kind of kernel, memory, and what whole steps add. The steps `checked` are measured in the same passes, so that they
 /// meet the machine as the table does; it learns nothing from them. There is one pass at least.
@@ -103,7 +107,8 @@ pub fn measure(passes: u16, checked: &mut check::Steps<'_>) -> Found {
     let efficiency = Efficiency { kinds: kinds.collect(), reach, cache, context: [1.0; 2], panel };
     let steps: Vec<_> =
         steps.all.iter().map(|(case, batch, took)| (case.operations(*batch), *took)).collect();
-    in_steps::fitted(&Found { flops_per_second, memory_bytes_per_second, efficiency }, &steps)
+    let waited = timer.waited();
+    in_steps::fitted(&Found { flops_per_second, memory_bytes_per_second, efficiency, waited }, &steps)
 }
 
 /// Takes the memory that the program's allocator has in small pages, and touches none of it. On those a set that nearly fills a cache is up to a
@@ -145,7 +150,9 @@ fn improve(timer: &mut Timer, kind: Kind, Grid { axes, efficiency: rates }: &mut
         }
         let flops = kind.flops(size);
         rates[point] = match before {
-            Some((neighbour, _)) if flops > LARGEST => rates[neighbour],
+            Some((neighbour, _)) if flops > LARGEST || kind.measured_set(size) > LARGEST_SET => {
+                rates[neighbour]
+            }
             _ if !with_long && flops / rates[point] > LONG => rates[point],
             _ => {
                 let call = calls::of(Isa::best(), kind, size.map(|side| side as usize));

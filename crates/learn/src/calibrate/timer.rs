@@ -60,6 +60,11 @@ impl Timer {
         fastest
     }
 
+    /// All waiting so far.
+    pub(super) fn waited(&self) -> Duration {
+        Duration::from_secs_f64(self.waited)
+    }
+
     /// Until the reference is near its shortest time, or all waiting so far has taken `limit` seconds.
     fn wait_for_quiet(&mut self, limit: f64) {
         while self.waited < limit {
