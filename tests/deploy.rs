@@ -9,8 +9,7 @@ use hcddl::domain::NodeId;
 use hcddl::measure::outcome::{Silent, SimOptions};
 use hcddl::plan::Plan;
 use hcddl::record::order::{Entry, What};
-use hcddl::replay::again::{Again, Keep, again};
-use hcddl::replay::{Logs, Until, replay};
+use hcddl::replay::{Logs, replay};
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -20,6 +19,7 @@ use std::time::Duration;
 
 mod controller;
 mod hostile;
+mod led;
 mod observed;
 mod rows;
 mod strangers;
@@ -396,118 +396,4 @@ fn secure_aggregation_bears_killed_workers() {
     let gathered = gather::gather(run.dir.path(), &run.plan, Some(run.learner.as_ref())).unwrap();
     assert_eq!(gathered.summary.commits, 60, "{}", run.logs());
     assert_eq!(run.replayed(), 60);
-}
-
-impl Run {
-    /// Simulates the run, led by its logs.
-    fn again(&self, keep: &Keep, changed: Option<&Plan>) -> Result<Again, hcddl::replay::ReplayError> {
-        let logs = Logs::read(self.dir.path(), &self.plan).unwrap();
-        let (options, interrupt) = (SimOptions::default(), Arc::new(AtomicBool::new(false)));
-        let (registry, learner) = (&self.registry, &self.learner);
-        again(&self.plan, changed, registry, learner, &logs, keep, &options, &mut Silent, &interrupt)
-    }
-}
-
-/// What a real run did decides the order, and the models of the scenario the time, or the other way round.
-#[test]
-fn a_run_leads_a_simulation() {
-    let text = "name: led\ntopology: flat(3)\nmodel: softmax\ntraining: {rounds: 60, batch: 8}\n\
-                tiers: {global: {policy: async}}\nnetwork: {lan: {latency: 5ms, rate: 10mbit}}\n\
-                devices: {workers: {name: fixed, step_time: 30ms}, servers: instant}\n";
-    let run = Run::new(text);
-    run.wait(run.start_all());
-    let deployed = run.gather().summary;
-    let order = Keep { order: true, ..Keep::default() };
-
-    // The order of the run, so its weights; the times of the scenario, which are longer.
-    let kept = run.again(&order, None).unwrap();
-    assert_eq!(kept.result.summary.weight_digest, deployed.weight_digest, "{}", run.logs());
-    assert_eq!((kept.kept.commits, kept.result.summary.commits), (60, 60));
-    let seconds = kept.result.summary.virtual_time_s;
-    assert!(seconds > 60.0 * 0.030 / 3.0, "three workers, 30 ms a step: {seconds} s");
-
-    // Its durations; the order follows.
-    let emergent = run.again(&Keep { durations: true, ..Keep::default() }, None).unwrap();
-    assert_eq!(emergent.result.summary.commits, 60);
-    let (led, real) = (emergent.result.summary.virtual_time_s, deployed.virtual_time_s);
-    // On a busy machine the run took longer than its durations: processes waited for a core between them.
-    assert!(led > 0.0 && led < 1.5 * real, "{led} s with the durations of a run of {real} s");
-
-    // Its order until the root's 40th input, then another policy in another network.
-    let until = Until { node: NodeId(0), inputs: 40 };
-    let here = Keep { until: Some(until), ..order };
-    let other = text.replace("async", "sync").replace("5ms", "50ms");
-    let written = hcddl::scenario::parse("scenario.yml", &other, &[]).unwrap();
-    let other = hcddl::scenario::resolve(&written, &run.registry).unwrap();
-    let tried = run.again(&here, Some(&other)).unwrap();
-    assert_eq!((tried.kept.inputs > 40, tried.result.summary.commits), (true, 60), "{:?}", tried.kept);
-    assert!(tried.kept.commits > 5 && tried.kept.commits < 60, "{:?}", tried.kept);
-    assert!(tried.result.summary.virtual_time_s > seconds, "rounds over slow links take longer");
-    // The same again, to the bit; and without a change it goes on as the scenario says.
-    let twice = run.again(&here, Some(&other)).unwrap();
-    assert_eq!(twice.result.summary.trace_digest, tried.result.summary.trace_digest);
-    assert_eq!(run.again(&here, None).unwrap().result.summary.commits, 60);
-
-    // With its durations, whatever is new in the other plan acts on top of them; nothing is ignored.
-    let timed = Keep { durations: true, ..here };
-    let took = |text: &str| {
-        let written = hcddl::scenario::parse("scenario.yml", text, &[]).unwrap();
-        let plan = hcddl::scenario::resolve(&written, &run.registry).unwrap();
-        run.again(&timed, Some(&plan)).unwrap().result.summary.virtual_time_s
-    };
-    let as_it_was = took(text);
-    for (what, other) in [
-        ("injected latency", text.to_owned() + "injections: [{where: all, add: 100ms}]\n"),
-        ("an injected latency instead", text.to_owned() + "injections: [{where: all, replace: 150ms}]\n"),
-        ("slow nodes", text.to_owned() + "injections: [{where: all, slow_down: 50}]\n"),
-        ("delayed messages", text.to_owned() + "faults: {messages: [{delay: 100ms}]}\n"),
-        ("another link", text.replace("5ms", "150ms")),
-        ("lost messages", text.to_owned() + "faults: {messages: [{loss: 0.4}]}\n"),
-    ] {
-        let seconds = took(&other);
-        assert!(seconds > 1.2 * as_it_was, "{what}: {seconds} s, without it {as_it_was} s");
-    }
-
-    let more = hcddl::scenario::parse("scenario.yml", &text.replace("flat(3)", "flat(4)"), &[]).unwrap();
-    let more = hcddl::scenario::resolve(&more, &run.registry).unwrap();
-    let refused = run.again(&here, Some(&more)).unwrap_err().to_string();
-    assert!(refused.contains("nodes and their places"), "{refused}");
-}
-
-/// Two short runs on the devices tell the simulator what they are like.
-#[test]
-fn a_profile_is_measured_by_short_runs() {
-    let dir = tempfile::tempdir().unwrap();
-    let scenario = "name: small\ntopology: flat(2)\nmodel: softmax\ntraining: {rounds: 500, batch: 8}\n\
-                    tiers: {global: {policy: async}}\n\
-                    devices: {workers: {name: fixed, step_time: 10ms}, servers: instant}\ndeploy: {paced: true}\n";
-    fs::write(dir.path().join("s.yml"), scenario).unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_hcddl"))
-        .args(["profile", "s.yml", "--local", "--out", "out"])
-        .current_dir(dir.path())
-        .output()
-        .unwrap();
-    let (text, notes) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{text}{notes}");
-    for part in ["certificate of a profile", "held out", "time per round", "utilisation, worker1 to global"] {
-        assert!(notes.contains(part), "no `{part}`: {notes}");
-    }
-    let kept = fs::read_to_string(dir.path().join("out/profile.yml")).unwrap();
-    assert_eq!(kept, text);
-    assert!(dir.path().join("out/certificate.json").is_file());
-    // What it prints is a part of a scenario.
-    let fitted = format!("topology: flat(2)\nmodel: softmax\ntraining: {{rounds: 3}}\n{text}");
-    let written = hcddl::scenario::parse("p.yml", &fitted, &[]).unwrap();
-    let plan = hcddl::scenario::resolve(&written, &Registry::default()).unwrap();
-    let worker = plan.nodes.iter().find(|node| node.name == "worker1").unwrap();
-    let step = plan.hosts[worker.host.index()].device.step_time.as_ref().expect("a step time").mean();
-    let step = step.expect("a mean").0;
-    assert!((10_000_000..40_000_000).contains(&step), "{text}");
-    fs::write(dir.path().join("p.yml"), fitted).unwrap();
-    let checked = Command::new(env!("CARGO_BIN_EXE_hcddl"))
-        .args(["check", "p.yml"])
-        .current_dir(dir.path())
-        .output()
-        .unwrap();
-    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
 }

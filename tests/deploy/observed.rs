@@ -189,3 +189,33 @@ fn each_peer_has_the_scores_of_its_simulation() {
     assert_eq!(column("metrics.csv", "loss"), column("twin/metrics.csv", "loss_mean"));
     assert_eq!(summary.metrics.get("loss[peer2]"), column("twin/metrics.csv", "loss[peer2]").last());
 }
+
+/// Two short runs on the devices tell the simulator what they are like.
+#[test]
+fn a_profile_is_measured_by_short_runs() {
+    let dir = tempfile::tempdir().unwrap();
+    let scenario = "name: small\ntopology: flat(2)\nmodel: softmax\ntraining: {rounds: 500, batch: 8}\n\
+                    tiers: {global: {policy: async}}\n\
+                    devices: {workers: {name: fixed, step_time: 10ms}, servers: instant}\ndeploy: {paced: true}\n";
+    fs::write(dir.path().join("s.yml"), scenario).unwrap();
+    let output = hcddl(dir.path(), &["profile", "s.yml", "--local", "--out", "out"]);
+    let (text, notes) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{text}{notes}");
+    for part in ["certificate of a profile", "held out", "time per round", "utilisation, worker1 to global"] {
+        assert!(notes.contains(part), "no `{part}`: {notes}");
+    }
+    let kept = fs::read_to_string(dir.path().join("out/profile.yml")).unwrap();
+    assert_eq!(kept, text);
+    assert!(dir.path().join("out/certificate.json").is_file());
+    // What it prints is a part of a scenario.
+    let fitted = format!("topology: flat(2)\nmodel: softmax\ntraining: {{rounds: 3}}\n{text}");
+    let written = hcddl::scenario::parse("p.yml", &fitted, &[]).unwrap();
+    let plan = hcddl::scenario::resolve(&written, &hcddl::Registry::default()).unwrap();
+    let worker = plan.nodes.iter().find(|node| node.name == "worker1").unwrap();
+    let step = plan.hosts[worker.host.index()].device.step_time.as_ref().expect("a step time").mean();
+    let step = step.expect("a mean").0;
+    assert!((10_000_000..40_000_000).contains(&step), "{text}");
+    fs::write(dir.path().join("p.yml"), fitted).unwrap();
+    let checked = hcddl(dir.path(), &["check", "p.yml"]);
+    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
+}
