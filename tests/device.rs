@@ -47,3 +47,13 @@ fn a_machine_with_a_gigabyte_can_measure_itself_and_be_simulated() {
     assert!(simulated.status.success(), "{device}{}", String::from_utf8_lossy(&simulated.stderr));
     assert_eq!(hcddl("profile --device").output().unwrap().status.code(), Some(2), "the table is kept");
 }
+
+#[test]
+fn a_table_that_cannot_be_written_is_refused_by_name_before_the_work() {
+    let dir = tempfile::tempdir().unwrap();
+    let words = ["profile", "--device", "--out", "missing/device.json"];
+    let output = Command::new(env!("CARGO_BIN_EXE_hcddl")).args(words).current_dir(&dir).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{text}");
+    assert!(text.starts_with("error: cannot write `missing/device.json`"), "{text}");
+}

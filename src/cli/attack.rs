@@ -2,6 +2,7 @@
 
 use super::replay::is_deployed;
 use super::{Ending, ScenarioArgs, Usage, output, session};
+use anyhow::Context;
 use clap::{Args, Subcommand};
 use hcddl_core::domain::NodeId;
 use hcddl_deploy::replay::Logs;
@@ -85,7 +86,8 @@ pub fn execute(args: &AttackArgs, registry: &Registry) -> anyhow::Result<Ending>
     let stem = format!("{INVERSION}{}-{version}", name(worker));
     dir.write(&format!("{stem}.json"), &hcddl_files::json(&found))?;
     let picture = dir.join(&format!("{stem}.png"));
-    std::fs::write(&picture, hcddl_report::run::inverted::tiles(&stem, &found).png().0)?;
+    std::fs::write(&picture, hcddl_report::run::inverted::tiles(&stem, &found).png().0)
+        .with_context(|| format!("cannot write `{}`", picture.display()))?;
     output::note("picture", &format!("{}: trained on above, found below", picture.display()));
     output::result(&table(&found))?;
     Ok(Ending::Done)

@@ -1,6 +1,7 @@
 //! `hcddl profile --device`: this machine as a device for scenarios.
 
 use super::{Ending, Usage, output};
+use anyhow::Context;
 use hcddl_core::domain::operation::Kind;
 use hcddl_core::yaml::block;
 use hcddl_files::atomic;
@@ -28,7 +29,9 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
         return Err(Usage(text).into());
     }
     // What cannot be written is told before the work.
-    atomic::replace(path, NOTHING)?;
+    atomic::replace(path, NOTHING).map_err(|error| {
+        Usage(format!("cannot write `{}`: {error}; name a file in a folder that exists", path.display()))
+    })?;
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let passes = passes.unwrap_or(calibrate::PASSES);
     let what =
@@ -43,7 +46,7 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     let speedup = calibrate::speedup(threads);
     let mut text = serde_json::to_string(&found.efficiency)?;
     text.push('\n');
-    atomic::replace(path, text.as_bytes())?;
+    atomic::replace(path, text.as_bytes()).with_context(|| format!("cannot write `{}`", path.display()))?;
     for line in kinds(&found) {
         output::note("efficiency", &line);
     }

@@ -1,6 +1,7 @@
 //! `hcddl test PATH...`
 
 use super::{Ending, ScenarioArgs, Usage, interrupt, output, session};
+use anyhow::Context;
 use clap::Args;
 use hcddl_core::domain::Seeds;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions};
@@ -62,7 +63,8 @@ pub fn execute(args: &TestArgs, registry: &Registry) -> anyhow::Result<Ending> {
         output::result(&line)
     })?;
     if let Some(report) = &args.junit {
-        std::fs::write(report, junit::xml(&results).map_err(anyhow::Error::msg)?)?;
+        std::fs::write(report, junit::xml(&results).map_err(anyhow::Error::msg)?)
+            .with_context(|| format!("cannot write `{}`", report.display()))?;
     }
     let failed = results.iter().filter(|result| !result.failures.is_empty()).count();
     let passed = results.len() - failed;

@@ -1,6 +1,7 @@
 //! What the nodes of a run reported, as a run directory has it.
 
 use crate::cli::{ScenarioArgs, output, session};
+use anyhow::Context;
 use hcddl_deploy::deploy::block;
 use hcddl_deploy::deploy::gather::{self, Gathered};
 use hcddl_deploy::deploy::node_file;
@@ -20,7 +21,9 @@ pub fn gather(dir: &Path, registry: &Registry) -> anyhow::Result<Gathered> {
         && plan.deploy.settings.data_on_device.is_none();
     let learner = needs_model.then(|| session.learner()).transpose()?;
     let gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
-    hcddl_files::atomic::replace(&dir.join("results.txt"), block::results_text(&gathered).as_bytes())?;
+    let path = dir.join("results.txt");
+    hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
+        .with_context(|| format!("cannot write `{}`", path.display()))?;
     Ok(gathered)
 }
 
