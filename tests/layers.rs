@@ -89,7 +89,10 @@ const LAYERS: [(&str, &[&str]); 9] = [
             "calibrate",
         ],
     ),
-    ("crates/plan", &["plan", "measure", "registry", "scheduled", "factory", "fixture", "scenario", "laws"]),
+    (
+        "crates/plan",
+        &["release", "plan", "measure", "registry", "scheduled", "factory", "fixture", "scenario", "laws"],
+    ),
     ("crates/sim", &["run", "record", "sim", "simulate", "study", "explore", "eavesdrop"]),
     (
         "crates/report",

@@ -17,6 +17,7 @@ mod laws;
 pub mod measure;
 pub mod plan;
 pub mod registry;
+pub mod release;
 pub mod scenario;
 mod scheduled;
 
