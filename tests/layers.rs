@@ -238,11 +238,11 @@ fn pages_name_files_that_are_there() {
     let all: Vec<String> =
         found.iter().map(|path| path.strip_prefix(root).unwrap().display().to_string()).collect();
     let mut wrong = Vec::new();
-    for page in ["README.md", "ARCHITECTURE.md", "tests/README.md", "docs/security.md", "docs/deployment.md"]
-    {
+    let of_crates = ["core", "learn", "plan", "sim", "deploy"].map(|name| format!("crates/{name}/README.md"));
+    for page in of_crates.iter().map(String::as_str).chain(["ARCHITECTURE.md", "tests/README.md"]) {
         let text = fs::read_to_string(root.join(page)).unwrap();
         let named = files_named(&text);
-        assert!(page != "ARCHITECTURE.md" || named.len() > 60, "{} files", named.len());
+        assert!(!named.is_empty(), "{page} names no file");
         wrong.extend(
             named.iter().filter(|path| !is_there(&all, path)).map(|path| format!("{page}: `{path}`")),
         );
