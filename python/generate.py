@@ -14,6 +14,7 @@ import keyword
 import re
 import sys
 import textwrap
+from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
 
@@ -21,6 +22,7 @@ HERE = Path(__file__).parent
 # The package that is described is the installed one, with its module, not the files beside this script.
 sys.path.pop(0)
 
+NOTICE = "<!-- Generated from the docstrings: `python -m pytest tests/manual --update` rewrites this page. -->"
 PLAIN = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None"}
 HEAD = '''"""Scenarios built in code. Generated from the schema by generate.py: `hcddl schema` is the same for YAML.
 
@@ -107,17 +109,32 @@ def page(schema: dict) -> str:
     return HEAD + "".join(f"\n\n{code}\n" for code in types.done.values())
 
 
-def signature(thing: object) -> str:
+class Unquoted(str):
+    """A postponed annotation, printed as it was written."""
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
+def unquoted(annotation: object) -> object:
+    return Unquoted(annotation) if isinstance(annotation, str) else annotation
+
+
+def signature(thing: Callable[..., object]) -> str:
+    """The parameters that a caller passes; empty for a built-in type that declares none."""
     try:
-        return str(inspect.signature(thing)).replace("'", "")
+        found = inspect.signature(thing)
     except (TypeError, ValueError):
-        return "(..)"
+        return ""
+    passed = [one.replace(annotation=unquoted(one.annotation)) for one in found.parameters.values() if one.name != "self"]
+    returns = found.empty if inspect.isclass(thing) else unquoted(found.return_annotation)
+    return str(found.replace(parameters=passed, return_annotation=returns))
 
 
 def entry(name: str, thing: object) -> list[str]:
     """A heading, what it is, and its public members."""
     call = "" if not callable(thing) or (inspect.isclass(thing) and issubclass(thing, dict)) else signature(thing)
-    lines = [f"### `{name}`", "", "```python", f"{name}{call}", "```", "", prose(inspect.getdoc(thing) or ""), ""]
+    lines = [f"## `{name}`", "", "```python", f"{name}{call}", "```", "", prose(inspect.getdoc(thing) or ""), ""]
     if not inspect.isclass(thing) or issubclass(thing, (BaseException, dict)):
         return lines
     members = vars(thing).items()
@@ -125,7 +142,7 @@ def entry(name: str, thing: object) -> list[str]:
     for member, value in sorted(members, key=lambda one: one[0]) if thing.__module__ == "hcddl" else members:
         doc = inspect.getdoc(value) if callable(value) or isinstance(value, (property, cached_property)) or hasattr(value, "__get__") else ""
         if not member.startswith("_") and doc:
-            call = signature(value).replace("(self, ", "(").replace("(self)", "()") if callable(value) else ""
+            call = signature(value) if callable(value) else ""
             lines.append(f"- `{member}{call}`: {' '.join(prose(doc).split())}")
     return [*lines, ""]
 
@@ -140,7 +157,7 @@ def reference() -> str:
     """A page with everything that is public."""
     import hcddl
 
-    lines = ["# Reference of the Python package", "", "Generated from the docstrings by `python/generate.py`. The guide is [python.md](python.md).", ""]
+    lines = ["# Python reference", "", NOTICE, "", "Start with the [guide](how-to/use-python.md).", ""]
     for name in hcddl.__all__:
         if name != "laws":
             lines += entry(f"hcddl.{name}", getattr(hcddl, name))
@@ -158,7 +175,7 @@ def source(module: str, names: list[str]) -> list[str]:
         if isinstance(node, ast.FunctionDef) and node.name in names:
             name = f"hcddl.{module}.{node.name}"
             call = f"{name}({ast.unparse(node.args)})"
-            lines += [f"### `{name}`", "", "```python", call, "```", "", prose(ast.get_docstring(node) or ""), ""]
+            lines += [f"## `{name}`", "", "```python", call, "```", "", prose(ast.get_docstring(node) or ""), ""]
     return lines
 
 
@@ -174,7 +191,7 @@ def main() -> int:
         if "--check" not in sys.argv:
             path.write_text(new, encoding="utf-8")
         elif path.read_text(encoding="utf-8") != new:
-            print(f"{path} is out of date: run `python python/generate.py`", file=sys.stderr)
+            print(f"{path} is out of date: run `python -m pytest tests/manual --update`", file=sys.stderr)
             wrong = 1
     return wrong
 

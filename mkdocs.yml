@@ -1,0 +1,88 @@
+site_name: hcddl
+site_description: Simulate and deploy federated learning and distributed training
+site_dir: target/site
+use_directory_urls: false
+exclude_docs: requirements.txt
+hooks: [scripts/mkdocs_hooks.py]
+
+theme:
+  name: material
+  font: false # the site loads nothing from other hosts
+  features: [content.code.copy, navigation.footer, search.highlight, toc.integrate]
+extra_css: [site.css]
+
+plugins:
+  - search:
+      separator: '[\s\-,:;.!?=(){}\[\]"/]+' # so that `batch_size` finds `training.batch_size`
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: {permalink: true}
+
+validation:
+  omitted_files: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Home: index.md
+  - Tutorial: tutorial.md
+  - How-to guides:
+      - how-to/write-a-scenario.md
+      - how-to/use-your-data.md
+      - how-to/partition-data.md
+      - how-to/use-python.md
+      - how-to/run-flower-clients.md
+      - how-to/import-a-configuration.md
+      - how-to/model-a-network.md
+      - how-to/inject-faults.md
+      - how-to/compress-updates.md
+      - how-to/test-a-defence.md
+      - how-to/train-with-privacy.md
+      - how-to/train-without-a-server.md
+      - how-to/run-a-study.md
+      - how-to/work-with-results.md
+      - how-to/explore-interleavings.md
+      - how-to/deploy-to-devices.md
+      - how-to/calibrate-a-simulation.md
+      - how-to/add-an-algorithm.md
+  - Concepts:
+      - concepts.md
+      - reproducibility.md
+      - deployment.md
+      - reports.md
+      - security.md
+      - limits.md
+      - glossary.md
+  - Algorithms:
+      - Synchronous policies: algorithms/synchronous.md
+      - Asynchronous policies: algorithms/asynchronous.md
+      - Hierarchical training: algorithms/hierarchical.md
+      - Client selection: algorithms/client-selection.md
+      - Personalisation: algorithms/personalisation.md
+      - Byzantine robustness: algorithms/robustness.md
+      - Privacy: algorithms/privacy.md
+      - Compression: algorithms/compression.md
+      - Split and vertical learning: algorithms/split-learning.md
+      - Parameter servers: algorithms/parameter-servers.md
+      - All-reduce: algorithms/all-reduce.md
+      - Decentralised learning: decentralised.md
+      - Reinforcement learning: reinforcement-learning.md
+      - Differences from Flower and papers: algorithms/differences.md
+  - Reference:
+      - Commands: commands.md
+      - Scenario keys: scenario-keys.md
+      - Algorithms and components: algorithms.md
+      - Python: python-reference.md
+      - Output files: output-files.md
+      - Formats and compatibility: formats.md
+      - Changelog: project/CHANGELOG.md
+      - Security policy: project/SECURITY.md
+  - Measurements:
+      - studies.md
+      - published-results.md
+      - fidelity.md
+      - fidelity-devices.md
+      - performance.md
+  - troubleshooting.md
