@@ -5,6 +5,7 @@ mod attacks;
 mod cli;
 mod clocks;
 mod common;
+mod compat;
 mod contention;
 mod deploy;
 mod determinism;

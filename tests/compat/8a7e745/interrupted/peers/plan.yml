@@ -1,0 +1,18 @@
+name: peers
+topology: ring(3)
+model: softmax
+data:
+  name: blobs
+  classes: 3
+  features: 4
+  samples: 120
+  test_samples: 60
+  spread: 1.0
+training:
+  rounds: 120
+  batch: 8
+evaluation:
+  every: 25
+peers:
+  algorithm: d_psgd(0.1)
+  mixing: metropolis
