@@ -9,8 +9,10 @@ long it takes.
 
 from __future__ import annotations
 
+import numbers
 import threading
 import time
+import warnings
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -23,8 +25,13 @@ from flwr.common import EvaluateIns, FitIns, ndarrays_to_parameters, parameters_
 from flwr.compat.common import recorddict_compat
 
 from . import _commands, _hcddl
+from ._errors import HcddlWarning
 from ._extend import Learner
 from ._results import Run
+
+_NUM_EXAMPLES = "num-examples"
+# Servers cap an update's count here.
+_COUNT_MAX = 2**40
 
 
 def _flat(arrays: list[np.ndarray]) -> np.ndarray:
@@ -35,6 +42,13 @@ def _number(metrics: Mapping[str, Any], word: str, usual: float) -> float:
     """The first metric whose name has this word."""
     found = [value for name, value in metrics.items() if word in name.lower() and isinstance(value, (int, float))]
     return float(found[0]) if found else usual
+
+
+def _weight_key(strategy: Any) -> str:
+    """The metric by which a strategy weights replies. Flower's privacy wrappers hold the real strategy in `strategy`."""
+    while strategy is not None and not hasattr(strategy, "weighted_by_key"):
+        strategy = getattr(strategy, "strategy", None)
+    return getattr(strategy, "weighted_by_key", _NUM_EXAMPLES)
 
 
 class _Client:
@@ -52,8 +66,8 @@ class _Client:
         # A client may keep state, so it does one thing at a time.
         self.lock = threading.Lock()
 
-    def call(self, kind: str, names: list[str], arrays: list[np.ndarray], config: dict[str, Any]) -> tuple[Any, float, dict]:
-        """Arrays, samples and metrics of `train` or `evaluate`."""
+    def call(self, kind: str, names: list[str], arrays: list[np.ndarray], config: dict[str, Any]) -> tuple[Any, Any, dict]:
+        """Arrays, samples (`None` if the reply has no count) and metrics of `train` or `evaluate`."""
         with self.lock:
             if self.numpy is not None:
                 if kind == "train":
@@ -71,7 +85,7 @@ class _Client:
             return _answer(kind, reply.content)
         metrics = {name: value for record in reply.content.metric_records.values() for name, value in record.items()}
         records = list(reply.content.array_records.values())
-        return (records[0].to_numpy_ndarrays() if records else None), _number(metrics, "num-examples", 1.0), metrics
+        return (records[0].to_numpy_ndarrays() if records else None), metrics.get(_NUM_EXAMPLES), metrics
 
 
 def _record(names: list[str], arrays: list[np.ndarray]) -> ArrayRecord:
@@ -104,6 +118,9 @@ def _message(kind: str, node: int, content: RecordDict) -> Message:
 class FlowerClients(Learner):
     """All clients of a run as one learner."""
 
+    # Makes servers weight each update by the count that `train` returns: Flower clients reveal no size before that.
+    _reports_sizes = True
+
     def __init__(
         self,
         app: Any,
@@ -111,10 +128,13 @@ class FlowerClients(Learner):
         evaluate_fn: Callable[[int, Any], Any] | None,
         config: Mapping[str, Any] | Callable[[int], Mapping[str, Any]],
         run_config: Mapping[str, Any],
+        weighted_by_key: str = _NUM_EXAMPLES,
     ) -> None:
         self._app, self._initial, self._evaluate = app, initial, evaluate_fn
         self._config = config if callable(config) else lambda _: config
         self._run_config = dict(run_config)
+        self._key = weighted_by_key
+        self._uncounted: set[tuple[int, str]] = set()
 
     def begin(self, shards: int, seed: int) -> None:
         def context(shard: int) -> Context:
@@ -141,6 +161,33 @@ class FlowerClients(Learner):
         parts = zip(np.split(params, ends), self._first)
         return [part.reshape(array.shape).astype(array.dtype) for part, array in parts]
 
+    def _call(self, shard: int, kind: str, arrays: list[np.ndarray], config: dict[str, Any]) -> tuple[Any, float, dict]:
+        """Calls a client and returns its arrays, its checked weight and its other metrics."""
+        arrays, examples, metrics = self._clients[shard].call(kind, self._names, arrays, config)
+        weight = examples if self._key == _NUM_EXAMPLES else metrics.get(self._key)
+        reply = f"the `{kind}` reply of the client with partition-id {shard}"
+        if weight is None:
+            if self._key != _NUM_EXAMPLES:
+                raise ValueError(f"{reply} has no metric `{self._key}`, only {sorted(metrics)}; add it, or change `weighted_by_key`")
+            self._uncounted.add((shard, kind))
+            weight = 1
+        if getattr(weight, "ndim", None) == 0:
+            weight = weight.item()
+        if not isinstance(weight, numbers.Real) or not 0 <= weight <= _COUNT_MAX:
+            raise ValueError(f"{reply} has `{self._key}` = {weight!r}; return one number from 0 to {_COUNT_MAX}")
+        if kind == "train" and weight != int(weight):
+            raise ValueError(f"{reply} has `{self._key}` = {weight!r}; scale the weights of all clients to whole numbers")
+        return arrays, float(weight), {name: value for name, value in metrics.items() if name != self._key}
+
+    def _warn_of_missing_counts(self) -> None:
+        if self._uncounted:
+            shard, kind = min(self._uncounted)
+            message = (
+                f"replies without `{_NUM_EXAMPLES}` were weighted as 1 example, among them the `{kind}` reply of the client "
+                f"with partition-id {shard}; add the count to its MetricRecord"
+            )
+            warnings.warn(message, HcddlWarning, stacklevel=3)
+
     def first(self, seed: int) -> np.ndarray:
         return _flat(self._first)
 
@@ -148,8 +195,9 @@ class FlowerClients(Learner):
         config = {"server-round": version + 1, "server_round": version + 1, **self._config(version + 1)}
         arrays, loss, samples = self._arrays(params), float("nan"), 0
         for _ in range(steps):
-            arrays, seen, metrics = self._clients[shard].call("train", self._names, arrays, dict(config))
-            loss, samples = _number(metrics, "loss", loss), samples + int(seen)
+            arrays, seen, metrics = self._call(shard, "train", arrays, dict(config))
+            # Several calls pass over the same dataset, so their counts do not add up.
+            loss, samples = _number(metrics, "loss", loss), int(seen) or samples
         return _flat(arrays), loss, samples
 
     def evaluate(self, params: np.ndarray, shard: int | None) -> tuple[float, float, int]:
@@ -158,11 +206,15 @@ class FlowerClients(Learner):
             judged = self._evaluate(0, arrays)
             loss, metrics = judged if isinstance(judged, tuple) else (_number(judged, "loss", 0.0), judged)
             return float(loss), _number(metrics, "acc", 0.0), 1
-        clients = self._clients if shard is None else [self._clients[shard]]
-        judged = [client.call("evaluate", self._names, arrays, {}) for client in clients]
+        shards = range(len(self._clients)) if shard is None else [shard]
+        replies = [self._call(one, "evaluate", arrays, {}) for one in shards]
+        # The mean loss over no examples is often NaN, which a weight of 0 would not cancel.
+        judged = [reply for reply in replies if reply[1] > 0]
+        if not judged:
+            return float("nan"), float("nan"), 0
         weights = np.array([samples for _, samples, _ in judged], dtype=float)
         mean = [np.average([_number(metrics, word, 0.0) for _, _, metrics in judged], weights=weights) for word in ("loss", "acc")]
-        return float(mean[0]), float(mean[1]), int(weights.sum())
+        return float(mean[0]), float(mean[1]), max(int(weights.sum()), 1)
 
 
 class _Strategy:
@@ -175,12 +227,17 @@ class _Strategy:
 
     def __call__(self, updates: np.ndarray, weights: np.ndarray, model: np.ndarray) -> np.ndarray:
         self._round += 1
+        if not weights.any():
+            # Flower would divide by zero. As under `fedavg`, a round without examples changes nothing.
+            return np.zeros_like(model)
         names = self._clients._names
         before = self._clients._arrays(model)
         replies = []
         for node, (update, weight) in enumerate(zip(updates, weights), start=1):
             arrays = _record(names, self._clients._arrays(model + update))
-            content = RecordDict({"arrays": arrays, "metrics": MetricRecord({"num-examples": int(weight)})})
+            # A policy's staleness discount makes a count fractional.
+            count = int(weight) if weight == int(weight) else float(weight)
+            content = RecordDict({"arrays": arrays, "metrics": MetricRecord({self._clients._key: count})})
             replies.append(Message(content, reply_to=_message("train", node, RecordDict())))
         if hasattr(self._strategy, "current_arrays"):
             self._strategy.current_arrays = dict(zip(names, before))
@@ -220,7 +277,7 @@ def simulate(
     Returns:
         What came out.
     """
-    learner = FlowerClients(app, initial_arrays, evaluate_fn, config or {}, run_config or {})
+    learner = FlowerClients(app, initial_arrays, evaluate_fn, config or {}, run_config or {}, _weight_key(strategy))
     name = f"flower_{id(learner)}"
     _hcddl.register("learners", name, lambda: learner, "clients of Flower", [])
     # Clients send what their steps have come to, whatever the policy would take otherwise.
@@ -231,8 +288,10 @@ def simulate(
         _hcddl.register("folds", name, lambda: _Strategy(strategy, learner), "a strategy of Flower", [])
         changes["tiers.global.fold"] = name
     try:
-        return _commands.simulate(scenario, learner=name, set={**changes, **(set or {})}, **options)
+        run = _commands.simulate(scenario, learner=name, set={**changes, **(set or {})}, **options)
     finally:
         _hcddl.forget("learners", name)
         _hcddl.forget("folds", name)
+    learner._warn_of_missing_counts()
+    return run
 

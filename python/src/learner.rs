@@ -13,9 +13,10 @@ use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, StepLoss, run, sk
 use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Split, Train, Trained};
 use hcddl::node::work::UpdateKind;
 use numpy::PyArray1;
+use pyo3::exceptions::PyValueError;
 use pyo3::intern;
 use pyo3::prelude::*;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 #[derive(Debug)]
 struct InPython {
@@ -29,6 +30,11 @@ struct InPython {
     shards: Vec<Option<u32>>,
     /// Training samples and batches in an epoch of each shard.
     sizes: Vec<(usize, u64)>,
+    /// Whether `train` returns the size of the shard, and `sizes` are placeholders.
+    reports_sizes: bool,
+    /// Why reported sizes must all be equal, if they must.
+    equal_sizes_reason: OnceLock<&'static str>,
+    first_size: OnceLock<u64>,
     tensors: Vec<(String, Vec<usize>)>,
     cost: Cost,
     /// What the mean of the second number of an evaluation is called.
@@ -60,6 +66,9 @@ pub fn build(
             seed: setting.seeds.data,
             shards: setting.shards.to_vec(),
             sizes: sizes.into_iter().map(|size| (size, size.div_ceil(batch.max(1)).max(1) as u64)).collect(),
+            reports_sizes: object.hasattr("_reports_sizes")?,
+            equal_sizes_reason: OnceLock::new(),
+            first_size: OnceLock::new(),
             tensors,
             cost: Cost {
                 forward_flops: object.getattr("flops")?.extract()?,
@@ -146,6 +155,7 @@ impl InPython {
             let arguments = (shard, job.version, PyArray1::from_slice(py, model), job.steps, key);
             let answer = self.object.bind(py).call_method1(intern!(py, "train"), arguments)?;
             let (values, loss, samples): (Bound<'_, PyAny>, f32, u64) = answer.extract()?;
+            self.check_size(samples).map_err(PyValueError::new_err)?;
             let mut tensor = vec![0.0; model.len()];
             write(&values, &mut tensor, "a trained model")?;
             if job.output == UpdateKind::Delta {
@@ -167,6 +177,16 @@ impl InPython {
              without such updates",
             trained.loss
         ))
+    }
+
+    /// Refuses unequal sizes if the run relies on the equal placeholders.
+    fn check_size(&self, size: u64) -> Result<(), String> {
+        let Some(reason) = self.equal_sizes_reason.get().filter(|_| size > 0) else { return Ok(()) };
+        let first = *self.first_size.get_or_init(|| size);
+        if size == first {
+            return Ok(());
+        }
+        Err(format!("clients report {} and {} examples, but {reason}", first.min(size), first.max(size)))
     }
 
     fn failed(&self) -> String {
@@ -228,6 +248,16 @@ impl Learner for InPython {
 
     fn shard_len(&self, node: NodeId) -> usize {
         self.size(node).0
+    }
+
+    fn reports_sizes(&self) -> bool {
+        self.reports_sizes
+    }
+
+    fn need_sizes_in_advance(&self, reason: &'static str) {
+        if self.reports_sizes {
+            self.equal_sizes_reason.get_or_init(|| reason);
+        }
     }
 
     fn batches_per_epoch(&self, node: NodeId) -> u64 {

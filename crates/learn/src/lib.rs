@@ -167,6 +167,16 @@ pub trait Learner: Send + Sync {
     fn eval_parts(&self, split: Split) -> usize;
     /// Samples on a node's shard.
     fn shard_len(&self, node: NodeId) -> usize;
+    /// Whether shard sizes are known only after training, as with Flower clients. [`Trained::samples`] then is the size
+    /// of the shard, and weights the update in place of [`Learner::shard_len`].
+    #[doc(hidden)]
+    fn reports_sizes(&self) -> bool {
+        false
+    }
+    /// Announces that a setting needs shard sizes before training. A learner that reports them later must fail with
+    /// this reason as soon as they differ.
+    #[doc(hidden)]
+    fn need_sizes_in_advance(&self, _reason: &'static str) {}
     /// Samples in a batch of a node.
     fn batch_of(&self, _node: NodeId) -> usize {
         self.cost().batch

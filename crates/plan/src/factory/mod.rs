@@ -222,6 +222,8 @@ impl<'a> Factory<'a> {
         match tier.update {
             _ if tier.alike || !fold.is_ok_and(|rule| rule.counts_samples()) => Counting::Alike,
             UpdateKind::Gradient => Counting::Behind,
+            // Secure aggregation scales by the largest count, which it must know in advance.
+            _ if self.learner.reports_sizes() && tier.secure.is_none() => Counting::Behind,
             UpdateKind::Delta | UpdateKind::Model => self.held(children),
         }
     }
@@ -250,7 +252,13 @@ impl<'a> Factory<'a> {
         let Composition { mut policy, local, .. } = (row.build)(&choice, self.registry)?;
         if let Some(choice) = &tier.select {
             let (row, choice) = self.registry.selectors.resolve(choice)?;
-            policy.choose_by((row.build)(&choice, self.registry)?);
+            let selector = (row.build)(&choice, self.registry)?;
+            let by_samples = selector.draws_by_samples();
+            if policy.choose_by(selector) && by_samples {
+                self.learner.need_sizes_in_advance(
+                    "the tier's `select` draws clients by their size before they train; use `select: uniform`",
+                );
+            }
         }
         let children = &node.children;
         policy.meet(&|| children.iter().map(|child| (*child, self.samples_below(*child))).collect());
@@ -291,11 +299,12 @@ impl<'a> Factory<'a> {
         let cut = self.cut.as_ref().filter(|_| node.parent.is_none());
         let part = cut.map(|cut| cut.part(0, &self.init));
         let init = part.as_ref().unwrap_or(&self.init);
-        Ok(Box::new(match begin {
+        let server = match begin {
             Begin::Continue(NodeState::Server(state)) => Server::new(config, policy, init, Some(*state)),
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
             _ => Server::new(config, policy, init, None),
-        }))
+        };
+        Ok(Box::new(server.with_reported_sizes(self.learner.reports_sizes())))
     }
 
     fn optimizer(&self, tier: &TierPlan) -> Result<Option<Arc<dyn ServerOptimizer>>, OptionError> {

@@ -5,6 +5,7 @@ use crate::plan::{NodePlan, Role, Secure};
 use hcddl_core::domain::NodeId;
 use hcddl_core::node::Node;
 use hcddl_core::node::secure::{Blind, Child, Grid, SecureConfig, SecureState};
+use hcddl_core::policy::fold::Counting;
 
 impl Factory<'_> {
     /// The node with secure aggregation around it, if its tier has that.
@@ -25,6 +26,12 @@ impl Factory<'_> {
             _ => &self.plan.nodes[plan.parent.expect("a worker has a server").index()].children,
         };
         let counting = self.counting(tier, siblings);
+        if counting != Counting::Alike {
+            self.learner.need_sizes_in_advance(
+                "secure aggregation fixes the weights before clients train; set the tier's `fold: mean` for an \
+                 unweighted mean, or remove `secure`",
+            );
+        }
         let behind = |child: &NodeId| self.learner.batch_of(*child) as u64 * self.steps(*child);
         let most = siblings.iter().map(|child| counting.of(*child, behind(child))).max().unwrap_or(1);
         let grid = Grid { range, clients: siblings.len() as u32 };

@@ -166,6 +166,17 @@ impl Server {
         server
     }
 
+    /// Sets whether updates report the size of their sender's dataset. A push then reports the total size of its
+    /// contributors, however often each has contributed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_reported_sizes(mut self, reported: bool) -> Self {
+        if let Some(uplink) = &mut self.uplink {
+            uplink.reported_sizes = reported;
+        }
+        self
+    }
+
     /// Tells the uplink something, if there is one, and does what it answers.
     fn tell_uplink(&mut self, input: uplink::Input<'_>, out: &mut Effects) {
         let Some(uplink) = &mut self.uplink else { return };

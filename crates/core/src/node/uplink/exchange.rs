@@ -76,7 +76,7 @@ impl Uplink {
             version: state.parent_version,
             base: commits.origin.unwrap_or(state.parent_version),
             root: state.root_version,
-            samples: commits.samples,
+            samples: commits.pushed_samples(),
             // Not 0, which would make it void, where all jobs were skipped.
             steps: commits.steps.max(1),
             loss: (commits.loss / commits.samples.max(1) as f64) as f32,

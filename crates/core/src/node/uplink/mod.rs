@@ -34,6 +34,8 @@ pub(super) struct Uplink {
     config: UplinkConfig,
     /// Whether the aggregates themselves are sent on.
     forwards: bool,
+    /// Whether the sample counts of updates are sizes of datasets, which do not add up over commits.
+    pub reported_sizes: bool,
     state: UplinkState,
 }
 
@@ -98,7 +100,12 @@ impl Uplink {
     /// A new uplink, of a server whose children send such updates, or one that continues.
     pub fn new(config: UplinkConfig, update: UpdateKind, init: &Params, state: Option<UplinkState>) -> Self {
         let forwards = config.forwards(update);
-        Self { config, forwards, state: state.unwrap_or_else(|| UplinkState::new(init)) }
+        Self {
+            config,
+            forwards,
+            reported_sizes: false,
+            state: state.unwrap_or_else(|| UplinkState::new(init)),
+        }
     }
 
     /// Everything it knows.
@@ -162,6 +169,9 @@ impl Uplink {
             Input::Committed { contributions, steps, origin, aggregate } => {
                 self.state.commits.steps = self.state.commits.steps.saturating_add(steps);
                 self.state.commits.note(contributions, origin, aggregate, self.config.sums);
+                if self.reported_sizes {
+                    self.state.commits.note_reported(contributions);
+                }
                 self.committed(&mut below, out);
             }
             Input::Settled => return self.take_deferred(&mut below, out),

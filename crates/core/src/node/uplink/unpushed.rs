@@ -1,10 +1,11 @@
 //! What a local server has committed and not pushed yet, merged as far as it has to be.
 
-use crate::domain::{Params, Version};
+use crate::domain::{NodeId, Params, Version};
 use crate::node::Contribution;
 use crate::node::work::FoldInput;
 use crate::policy::fold::FoldRule;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Commits that were not pushed yet.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -19,6 +20,9 @@ pub(super) struct Commits {
     pub(super) origin: Option<Version>,
     /// Their aggregates, where those are sent on; the older ones merged.
     pub(super) aggregates: Vec<Aggregate>,
+    /// The latest example count of each contributor; empty unless clients report their counts.
+    #[serde(default)]
+    reported: BTreeMap<NodeId, u64>,
 }
 
 /// An aggregate of so many updates.
@@ -52,6 +56,16 @@ impl Commits {
         self.aggregates.extend(aggregate.map(|tensor| Aggregate { tensor, updates, samples }));
     }
 
+    /// Records the contributors' example counts. A client that contributes twice does not hold twice the data.
+    pub(super) fn note_reported(&mut self, contributions: &[Contribution]) {
+        self.reported.extend(contributions.iter().filter(|c| c.samples > 0).map(|c| (c.node, c.samples)));
+    }
+
+    /// The sample count that the parent receives with the push.
+    pub(super) fn pushed_samples(&self) -> u64 {
+        if self.reported.is_empty() { self.samples } else { self.reported.values().sum() }
+    }
+
     /// Whether the aggregates have to be merged before there are more.
     pub(super) fn are_many(&self) -> bool {
         self.aggregates.len() >= AGGREGATES_MAX
@@ -82,7 +96,7 @@ pub(super) fn input(tensor: Params, weight: f32, samples: u64) -> FoldInput {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::{Choice, NodeId};
+    use crate::domain::Choice;
     use crate::node::work::Fold;
     use std::sync::Arc;
 
