@@ -14,10 +14,7 @@ if [ "$advisories" = no ] && ! cargo deny --version >/dev/null 2>&1 && sha256sum
     echo "licences and sources: Cargo.lock and deny.toml are as they were when they were last checked"
     exit
 fi
-if ! cargo deny --version >/dev/null 2>&1 && ! cargo install cargo-deny --locked --debug; then
-    echo "skipped: cargo-deny cannot be installed here"
-    exit
-fi
+cargo deny --version >/dev/null 2>&1 || cargo install cargo-deny --locked --debug
 cargo deny check licenses bans sources
 sha256sum Cargo.lock deny.toml >scripts/deny.sum
 [ "$advisories" = no ] || cargo deny check advisories

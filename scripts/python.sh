@@ -1,10 +1,7 @@
 #!/bin/sh
-# Makes an environment in target/python with what the tests of the Python package need. `scripts/python.sh all` adds PyTorch and
-# Flower, which are large: their tests are skipped without them.
+# Installs what the Python tests, the lints and the manual need into target/python, or into the environment that HCDDL_TEST_VENV names.
 set -eu
 cd "$(dirname "$0")/.."
-python3 -m venv target/python
-target/python/bin/pip install --quiet numpy pyarrow pytest
-if [ "${1:-}" = all ]; then
-    target/python/bin/pip install --quiet torch flwr matplotlib pandas
-fi
+venv="${HCDDL_TEST_VENV:-target/python}"
+[ -x "$venv/bin/python" ] || python3 -m venv "$venv"
+"$venv/bin/python" -m pip install --quiet --disable-pip-version-check -r python/requirements-dev.txt -r docs/requirements.txt

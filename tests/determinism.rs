@@ -74,11 +74,8 @@ fn every_scenario_is_the_same_timing_only() {
 }
 
 #[test]
+#[ignore = "needs data: fashion_mnist in HCDDL_DATA"]
 fn fashion_mnist_is_the_same_over_threads_and_runners() {
-    if std::env::var_os("HCDDL_DATA").is_none() {
-        println!("skipped: HCDDL_DATA does not say where Fashion-MNIST is");
-        return;
-    }
     for path in scenarios().into_iter().filter(|path| is_hcddl(path)) {
         let case = short(&path, &["training.rounds=4"]);
         let first = digests(&case.run_with(&direct()));

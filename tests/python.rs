@@ -1,17 +1,19 @@
 //! The package of Python, tested as its users have it: the module that this test build has made, beside the package's own
-//! files. It needs Python 3.10 with NumPy, pyarrow and pytest, as `scripts/python.sh` installs them.
+//! files. It needs the environment that `scripts/python.sh` creates.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// An interpreter that has what the tests need: the one that the script has made, else the usual one.
-fn interpreter(root: &Path) -> Option<PathBuf> {
-    let made = root.join("target/python/bin/python");
-    let needs = "import sys, numpy, pyarrow, pytest; sys.exit(sys.version_info < (3, 10))";
-    let fits = |python: &PathBuf| {
-        Command::new(python).args(["-c", needs]).output().is_ok_and(|out| out.status.success())
-    };
-    [made, PathBuf::from("python3")].into_iter().find(fits)
+/// The interpreter of the environment that `HCDDL_TEST_VENV` names, or else of the one that the script creates.
+pub fn interpreter(root: &Path) -> PathBuf {
+    let named = std::env::var_os("HCDDL_TEST_VENV").filter(|path| !path.is_empty());
+    let python = root.join(named.unwrap_or_else(|| "target/python".into())).join("bin/python");
+    assert!(
+        python.exists(),
+        "{} is missing: run scripts/python.sh, or set HCDDL_TEST_VENV",
+        python.display()
+    );
+    python
 }
 
 /// The module lies beside the libraries that this test was linked with.
@@ -22,12 +24,10 @@ fn module() -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs Python: run scripts/python.sh"]
 fn the_package_of_python_passes_its_tests() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let Some(python) = interpreter(root) else {
-        eprintln!("skipped: no Python 3.10 with numpy, pyarrow and pytest; `scripts/python.sh` makes one");
-        return;
-    };
+    let python = interpreter(root);
     let folder = tempfile::tempdir().unwrap();
     let package = folder.path().join("hcddl");
     std::fs::create_dir(&package).unwrap();
@@ -38,10 +38,11 @@ fn the_package_of_python_passes_its_tests() {
         }
     }
     std::fs::copy(module(), package.join("_hcddl.abi3.so")).expect("the module is part of a test build");
+    let imports = std::env::join_paths([folder.path(), root.join("tests/pytest_plugins").as_path()]).unwrap();
     let run = |arguments: &[&str]| {
         let mut command = Command::new(&python);
         // Not in the package's own folder, where Python would take the files without the module.
-        command.args(arguments).current_dir(root).env("PYTHONPATH", folder.path());
+        command.args(arguments).current_dir(root).env("PYTHONPATH", &imports);
         let ended = command
             .env("HCDDL_BIN", env!("CARGO_BIN_EXE_hcddl"))
             .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -51,6 +52,6 @@ fn the_package_of_python_passes_its_tests() {
         assert!(ended.status.success(), "{arguments:?}: {said}");
         said
     };
-    println!("{}", run(&["-m", "pytest", "-q", "-p", "no:cacheprovider", "-rs", "python/tests"]));
+    println!("{}", run(&["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no_skips", "python/tests"]));
     run(&["python/generate.py", "--check"]);
 }

@@ -261,6 +261,7 @@ fn a_failed_run_is_recorded_and_the_others_go_on() {
 
 /// The studies of the repository: no warnings, a question, several data seeds, and few enough runs for everyone.
 #[test]
+#[ignore = "needs data: mnist and fashion_mnist in HCDDL_DATA"]
 fn every_ready_study_resolves() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/studies");
     let mut found: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
@@ -282,6 +283,7 @@ fn every_ready_study_resolves() {
 
 /// Studies that repeat published results, some of them for hours: they resolve, and say where their files are.
 #[test]
+#[ignore = "needs data: the datasets of the published studies in HCDDL_DATA"]
 fn every_published_study_resolves() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let mut found = 0;

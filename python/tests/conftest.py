@@ -8,6 +8,10 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
+os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
+# Keeps JAX from probing for accelerators.
+os.environ.setdefault("JAX_PLATFORMS", "cpu")
+
 
 @pytest.fixture
 def scenarios() -> Path:

@@ -79,10 +79,9 @@ fn missing() -> Option<&'static str> {
 }
 
 impl Lab {
-    pub fn up(hosts: u32) -> Option<Self> {
+    pub fn up(hosts: u32) -> Self {
         if let Some(why) = missing() {
-            eprintln!("skipped: no lab of several hosts: {why}");
-            return None;
+            panic!("no lab of several hosts: {why}");
         }
         let number = LABS.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("hcddl-lab-{}-{number}", std::process::id()));
@@ -95,7 +94,7 @@ impl Lab {
         // The hosts' user reads the stand-in.
         lab.shell("chmod", &["-R", "a+rX", lab.work.path().to_str().unwrap()]);
         lab.lab(&["up", &hosts.to_string()]);
-        Some(lab)
+        lab
     }
 
     pub fn node(&self) -> PathBuf {

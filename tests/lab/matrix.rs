@@ -1,6 +1,6 @@
 //! The fault matrix: whoever is hit by whatever in whichever topology, a deployed run ends with its configured commits or
 //! with a reason, nothing is doubled, and it is executed again to the bit. A few cells by default; all of them with
-//! `HCDDL_MATRIX=full cargo test --release --test all lab::matrix -- --nocapture`, or those whose line contains a text with
+//! `HCDDL_MATRIX=full cargo test --release --test all lab::matrix -- --ignored --nocapture`, or those whose line contains a text with
 //! `HCDDL_MATRIX=TEXT`. A row a cell is printed, and written to `HCDDL_MATRIX_CSV` if that names a file.
 
 use super::hosts::Lab;
@@ -163,10 +163,10 @@ impl Verdict {
     }
 }
 
-/// The verdict on a cell, if there can be labs.
-fn run(cell: Cell) -> Option<Verdict> {
-    let lab = Lab::up(if cell.shape.is_tree() { 6 } else { 4 })?;
-    Some(Site { lab: &lab, cell }.judge())
+/// The verdict on a cell.
+fn run(cell: Cell) -> Verdict {
+    let lab = Lab::up(if cell.shape.is_tree() { 6 } else { 4 });
+    Site { lab: &lab, cell }.judge()
 }
 
 struct Site<'a> {
@@ -372,6 +372,7 @@ fn last_lines(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn whoever_is_hit_by_whatever_a_run_ends_as_it_should() {
     let wanted = std::env::var("HCDDL_MATRIX").unwrap_or_default();
     let few = |cell: &Cell| {
@@ -390,12 +391,11 @@ fn whoever_is_hit_by_whatever_a_run_ends_as_it_should() {
     let mut csv = "topology,who,fault,end,resumed,recovery_s,replayed,problem\n".to_owned();
     let mut failed = Vec::new();
     for cells in chosen.collect::<Vec<_>>().chunks(TOGETHER) {
-        let verdicts: Vec<Option<Verdict>> = std::thread::scope(|scope| {
+        let verdicts: Vec<Verdict> = std::thread::scope(|scope| {
             let runs: Vec<_> = cells.iter().map(|cell| scope.spawn(|| run(*cell))).collect();
             runs.into_iter().map(|run| run.join().unwrap()).collect()
         });
         for (cell, verdict) in cells.iter().zip(verdicts) {
-            let Some(verdict) = verdict else { return };
             let row = verdict.row(*cell);
             eprintln!("{row}");
             let _ = writeln!(csv, "{row}");

@@ -45,8 +45,9 @@ const SLOW: &str = "model: softmax\n\
     deploy: {detection: 2s, heartbeat: 200ms, paced: true, checkpoint_every: 5}\n";
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn synchronous_runs_have_the_weights_of_their_simulation() {
-    let Some(lab) = Lab::up(5) else { return };
+    let lab = Lab::up(5);
     let flat = "name: flat\ntopology: flat(4)\nmodel: {name: mlp, hidden: [16]}\n\
                 training: {rounds: 20, batch: 16}\ntiers: {global: {policy: sync}}\n";
     let tree = "name: tree\ntopology: {name: tree, servers: [{workers: 2}, {workers: 1}]}\nmodel: softmax\n\
@@ -72,8 +73,9 @@ fn synchronous_runs_have_the_weights_of_their_simulation() {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn asynchronous_runs_survive_what_happens_to_hosts_and_cables() {
-    let Some(lab) = Lab::up(4) else { return };
+    let lab = Lab::up(4);
     lab.write(
         "async.yml",
         &format!(
@@ -99,8 +101,9 @@ fn asynchronous_runs_survive_what_happens_to_hosts_and_cables() {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn a_partition_in_mid_round_heals() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     lab.write(
         "sync.yml",
         &format!(
@@ -120,8 +123,9 @@ fn a_partition_in_mid_round_heals() {
 
 /// Six workers whose updates nobody sees, on a host each; two of them are killed in mid run.
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn secure_aggregation_goes_on_without_two_of_seven_hosts() {
-    let Some(lab) = Lab::up(7) else { return };
+    let lab = Lab::up(7);
     lab.write(
         "secure.yml",
         &format!(
@@ -139,8 +143,9 @@ fn secure_aggregation_goes_on_without_two_of_seven_hosts() {
 
 /// Three peers, of which one drives around, so that links also come and go by themselves.
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn peers_go_on_after_a_partition() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     let tracks = "[[[0, 0, 0]], [[0, 1, 0]], [[0, 2, 0], [100, 0, 1], [200, 2, 0]]]";
     lab.write(
         "peers.yml",

@@ -7,8 +7,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn from_check_to_results_and_nothing_left() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     let (code, said, problems) = lab.deploy(&["check", "scenario.yml", "-i", &lab.inventory()]);
     assert_eq!((code, said.matches("ok ").count()), (0, 3), "{said}{problems}");
     assert!(said.contains("h2  local1") && said.contains("reaches 1 other node"), "{said}");
@@ -37,8 +38,9 @@ fn from_check_to_results_and_nothing_left() {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn one_run_at_a_time_and_a_detached_one_is_found_again() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     lab.rounds(10_000);
     let (code, said, notes) = lab.deploy_run(&["--detach"]);
     assert_eq!(code, 0, "{said}{notes}");
@@ -71,8 +73,9 @@ fn one_run_at_a_time_and_a_detached_one_is_found_again() {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn a_run_ends_with_its_controller_when_the_lease_is_over() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     lab.rounds(10_000);
     let arguments = lab.run(&["--out", "lost"]);
     let mut controller =
@@ -94,8 +97,9 @@ fn a_run_ends_with_its_controller_when_the_lease_is_over() {
 }
 
 #[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
 fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
-    let Some(lab) = Lab::up(3) else { return };
+    let lab = Lab::up(3);
     let fake = lab.work.path().join("uname");
     fs::write(&fake, "#!/bin/sh\n[ \"$1\" = -m ] && echo armv7l || echo Linux\n").unwrap();
     lab.shell("chmod", &["755", fake.to_str().unwrap()]);

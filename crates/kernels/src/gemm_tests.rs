@@ -124,10 +124,9 @@ unsafe fn in_tiles_of_avx512<const WAY: u8>(job: Product) {
 /// Tiles of 12 rows and two vectors are AVX-512's; here registers of AVX2 stand for its own, so that more machines test them.
 #[cfg(target_arch = "x86_64")]
 #[test]
+#[ignore = "needs a processor with AVX2"]
 fn the_tiles_of_avx512_give_the_same_bits_with_avx2() {
-    if !Isa::available().contains(&Isa::Avx2) {
-        return eprintln!("skipped: this processor has no AVX2");
-    }
+    assert!(Isa::available().contains(&Isa::Avx2), "this processor has no AVX2");
     for (m, n, k) in
         [(1, 70, 600), (1, 150, 9), (13, 17, 40), (16, 32, 530), (25, 48, 400), (205, 149, 530), (30, 7, 33)]
     {

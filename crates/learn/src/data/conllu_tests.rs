@@ -105,15 +105,17 @@ fn says_what_is_wrong_with_a_file() {
 }
 
 #[test]
-fn the_web_treebank_has_its_known_size() {
+fn a_missing_treebank_names_the_download_command() {
     let missing = DataContext { data_dir: Some("no/such/place".into()), seed: 0 };
     let error =
         (ud_english_ewt().build)(&Choice::named("ud_english_ewt"), &(), &missing).unwrap_err().to_string();
     assert!(error.contains("hcddl data fetch ud_english_ewt") && error.contains("ud-train"), "{error}");
-    let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-        eprintln!("skipped: HCDDL_DATA is not set");
-        return;
-    };
+}
+
+#[test]
+#[ignore = "needs data: ud_english_ewt in HCDDL_DATA"]
+fn the_web_treebank_has_its_known_size() {
+    let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
     let context = DataContext { data_dir: Some(directory.into()), seed: 0 };
     let set = (ud_english_ewt().build)(&Choice::named("ud_english_ewt"), &(), &context).unwrap();
     assert_eq!(set.shape.input, Input::Token { vocabulary: 8867 });

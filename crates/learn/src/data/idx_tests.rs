@@ -105,11 +105,9 @@ fn a_pooled_set_is_trained_on_whole_and_tested_on_the_same_test_images() {
 }
 
 #[test]
+#[ignore = "needs data: mnist and fashion_mnist in HCDDL_DATA"]
 fn real_files_are_whole() {
-    let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-        eprintln!("skipped: HCDDL_DATA is not set");
-        return;
-    };
+    let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
     let context = DataContext { data_dir: Some(directory.into()), seed: 0 };
     let options = json!({"pool": true}).as_object().unwrap().clone();
     let choice = Choice { name: "mnist".into(), options, positional: vec![] };

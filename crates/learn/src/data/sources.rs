@@ -341,11 +341,10 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs data: any downloaded dataset in HCDDL_DATA"]
     fn files_at_hand_are_those_listed() {
-        let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-            eprintln!("skipped: HCDDL_DATA is not set");
-            return;
-        };
+        let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
+        let mut checked = 0;
         for file in SOURCES.iter().flat_map(|source| source.files) {
             let path = Path::new(&directory).join(file.path);
             let (Some(expected), Ok(mut content)) = (file.sha256, std::fs::read(&path)) else { continue };
@@ -356,6 +355,8 @@ mod tests {
             assert_eq!(content.len() as u64, file.bytes.unwrap(), "{}", file.path);
             let hash = hcddl_core::domain::text::hex(&Sha256::digest(&content));
             assert_eq!(hash, expected, "{}", file.path);
+            checked += 1;
         }
+        assert!(checked > 0, "HCDDL_DATA holds none of the listed files");
     }
 }

@@ -223,11 +223,9 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs data: tinyshakespeare in HCDDL_DATA"]
     fn the_plays_have_their_known_speakers() {
-        let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-            eprintln!("skipped: HCDDL_DATA is not set");
-            return;
-        };
+        let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
         let context = DataContext { data_dir: Some(directory.into()), seed: 0 };
         let set = (tinyshakespeare().build)(&Choice::named("tinyshakespeare"), &(), &context).unwrap();
         // 65 letters, of which & only comes in what is for the test.

@@ -125,11 +125,9 @@ fn says_what_is_wrong_with_a_file() {
 }
 
 #[test]
+#[ignore = "needs data: occupancy in HCDDL_DATA"]
 fn the_rooms_have_their_known_rows() {
-    let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-        eprintln!("skipped: HCDDL_DATA is not set");
-        return;
-    };
+    let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
     let context = DataContext { data_dir: Some(directory.into()), seed: 0 };
     let options = json!({"test": "both"}).as_object().unwrap().clone();
     let choice = Choice { name: "occupancy".into(), options, positional: vec![] };

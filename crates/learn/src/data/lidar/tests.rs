@@ -121,11 +121,9 @@ fn says_what_is_wrong() {
 }
 
 #[test]
+#[ignore = "needs data: lidar in HCDDL_DATA"]
 fn the_building_of_the_paper_is_driven_through_without_hitting_a_wall() {
-    let Some(directory) = std::env::var_os("HCDDL_DATA") else {
-        eprintln!("skipped: HCDDL_DATA is not set");
-        return;
-    };
+    let directory = std::env::var_os("HCDDL_DATA").expect("HCDDL_DATA must name the data directory");
     let options = json!({"beams": 2, "beam_samples": 2, "validation_scans": 10});
     let choice =
         Choice { name: "lidar".into(), options: options.as_object().unwrap().clone(), positional: vec![] };
