@@ -24,10 +24,12 @@ from flwr.clientapp import ClientApp
 from flwr.common import EvaluateIns, FitIns, ndarrays_to_parameters, parameters_to_ndarrays
 from flwr.compat.common import recorddict_compat
 
-from . import _commands, _hcddl
+from . import _ast_lock, _commands, _hcddl
 from ._errors import HcddlWarning
 from ._extend import Learner
 from ._results import Run
+
+_ast_lock.install()
 
 _NUM_EXAMPLES = "num-examples"
 # Servers cap an update's count here.
