@@ -84,12 +84,12 @@ fn rows<Build, T>(table: &Table<Build>, of: impl Fn(&hcddl_core::domain::Row<Bui
 
 /// Checkpoints of simulations and of deployed nodes, with and without their heads.
 pub fn checkpoint(bytes: &[u8]) {
-    use hcddl_sim::record::checkpoint::decode;
+    use hcddl_sim::record::checkpoint::{Content, decode};
     use hcddl_sim::sim::checkpoint::Checkpoint;
     let Some((kind, rest)) = pick(bytes, 3) else { return };
     match kind {
         0 => drop(decode::<Checkpoint>(PathBuf::new(), rest)),
-        1 => drop(hcddl_files::bytes::from_bytes::<Checkpoint>(rest, rest.len() as u64)),
+        1 => Content::Simulation.fuzz::<Checkpoint>(rest),
         _ => hcddl_deploy::deploy::node::read_checkpoint(rest),
     }
 }

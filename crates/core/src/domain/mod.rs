@@ -15,6 +15,7 @@ pub mod params;
 #[doc(hidden)]
 pub mod planted;
 mod queue;
+mod raw_block;
 pub mod rng;
 pub mod schema;
 mod spare;

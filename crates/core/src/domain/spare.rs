@@ -38,7 +38,7 @@ pub(super) fn vector(len: usize) -> Vec<f32> {
 /// Values of a vector, whose memory may be used again.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(super) struct Values(Vec<f32>, #[serde(skip)] Largest);
+pub(super) struct Values(#[serde(with = "super::raw_block")] Vec<f32>, #[serde(skip)] Largest);
 
 /// The bits of the largest magnitude, inverted; 0 until somebody has asked. It is never stored or sent, so nobody can claim one.
 type Largest = AtomicU32;

@@ -149,6 +149,7 @@ impl Account {
         self.joules = Joules::new(plan);
         self.trains = trains(plan);
         self.presence = self.presence.reopened(plan);
+        self.restore_machines();
         let mut machines = self.machines.clone();
         for (i, time) in self.nodes.iter().enumerate() {
             let node = NodeId(i as u32);
@@ -172,6 +173,19 @@ impl Account {
             }
         }
         self
+    }
+
+    /// Checkpoints of format 3 have the times of nodes, but not those of hosts that several nodes share.
+    fn restore_machines(&mut self) {
+        if !self.machines.is_empty() {
+            return;
+        }
+        let now = self.nodes.iter().map(|time| time.since).max().unwrap_or_default();
+        for (i, time) in self.nodes.iter().enumerate() {
+            if let Some(host) = self.joules.machine(NodeId(i as u32)) {
+                self.machines.entry(host).or_default().include(now, time.computed(now), time.is_busy());
+            }
+        }
     }
 
     /// Asks for the memory of a node's books.

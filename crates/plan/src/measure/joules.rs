@@ -74,6 +74,14 @@ impl Machine {
         self.busy == 0
     }
 
+    /// Adds a node that has computed for so long until now, as if its jobs had not overlapped with others.
+    pub fn include(&mut self, now: Time, computed: Span, busy: bool) {
+        self.computed = (self.computed + computed).min(now.since(Time::ZERO));
+        if busy {
+            self.change(now, true);
+        }
+    }
+
     /// Computes with this share of the full clock, and of the power above idling, from now on.
     pub fn set_clock(&mut self, now: Time, clock: f64) {
         self.settle(now);

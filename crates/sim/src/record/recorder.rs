@@ -1,11 +1,11 @@
 //! The observer that writes a run directory.
 
+use super::checkpoint;
 use super::table::{CommitsFile, MetricsFile};
 use super::timeline::{SPANS_MAX, Timeline, TimelineState};
 use super::{RecordError, RunDir, rundir::file};
 use crate::record::pace::Pace;
 use hcddl_core::domain::{NodeId, Params, Version};
-use hcddl_files::bytes;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
 use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -71,12 +71,15 @@ impl Recorder {
         options: RecorderOptions,
         stored: &[u8],
     ) -> Result<Self, RecordError> {
-        let position = bytes::from_bytes(stored, stored.len() as u64).map_err(|_| RecordError::Resume {
-            dir: dir.path().to_owned(),
-            problem:
-                "its checkpoint does not say where the files stood; start the run again without --resume"
-                    .to_owned(),
-        })?;
+        // Formats 3 and 26 share one positional layout, which a map with field names never matches.
+        let position = checkpoint::from_format_26("RecorderPosition", stored);
+        let position =
+            position.or_else(|_| checkpoint::from_named(stored)).map_err(|_| RecordError::Resume {
+                dir: dir.path().to_owned(),
+                problem:
+                    "its checkpoint does not say where the files stood; start the run again without --resume"
+                        .to_owned(),
+            })?;
         Self::resume(dir, plan, options, position)
     }
 
@@ -226,7 +229,7 @@ impl Observer for Recorder {
 
     fn position(&mut self) -> Vec<u8> {
         let stored = Recorder::position(self)
-            .map(|position| bytes::to_bytes(&position).expect("plain numbers and names"));
+            .map(|position| rmp_serde::to_vec_named(&position).expect("plain numbers and names"));
         stored.unwrap_or_else(|error| {
             self.error = Some(error);
             Vec::new()

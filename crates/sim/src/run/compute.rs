@@ -103,7 +103,9 @@ impl<'a> Compute<'a> {
 
     /// Continues from a state; puts what is the chain's there.
     pub fn load(&mut self, mut state: ComputeState, chain: &mut ChainState) {
-        if let Some(cores) = &mut self.cores {
+        if let Some(cores) = &mut self.cores
+            && state.fabric != FabricState::Empty
+        {
             cores.load(std::mem::take(&mut state.fabric));
         }
         chain.slowed = std::mem::take(&mut state.slowed);

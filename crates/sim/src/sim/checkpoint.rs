@@ -47,6 +47,9 @@ pub struct Checkpoint {
     finished_peers: BTreeSet<NodeId>,
     counted: Vec<((NodeId, NodeId), u64)>,
     traces: TracesState,
+    /// Set by the migration, which `Conductor::finish_migration` completes.
+    #[serde(default)]
+    from_format_3: bool,
     /// Where the observer's own files stand.
     pub observer: Vec<u8>,
 }
@@ -105,6 +108,7 @@ impl<R: Runner> Conductor<'_, R> {
             finished_peers: self.finished_peers.clone(),
             counted: self.core.counted.iter().map(|(k, v)| (*k, *v)).collect(),
             traces: self.traces.save(),
+            from_format_3: false,
             observer: self.observer.position(),
         })
     }
@@ -137,7 +141,12 @@ impl<R: Runner> Conductor<'_, R> {
     pub(super) async fn resume(&mut self, mut checkpoint: Checkpoint) -> Result<(), RunError> {
         let network = std::mem::take(&mut checkpoint.network);
         let traces = std::mem::take(&mut checkpoint.traces);
+        let from_format_3 = checkpoint.from_format_3;
         self.restore(checkpoint, network.injected.clone()).await?;
+        if from_format_3 {
+            self.finish_migration(network);
+            return Ok(());
+        }
         self.network.load(network);
         let rates = &mut self.network.rates;
         self.traces.load(traces, |port, rate| rates[port.0 as usize] = rate);

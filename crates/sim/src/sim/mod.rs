@@ -13,6 +13,7 @@ mod effects;
 mod faults;
 mod heap;
 mod jobs;
+mod migrated;
 pub(crate) mod network;
 pub mod order_gate;
 mod real_clock;

@@ -4,7 +4,7 @@ use super::Place;
 use hcddl_core::domain::{Time, Version};
 use hcddl_core::node::NodeState;
 use hcddl_plan::measure::account::Account;
-use hcddl_sim::record::checkpoint::{self, CheckpointError};
+use hcddl_sim::record::checkpoint::{CheckpointError, Content};
 use hcddl_sim::run::probe::ProbeState;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -24,7 +24,7 @@ pub(crate) struct Saved {
 
 /// The last checkpoint of a node that was started before; none before the first.
 pub(crate) fn load(place: &Place) -> anyhow::Result<Option<Saved>> {
-    match checkpoint::read::<Saved>(&place.own) {
+    match Content::Node.read::<Saved>(&place.own) {
         Ok(saved) if place.life > 0 => Ok(Some(saved)),
         Ok(_) | Err(CheckpointError::Missing(_)) => Ok(None),
         Err(error) => Err(error.into()),
@@ -33,7 +33,7 @@ pub(crate) fn load(place: &Place) -> anyhow::Result<Option<Saved>> {
 
 /// Reads the bytes of a checkpoint, without its head.
 pub fn read_bytes(bytes: &[u8]) {
-    let _ = hcddl_files::bytes::from_bytes::<Saved>(bytes, bytes.len() as u64);
+    Content::Node.fuzz::<Saved>(bytes);
 }
 
 /// Replaces the checkpoint of a node.
@@ -41,5 +41,5 @@ pub fn read_bytes(bytes: &[u8]) {
 /// # Errors
 /// A full disk; the old one is kept.
 pub(crate) fn write(own: &Path, saved: &Saved) -> Result<(), CheckpointError> {
-    checkpoint::write(own, saved)
+    Content::Node.write(own, saved)
 }
