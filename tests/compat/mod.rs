@@ -1,5 +1,7 @@
 //! Files that the programs of earlier releases wrote still open. `store.py` writes the folder of a release.
 
+mod checkpoints;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,4 +1,3 @@
-
 use super::*;
 
 type Value = (u64, Vec<f32>, Option<String>);

@@ -1,0 +1,32 @@
+name: private
+topology: flat(4)
+model:
+  name: mlp
+  hidden: [4]
+data:
+  name: blobs
+  classes: 3
+  features: 4
+  samples: 120
+  test_samples: 60
+  spread: 1.0
+training:
+  rounds: 120
+  batch: 8
+  privacy:
+    clip: 1.0
+    noise: 0.5
+    delta: 0.00001
+    accountant: rdp
+evaluation:
+  every: 25
+tiers:
+  global:
+    policy:
+      name: sync
+      clients: 3
+    fold:
+      name: private
+      clip: 1.0
+      noise: 0.1
+      quantile: 0.5

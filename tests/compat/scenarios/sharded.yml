@@ -1,0 +1,7 @@
+# Two servers share the model, and workers send gradients layer by layer.
+topology: flat(3)
+training: {rounds: 60, batch: 8, overlap: true}
+tiers: {global: {policy: sync, servers: 2}}
+model: {name: mlp, hidden: [4]}
+data: {name: blobs, classes: 3, features: 4, samples: 120, test_samples: 60, spread: 1.0}
+evaluation: {every: 25}
