@@ -214,7 +214,7 @@ fn data_sets_are_listed_checked_and_shown() {
     let show = ["data", "show", "s.yml", "--set", "partition=shards(2)", "--svg", "plot.svg"];
     let text = done(dir, &show);
     assert!(text.contains("1437 of 1437 training samples on 4 nodes, 360 to test on"), "{text}");
-    assert!(text.contains("worker1 |") && text.contains("classes on a node: "), "{text}");
+    assert!(text.contains("worker1 |") && text.contains("classes per node: "), "{text}");
     assert!(fs::read_to_string(dir.join("plot.svg")).unwrap().ends_with("</svg>\n"));
     let json: serde_json::Value =
         serde_json::from_str(&done(dir, &["data", "show", "s.yml", "--json"])).unwrap();
@@ -313,7 +313,7 @@ fn samples_are_found_in_updates() {
     assert!(dir.join("run/inversion-worker2-2.png").is_file());
     done(dir, &["report", "run"]);
     let page = fs::read_to_string(dir.join("run/report/report.html")).unwrap();
-    assert!(page.contains("Samples found in updates"));
+    assert!(page.contains("Samples reconstructed from updates"));
     // What was sent between processes is found as well, in whatever order they talked.
     let asynchronous =
         format!("{scenario}tiers: {{global: {{policy: async}}}}\n").replace("rounds: 3", "rounds: 300");
@@ -333,7 +333,7 @@ fn samples_are_found_in_updates() {
     );
     fs::write(dir.join("hidden.yml"), format!("{scenario}tiers: {{global: {{secure: {{}}}}}}\n")).unwrap();
     done(dir, &["sim", "hidden.yml", "--out", "hidden"]);
-    refused(dir, &["attack", "dlg", "hidden"], &["hidden from whoever reads it"]);
+    refused(dir, &["attack", "dlg", "hidden"], &["masked by secure aggregation"]);
 }
 
 /// Files of one's own lie beside the scenario, wherever the program is called and whatever lies there.

@@ -84,7 +84,7 @@ fn a_clock_that_stands_still_ends_a_run_that_waits_for_it() {
     let text = "topology: flat(2)\ntraining: {max_time: 1s, local: {steps: 1}}\ntiers: {global: {policy: async}}\n\
                 devices: {default: instant}\nnetwork: {contention: none, lan: {profile: ideal}}\nevaluation: {every: 0}\n";
     let reason = quadratic(text).run_alone().summary.reason.to_string();
-    assert!(reason.contains("virtual time stands still at 0 ns"), "{reason}");
+    assert!(reason.contains("virtual time is stuck at 0 ns"), "{reason}");
 }
 
 /// What takes time in a run takes it where nothing is computed, too, and nobody is told otherwise.

@@ -331,8 +331,7 @@ fn a_killed_root_goes_on_from_its_checkpoint() {
         run.strike("global", ("global", 43), Duration::from_millis(300));
         let gathered = run.gather();
         assert_eq!(gathered.summary.commits, 150, "{}", run.logs());
-        let lost =
-            gathered.warnings.iter().find(|warning| warning.contains("was started again from version"));
+        let lost = gathered.warnings.iter().find(|warning| warning.contains("restarted from version"));
         assert!(lost.is_some(), "{:?}", gathered.warnings);
         // Commits that were lost are in the log too.
         assert!(run.replayed() >= 150, "{}", run.logs());

@@ -411,12 +411,12 @@ fn mistakes_in_a_schedule_name_their_place() {
         ),
         (
             "{message: 1, job: 2, node: worker1, duration: 2ms}",
-            "decisions.0: a decision about several things",
+            "decisions.0: this decision names more than one",
         ),
         ("{job: 2, node: worker1}", "decisions.0: a job without `node` or `duration`"),
         ("{job: 2, node: worker1, time: 2ms}", "decisions.0.time: unknown key `time`"),
         ("{fault: 0, at: 2ms}", "decisions.0.fault: `0` is out of bounds"),
-        ("{}", "decisions.0: a decision about nothing"),
+        ("{}", "decisions.0: this decision names no message"),
     ] {
         let error = fails(decision);
         assert!(error.contains(parts) && error.starts_with("s.yml"), "{decision}: {error}");

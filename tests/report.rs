@@ -320,8 +320,8 @@ fn a_run_from_scenario_to_report() {
     for part in [
         "Critical path",
         "10 % faster saves",
-        "who did what when",
-        "fold weighted",
+        "activity of each node over time",
+        "aggregator weighted",
         "device speeds are defaults",
     ] {
         assert!(page.contains(part), "{part}");

@@ -35,13 +35,13 @@ fn options_that_speak_of_more_children_than_there_are() {
         let set = format!("tiers.global.policy={policy}");
         let (code, _, said) = hcddl(folder.path(), &["check", "s.yml", "--set", &set]);
         let expected = format!("`{option}` of");
-        let counted = format!("speaks of {count} children, and global has 4");
+        let counted = format!("asks for {count} clients, but global has only 4");
         assert!(code == Some(0) && said.contains(&expected) && said.contains(&counted), "{policy}: {said}");
     }
     for policy in ["{name: sync, clients: 4}", "{name: sync, backup: 3}", "k_async(4)", "fedbuff(9)"] {
         let set = format!("tiers.global.policy={policy}");
         let (code, _, said) = hcddl(folder.path(), &["check", "s.yml", "--set", &set]);
-        assert!(code == Some(0) && !said.contains("children"), "{policy}: {said}");
+        assert!(code == Some(0) && !said.contains("clients"), "{policy}: {said}");
     }
 }
 
@@ -78,20 +78,24 @@ fn settings_without_effect() {
     )
     .unwrap();
     for (file, set, expected) in [
-        ("p.yml", "training.optimizer=adam", "`training.optimizer` has no effect: the formula"),
+        (
+            "p.yml",
+            "training.optimizer=adam",
+            "`training.optimizer` has no effect: `peers.algorithm` uses plain",
+        ),
         ("s.yml", "network.contention={name: tcp, host_delay: 1s}", "more than a link's mean latency of"),
-        ("p.yml", "training.proximal=0.1", "`training.proximal` has no effect: the formula"),
+        ("p.yml", "training.proximal=0.1", "`training.proximal` has no effect: `peers.algorithm` uses plain"),
         (
             "s.yml",
             "tiers={global: {policy: 'local_sgd(3)'}}",
-            "`training.local` has no effect: `local_sgd` says how many steps",
+            "`training.local` has no effect: `local_sgd` sets the number of local steps",
         ),
         (
             "s.yml",
             "tiers={global: {policy: 'fednova(0.9)'}}",
-            "for steps with `momentum: 0.9`, and `training.optimizer` has 0",
+            "assumes `momentum: 0.9`, but `training.optimizer` has 0",
         ),
-        ("s.yml", "tiers={global: {policy: {name: q_fedavg, lr: 0.5}}}", "for steps with `lr: 0.5`"),
+        ("s.yml", "tiers={global: {policy: {name: q_fedavg, lr: 0.5}}}", "assumes `lr: 0.5`"),
         (
             "s.yml",
             "training={drop_last: true, batch: 2000, rounds: 3}",

@@ -27,7 +27,7 @@ class Arrays:
         self.classes = y.dtype.kind in "biu" and y.ndim == 1
         if self.classes:
             if y_test.dtype.kind not in "biu" and not (np.isfinite(y_test).all() and (y_test == np.floor(y_test)).all()):
-                raise ValueError("expected classes among the test targets, as among those to train on, found other numbers")
+                raise ValueError("the training targets are class labels, but the test targets are not; use integers for both")
             low, high = min(y.min(), y_test.min()), max(y.max(), y_test.max())
             if low < 0 or high > 65534:
                 raise ValueError(f"expected classes from 0 to 65534, found {low} to {high}")
@@ -49,7 +49,7 @@ class Arrays:
 def _pair(pair: tuple[Any, Any], name: str) -> tuple[np.ndarray, np.ndarray]:
     x, y = (np.asarray(part) for part in pair)
     if len(x) != len(y) or len(x) == 0:
-        raise ValueError(f"{name}: expected as many targets as samples, and some, found {len(x)} samples and {len(y)} targets")
+        raise ValueError(f"{name}: expected at least one sample and one target for each, found {len(x)} samples and {len(y)} targets")
     return x, y
 
 

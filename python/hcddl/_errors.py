@@ -8,14 +8,14 @@ class HcddlError(Exception):
 
 
 class ScenarioError(HcddlError, ValueError):
-    """A mistake in a scenario, a study or another file.
+    """An error in a scenario, a study or another file.
 
     Attributes:
-        file: The file, or the change (`set`), that it is in.
+        file: The file or override (`set`) that contains the error.
         line: Its line, counted from 1; `None` where there is none.
         path: The key, as in `tiers.global.policy`.
-        allowed: What would be right; may be empty.
-        next_step: What to do; may be empty.
+        allowed: The allowed values; may be empty.
+        next_step: A suggested fix; may be empty.
     """
 
     def __init__(
@@ -30,4 +30,4 @@ class ScenarioError(HcddlError, ValueError):
 
 
 class HcddlWarning(UserWarning):
-    """Something in a scenario is unlikely or has no effect."""
+    """A scenario setting is suspicious or has no effect."""

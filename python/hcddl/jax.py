@@ -1,4 +1,4 @@
-"""Models written with JAX, trained by every policy of the simulator.
+"""Models written with JAX, usable with every policy.
 
     @hcddl.jax.model
     class Net(flax.linen.Module): ...
@@ -6,7 +6,7 @@
     hcddl.simulate(scenario, model=Net)
 
 Any class will do whose objects have `init(key, x)`, which returns parameters (a tree of arrays), and `apply(params, x)`, which
-returns the outputs of a batch: modules of Flax have both. Gradients are JAX's, steps are the simulator's (`training.optimizer`).
+returns the outputs of a batch: modules of Flax have both. JAX computes gradients; hcddl applies them (`training.optimizer`).
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class JaxModel(Model):
 
     def begin(self, shape: dict[str, Any]) -> None:
         if shape["sequence"]:
-            raise ValueError("samples are sequences, which models of JAX do not get here yet")
+            raise ValueError("sequence data is not supported for JAX models; use a built-in model")
         self._image = tuple(shape["image"]) if "image" in shape else None
         self._one = self._samples(np.zeros(int(np.prod(self._image or (1,))), dtype=np.float32), 1)
         params = self._net.init(jax.random.key(0), self._one)
@@ -97,9 +97,9 @@ def model(
 
     Args:
         make: The class or function.
-        name: How scenarios call it; by default its own name in lower case, with `_`.
+        name: The name used in scenarios. Default: its own name in snake case.
         loss: `cross_entropy`, `nll`, `binary_cross_entropy` or `mean_squared`.
-        flops: Operations of one sample's forward pass, for devices' compute times; counted by default.
+        flops: Operations of one sample's forward pass, used to model compute time. Default: counted automatically.
     """
     if make is None:
         return functools.partial(model, name=name, loss=loss, flops=flops)

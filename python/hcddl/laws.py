@@ -1,4 +1,4 @@
-"""Laws that policies obey in every order of events that delays can bring about."""
+"""Invariants that a policy must keep under every event ordering that delays can cause."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ._extend import named
 
 
 class LawBroken(HcddlError):
-    """A policy broke a law. `finding` has the law, what happened, and the shortest schedule that leads there."""
+    """A policy violated an invariant. `finding` has the invariant, the violation and a minimised schedule."""
 
     def __init__(self, message: str, finding: dict[str, Any]) -> None:
         super().__init__(message)
@@ -21,18 +21,18 @@ class LawBroken(HcddlError):
 
 
 def check(policy: Any, *, workers: int = 4, schedules: int = 200, seed: int = 1) -> None:
-    """Runs a policy in many orders of events, with workers that are lost and come back, and looks for broken laws.
+    """Checks a policy's invariants under many event orderings, with workers that fail and return.
 
-    Among them: no update is folded twice or lost, versions count up by one, nobody waits for ever.
+    For example: no update is aggregated twice or lost, versions increase by one, and there is no deadlock.
 
     Args:
         policy: A class that derives from `hcddl.Policy`, or a name as in a scenario.
-        workers: Workers of the server.
-        schedules: Orders that are tried.
-        seed: Names them.
+        workers: Number of workers.
+        schedules: Number of orderings to try.
+        seed: Seed of the search.
 
     Raises:
-        LawBroken: The first law that was broken.
+        LawBroken: The first violation found.
     """
     scenario = {
         "topology": f"flat({workers})",
@@ -45,4 +45,4 @@ def check(policy: Any, *, workers: int = 4, schedules: int = 200, seed: int = 1)
         found = explore(scenario, set={"tiers.global.policy": name}, schedules=schedules, seed=seed)
     if found.findings:
         finding = found.findings[0]
-        raise LawBroken(f"schedule {finding['schedule']} breaks a law: {finding['breach']}", finding)
+        raise LawBroken(f"schedule {finding['schedule']} violates an invariant: {finding['breach']}", finding)

@@ -1,12 +1,12 @@
-"""Models written with PyTorch, trained by every policy of the simulator.
+"""Models written with PyTorch, usable with every policy.
 
     @hcddl.torch.model
     class Net(torch.nn.Module): ...
 
     hcddl.simulate(scenario, model=Net)
 
-Gradients are PyTorch's, steps are the simulator's (`training.optimizer`), so that momentum, FedProx or SCAFFOLD work with any
-module. Buffers of floats, as batch normalisation keeps, travel as running statistics, which servers average.
+PyTorch computes gradients; hcddl applies them (`training.optimizer`), so that momentum, FedProx or SCAFFOLD work with any
+module. Float buffers, such as those of batch normalisation, are sent as running statistics, which servers average.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ class TorchModel(Model):
 
     def begin(self, shape: dict[str, Any]) -> None:
         if shape["sequence"]:
-            raise ValueError("samples are sequences, which modules of PyTorch do not get here yet")
+            raise ValueError("sequence data is not supported for PyTorch modules; use a built-in model")
         self._image = tuple(shape["image"]) if "image" in shape else None
         if self._image and self._image[:2] == (1, 1):
             self._image = self._image[2:]
@@ -171,10 +171,10 @@ def model(
 
     Args:
         make: The class or function.
-        name: How scenarios call it; by default its own name in lower case, with `_`.
+        name: The name used in scenarios. Default: its own name in snake case.
         loss: A loss of `torch.nn`, or its name in a scenario: `cross_entropy`, `nll`, `binary_cross_entropy`, `mean_squared`.
-        flops: Operations of one sample's forward pass, for devices' compute times; counted by default.
-        threads: Threads of PyTorch in each step. Results may depend on it in their last bits.
+        flops: Operations of one sample's forward pass, used to model compute time. Default: counted automatically.
+        threads: Number of PyTorch threads per step. It can change the last bits of the results.
     """
     if make is None:
         return functools.partial(model, name=name, loss=loss, flops=flops, threads=threads)
@@ -189,5 +189,5 @@ def model(
 
 
 def arrays(train: torch.utils.data.Dataset, test: torch.utils.data.Dataset) -> tuple[Any, Any]:
-    """Two data sets of PyTorch as the argument `data` of `hcddl.simulate`."""
+    """Converts PyTorch training and test datasets to the `dataset` argument of `hcddl.simulate`."""
     return of_dataset(train), of_dataset(test)

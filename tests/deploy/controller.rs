@@ -206,7 +206,7 @@ fn a_silent_supervisor_is_not_taken_for_a_dead_one() {
     std::thread::sleep(Duration::from_secs(11));
     kill_process(supervisor, Signal::CONT).unwrap();
     let (code, notes) = finish(child);
-    assert!(notes.contains("its supervisor has said nothing for 10 s"), "{notes}");
+    assert!(notes.contains("its supervisor has not responded for 10 s"), "{notes}");
     assert!(!notes.contains("gone") && !notes.contains("lost"), "{notes}");
     assert!(code.is_some() && !site.path("out/local").exists(), "{notes}");
 }

@@ -107,7 +107,7 @@ fn a_worker_that_lies_is_told_and_spoils_nothing() {
         }
         let said = std::fs::read_to_string(run.dir.path().join("global.txt")).unwrap();
         assert!(said.contains("an update of worker1 for global has a norm of"), "{said}");
-        assert!(said.contains("it is not folded"), "{said}");
+        assert!(said.contains("it is not aggregated"), "{said}");
         assert!(!said.contains("an update of worker2"), "{said}");
         assert!(run.replayed() >= 240, "{policy}");
     }
@@ -121,7 +121,6 @@ fn a_message_that_nobody_would_take_ends_the_run_with_the_reason() {
         assert!(end_of(&mut node).is_some(), "a node does not end\n{}", run.logs());
     }
     let reason = run.gather().summary.reason;
-    let expected =
-        "worker5 cannot send `update` to global: its number of elements of a body is 10000, allowed are 650";
+    let expected = "worker5 cannot send `update` to global: its number of elements of a body is 10000, the maximum is 650";
     assert_eq!(reason.problem(), Some(expected), "{}", run.logs());
 }

@@ -82,5 +82,5 @@ fn a_run_leads_a_simulation() {
     let more = hcddl::scenario::parse("scenario.yml", &text.replace("flat(3)", "flat(4)"), &[]).unwrap();
     let more = hcddl::scenario::resolve(&more, &run.registry).unwrap();
     let refused = run.again(&here, Some(&more)).unwrap_err().to_string();
-    assert!(refused.contains("nodes and their places"), "{refused}");
+    assert!(refused.contains("nodes and their placement"), "{refused}");
 }

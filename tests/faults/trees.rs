@@ -113,7 +113,7 @@ fn a_run_ends_although_a_cluster_goes_on_alone() {
     let case = quadratic(&tree("fedavg", "fedasync", "push: every(4)", crashes));
     let reason = case.run_alone().summary.reason.to_string();
     assert!(
-        reason.contains("the root does not go on") && reason.contains("worker1, worker2 down"),
+        reason.contains("the root makes no progress") && reason.contains("worker1, worker2 down"),
         "{reason}"
     );
 }

@@ -18,7 +18,7 @@ impl Replacement {
     /// # Errors
     /// When it cannot be made.
     pub fn create(path: &Path) -> io::Result<Self> {
-        let name = path.file_name().ok_or_else(|| io::Error::other("a path without a name"))?;
+        let name = path.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
         let partial = path.with_file_name(format!(".{}.part", name.to_string_lossy()));
         let file = File::create(&partial)?;
         Ok(Self { path: path.to_owned(), partial, file })

@@ -28,13 +28,13 @@ pub fn read(from: &mut impl Read) -> Result<Head> {
     let mut start = [0; 8];
     from.read_exact(&mut start)?;
     if start[..6] != *MAGIC {
-        return Err(wrong("it does not begin as .npy files do"));
+        return Err(wrong("it does not start with the .npy signature"));
     }
     let mut len = [0; 4];
     from.read_exact(if start[6] == 1 { &mut len[..2] } else { &mut len })?;
     let len = u32::from_le_bytes(len);
     if !(1..=3).contains(&start[6]) || len > HEAD_MAX {
-        return Err(wrong("its format is unknown, or its head too long"));
+        return Err(wrong("its format is unknown, or its header is too long"));
     }
     let mut text = vec![0; len as usize];
     from.read_exact(&mut text)?;
@@ -42,7 +42,7 @@ pub fn read(from: &mut impl Read) -> Result<Head> {
     let text = std::str::from_utf8(&text)
         .ok()
         .filter(|text| text.trim_end().bytes().all(|byte| (b' '..=b'~').contains(&byte)));
-    text.and_then(parse).ok_or_else(|| wrong("its head is damaged"))
+    text.and_then(parse).ok_or_else(|| wrong("its header is damaged"))
 }
 
 fn parse(text: &str) -> Option<Head> {

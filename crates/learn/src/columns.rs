@@ -45,7 +45,7 @@ impl Columns {
         };
         if parties > first.inputs {
             let message = format!("{parties} workers for {} features", first.inputs);
-            return Err(OptionError::new("", message, "a feature for each worker at least"));
+            return Err(OptionError::new("", message, "at least one feature per worker"));
         }
         Ok(Self { first, others, loss, shape, parties })
     }

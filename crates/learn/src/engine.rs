@@ -60,7 +60,7 @@ pub fn build(
 
 fn statistics_in_gradients() -> OptionError {
     OptionError {
-        hint: "or let the model keep no statistics (`statistics: batch` of its normalisation)".to_owned(),
+        hint: "or disable running statistics with `statistics: batch` in the normalisation layers".to_owned(),
         ..OptionError::new(
             "",
             "plain gradients cannot carry the running statistics that this model keeps",
@@ -132,7 +132,7 @@ impl Engine {
         shards: &[Option<u32>],
     ) -> Result<Self, LearnError> {
         if plan.batch == 0 {
-            return Err(LearnError::at("batch", OptionError::new("", "batch is 0", "1 or more")));
+            return Err(LearnError::at("batch", OptionError::new("", "the batch size is 0", "1 or more")));
         }
         Self::of(Holdings::new(plan, seeds.data, tables)?, plan, seeds, tables, shards)
     }

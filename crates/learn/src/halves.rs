@@ -90,7 +90,7 @@ pub(super) fn check_statistics(network: &Network) -> Result<(), OptionError> {
     if network.statistics().is_empty() {
         return Ok(());
     }
-    let message = "running statistics have no place in a network that is split";
+    let message = "split learning does not support running statistics";
     Err(OptionError::new("", message, "group_norm, or `statistics: batch`"))
 }
 
@@ -104,12 +104,11 @@ impl Halves {
         check_statistics(&network)?;
         let (front, top, loss) = network.into_halves(at).map_err(|count| match count {
             0 | 1 => {
-                let message = "this model has one layer, expected some on both sides";
+                let message = "this model has one layer, so it cannot be split";
                 OptionError::new("", message, "a model of several layers, such as mlp")
             }
             _ => {
-                let message =
-                    format!("expected layers on both sides, found {at} of {count} with the workers");
+                let message = format!("expected layers on both sides, found {at} of {count} on the workers");
                 OptionError::new("", message, format!("1 to {}", count - 1))
             }
         })?;

@@ -33,8 +33,8 @@ impl Pluggable for dyn Learner {
 pub fn table() -> Table<BuildLearner> {
     Table::new::<dyn Learner>(vec![Row {
         name: "quadratic",
-        summary: "each node has a quadratic function of its own, and together they look for the least mean: an exact world for \
-                  studies of algorithms",
+        summary: "minimises the mean of one quadratic function per node: a problem with a known solution, for \
+         studying algorithms",
         example: "{name: quadratic, dimensions: 10, heterogeneity: 1.0, noise: 0.0, epoch: 1}",
         positional: &["dimensions", "heterogeneity", "noise"],
         options: options::<Options>,
@@ -45,7 +45,7 @@ pub fn table() -> Table<BuildLearner> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Parameters.
+    /// Number of parameters.
     dimensions: usize,
     /// Standard deviation of the functions' minima around their common centre; with 0 all have the same minimum, where the
     /// loss is 0.

@@ -134,8 +134,7 @@ pub trait Learner: Send + Sync {
     /// # Errors
     /// A message that says why that cannot be tried, and with what it can.
     fn invert(&self, _node: NodeId, _seen: &Seen, _effort: &Effort) -> Result<Inversion, String> {
-        Err("samples can be looked for where a model of layers tells classes of plain values apart"
-            .to_owned())
+        Err("gradient inversion needs a built-in classification model with numeric inputs".to_owned())
     }
     /// How large the parts of the network are, where it is split between clients and their server.
     fn halves(&self) -> Option<HalfSizes> {
@@ -157,7 +156,7 @@ pub trait Learner: Send + Sync {
     /// # Errors
     /// As [`Learner::train`], and where the network is whole.
     fn slice(&self, _node: NodeId, _step: &SliceStep) -> Result<SliceMade, String> {
-        Err("this network is not computed slice by slice".to_owned())
+        Err("this model does not support layer-by-layer overlap".to_owned())
     }
     /// Whether there is a validation split.
     fn has_validation(&self) -> bool {

@@ -27,20 +27,20 @@ pub struct LocalRule {
     /// Factor mu of the proximal term mu/2 |x - x0|^2 (Li et al., Federated Optimization in Heterogeneous
     /// Networks, 2020); 0 for none.
     pub proximal: f64,
-    /// What becomes of a job whose loss or parameters ceased to be finite.
+    /// What happens when a job's loss or parameters become NaN or infinite.
     pub not_finite: NotFinite,
     /// What is done to keep single samples private.
     pub privacy: Option<Privacy>,
 }
 
-/// What becomes of a job whose loss or parameters ceased to be finite.
+/// What happens when a job's loss or parameters become NaN or infinite.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NotFinite {
     /// The run ends.
     #[default]
     Stop,
-    /// Its update is dropped; the node goes on with its next batches.
+    /// Its update is dropped; the node continues with its next batches.
     Skip,
 }
 
@@ -201,7 +201,7 @@ pub fn run(
         }
         Err(Fault::NotFinite { what, step }) => Err(format!(
             "{what} at step {step} of {}; try a smaller learning rate, `training.clip_norm`, or \
-             `training.not_finite: skip` to go on without such updates",
+             `training.not_finite: skip` to skip such updates",
             job.steps
         )),
         Err(Fault::Failed(why)) => Err(why),

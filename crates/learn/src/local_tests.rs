@@ -187,7 +187,7 @@ fn broken(rule: &LocalRule, output: UpdateKind, loss: f64, slope: f32) -> Result
 fn a_loss_that_is_not_finite_names_its_step_and_a_way_out() {
     let rule = LocalRule::sgd(0.5);
     let error = broken(&rule, UpdateKind::Delta, f64::NAN, 1.0).unwrap_err();
-    let way = "try a smaller learning rate, `training.clip_norm`, or `training.not_finite: skip` to go on without \
+    let way = "try a smaller learning rate, `training.clip_norm`, or `training.not_finite: skip` to skip \
                such updates";
     assert_eq!(error, format!("the loss is NaN at step 2 of 3; {way}"));
     for output in [UpdateKind::Gradient, UpdateKind::Model] {

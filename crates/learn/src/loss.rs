@@ -8,14 +8,14 @@ use hcddl_kernels::{Isa, loss::BatchLoss};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A loss; always the mean over the rows that count (for values: over rows and columns).
+/// The loss function, averaged over samples (and over outputs, for regression).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Loss {
     /// Softmax and cross-entropy of logits against a class.
     #[default]
     CrossEntropy,
-    /// Minus the output of the class; for outputs that are logarithms of probabilities.
+    /// Negative log-likelihood, for outputs that are log-probabilities.
     Nll,
     /// Binary cross-entropy of probabilities against values from 0 to 1.
     BinaryCrossEntropy,

@@ -23,7 +23,7 @@ pub struct Poisoned {
 /// Refuses what cannot be done to samples like these.
 pub(super) fn check(poison: Poison, shape: &DataShape) -> Result<(), OptionError> {
     let (Output::Classes(classes) | Output::Tags(classes)) = shape.output else {
-        let message = format!("this attack changes classes, and the data have {}", shape.output);
+        let message = format!("this attack changes class labels, but the dataset has {}", shape.output);
         return Err(OptionError::new("", message, "data with classes, or an attack on updates"));
     };
     let known = |key: &str, class: u32| {
@@ -40,8 +40,8 @@ pub(super) fn check(poison: Poison, shape: &DataShape) -> Result<(), OptionError
         Poison::Marked(trigger) => {
             known("target", trigger.target)?;
             let Some(image) = ImageShape::of(shape) else {
-                let message = "the mark of a backdoor is a part of a picture, and these data are none";
-                return Err(OptionError::new("", message, "pictures, or `label_flip`"));
+                let message = "a backdoor trigger needs images, and this dataset has none";
+                return Err(OptionError::new("", message, "images, or `label_flip`"));
             };
             let side = image.height.min(image.width);
             OptionError::check(trigger.size <= side, "size", trigger.size, &format!("1 to {side} pixels"))
@@ -112,7 +112,7 @@ mod tests {
         let marked = |target, size| Poison::Marked(Trigger { target, share: 1.0, size });
         let numbers = DataShape { output: Output::Numbers(1), ..SHAPE() };
         for (poison, shape, part) in [
-            (Poison::Reversed, numbers, "changes classes"),
+            (Poison::Reversed, numbers, "changes class labels"),
             (Poison::Renamed { from: 10, to: 0 }, SHAPE(), "from"),
             (marked(10, 1), SHAPE(), "target"),
             (marked(1, 4), SHAPE(), "size"),

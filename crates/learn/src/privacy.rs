@@ -13,19 +13,19 @@ use hcddl_kernels::{Isa, elementwise};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a node does to keep its samples private.
+/// Sample-level differential privacy (DP-SGD).
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Privacy {
-    /// C: largest Euclidean norm of one sample's gradient; a longer one is shortened.
+    /// Per-sample gradients are clipped to this L2 norm (C).
     pub clip: f64,
-    /// sigma: standard deviation of the noise on the sum of these gradients, in units of `clip`.
+    /// Noise multiplier (sigma): the standard deviation of the noise on the gradient sum, divided by `clip`.
     pub noise: f64,
-    /// delta: how often the promise may fail; well below one by the number of samples.
+    /// The delta of differential privacy. Choose it well below 1/N for N samples.
     pub delta: f64,
-    /// The budget: the run ends before the metric `epsilon` of any node exceeds it. Default: no limit.
+    /// The privacy budget: the run ends before the metric `epsilon` of any node exceeds it. Default: no limit.
     pub epsilon: Option<f64>,
-    /// How epsilon is worked out: `rdp`, or `pld`, which allows for more steps and takes longer.
+    /// The privacy accountant: `rdp`, or `pld`, which is tighter but slower.
     pub accountant: Accountant,
 }
 

@@ -54,7 +54,7 @@ pub fn from_bytes(bytes: &[u8], tensors: &Tensors) -> Result<Vec<f32>, String> {
         values.extend(words.map(|w| f32::from_le_bytes([w[0], w[1], w[2], w[3]])));
     }
     if !others.is_empty() {
-        return Err(format!("it is of another network: the model has no {}", others.join(", ")));
+        return Err(format!("it was saved from another network: the model has no {}", others.join(", ")));
     }
     Ok(values)
 }

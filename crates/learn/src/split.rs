@@ -69,7 +69,7 @@ impl Holdings {
             data.notes.extend(one_sided(&data));
         }
         if matches!(data.order, Order::Windows { .. }) && plan.partition.name == "iid" {
-            let note = "samples come as time goes (`online`), and `partition: iid` mixes them all first: `natural` leaves them in their order";
+            let note = "`partition: iid` shuffles samples that should arrive in order (`online`); use `natural` to keep their order";
             data.notes.push(note.to_owned());
         }
         let sizes = shards.iter().map(|shard| shard.len() as u32).collect();
@@ -214,8 +214,13 @@ fn limit(key: &str, limit: Option<usize>, samples: &mut Samples) -> Result<(), O
 /// Of class i of C the first r^(-i/(C - 1)) of its samples, r the ratio between the first class and the last (Y. Cui et al.: Class-balanced
 /// loss based on effective number of samples, CVPR 2019).
 fn long_tail(ratio: f64, samples: &Samples) -> Result<Samples, OptionError> {
-    let without =
-        || OptionError::new("", "samples without a class each", "data with a class for each sample");
+    let without = || {
+        OptionError::new(
+            "",
+            "the samples do not have one class label each",
+            "data with a class for each sample",
+        )
+    };
     let classes = samples.overview().classes().map_err(|_| without())?;
     let count = classes.iter().max().map_or(0, |most| usize::from(*most) + 1);
     let first = classes.iter().min().map_or(0, |least| usize::from(*least));
@@ -252,14 +257,14 @@ fn validation(share: f64, data: &mut DataSet, seed: u64) -> Result<(), OptionErr
     let key = "validation";
     let (share, len) = (share_of(key, share)?, data.train.len());
     if data.validation.is_some() {
-        let message = "this data set brings a validation set of its own";
+        let message = "this dataset already has a validation set";
         let hint = "leave it out".to_owned();
         return Err(OptionError { hint, ..OptionError::new(key, message, "") });
     }
     let count = whole(share * len as f64);
     if count == 0 {
-        let message = format!("a share of {share} of {len} training samples is not one sample");
-        return Err(OptionError::new(key, message, "a larger share, or more data"));
+        let message = format!("a fraction of {share} of {len} training samples is less than one sample");
+        return Err(OptionError::new(key, message, "a larger fraction, or more data"));
     }
     let (held, kept) = held_out(len, count, Stream::new(seed, "validation", 0, 0));
     data.validation = Some(data.train.select(&held));
@@ -322,18 +327,18 @@ fn deal(
             .into_iter()
             .filter(|key| plan.data.options.contains_key(*key));
         data.notes.extend(written.map(|key| match key {
-            "test_rows" => "`partition.test_share` tests on samples of the nodes: nobody uses the rows of `data.test_rows`".to_owned(),
-            _ => format!("`data.{key}` has no effect: `partition.test_share` tests on samples of the nodes"),
+            "test_rows" => "the rows of `dataset.test_rows` are unused: `partition.test_share` tests on samples of the nodes".to_owned(),
+            _ => format!("`dataset.{key}` has no effect: `partition.test_share` tests on samples of the nodes"),
         }));
         if !plan.drawn.is_empty() {
-            let message = "liars draw their samples from all (`samples: drawn`), so others would train on what these hold out";
-            let hint = "leave it out, or have the data dealt to liars as well (`samples: dealt`)".to_owned();
+            let message = "attackers sample from the whole dataset (`samples: drawn`), so held-out samples would also be trained on";
+            let hint = "remove it, or include the attackers in the partition (`samples: dealt`)".to_owned();
             return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
         }
         (data.test, held) = test_of(share_of("test_share", share)?, &mut shards, &data.train, seed)?;
     }
     if data.test.is_empty() {
-        let hint = "`partition.test_share` holds a share of every shard out".to_owned();
+        let hint = "`partition.test_share` holds out a fraction of every shard".to_owned();
         return Err(OptionError { hint, ..OptionError::new("", "there are no test samples", "") });
     }
     Ok((shards, held))
@@ -352,7 +357,7 @@ fn test_of(
         let kept = whole((1.0 - share) * shard.len() as f64);
         if kept == 0 {
             let message = format!("{share} leaves shard {i} none of its {} samples to train on", shard.len());
-            let hint = "use a smaller share, fewer workers or more data".to_owned();
+            let hint = "use a smaller fraction, fewer workers or more data".to_owned();
             return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
         }
         let stream = Stream::new(seed, "test share", i as u64, 0);

@@ -108,7 +108,11 @@ fn mistakes_name_their_key() {
         (json!({"name": "digits", "limit_test": 0}), "data.limit_test", "1 to 360"),
         (json!({"name": "digits", "validation": 1.0}), "data.validation", "below 1"),
         (json!({"name": "digits", "validation": "much"}), "data.validation", "expected f64"),
-        (json!({"name": "digits", "limit_train": 5, "validation": 0.1}), "data.validation", "not one sample"),
+        (
+            json!({"name": "digits", "limit_train": 5, "validation": 0.1}),
+            "data.validation",
+            "less than one sample",
+        ),
         (json!({"name": "digits", "valdation": 0.1}), "data.valdation", "`validation`, `augment`"),
         (json!({"name": "digits", "augment": ["blur"]}), "data.augment.0", "crop, flip, cutout"),
         (json!({"name": "digits", "augment": [{"name": "flip", "p": 2}]}), "data.augment.0.p", "0 to 1"),
@@ -127,7 +131,7 @@ fn mistakes_name_their_key() {
         ),
         (json!({"name": "iid", "share": 0.1}), 2, "partition.share", "`test_share`"),
         (json!("natural"), 2, "partition", "no owners"),
-        (json!("iid"), 0, "partition", "no node trains"),
+        (json!("iid"), 0, "partition", "no training nodes"),
     ] {
         let (at, text) = refused(digits(), partition, shards);
         assert!(at == key && text.contains(part), "{text}");

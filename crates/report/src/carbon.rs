@@ -61,8 +61,8 @@ impl Carbon {
     #[must_use]
     pub fn assumption(&self) -> String {
         format!(
-            "Carbon: {} g CO2 per kWh ({}, --carbon), power usage effectiveness 1, without what was emitted to make \
-             the devices.",
+            "Carbon: {} g CO2 per kWh ({}, --carbon), power usage effectiveness 1, excluding embodied \
+             emissions.",
             self.grams_per_kwh, self.place
         )
     }

@@ -49,25 +49,25 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     let (events, rules) = (plan.faults.events.len(), plan.faults.rules.len());
     if events + rules > 0 {
         let detection = plan.faults.detection;
-        say("faults", format!("{events} events, {rules} message rules; noticed after {detection}"));
+        say("faults", format!("{events} events, {rules} message rules; detected after {detection}"));
     }
     if !plan.injections.is_empty() {
         let count = plan.injections.len();
-        say("injections", format!("{count} of latency or compute time, in their order"));
+        say("injections", format!("{count} into latency or compute time, applied in order"));
     }
     if let Some(split) = plan.learning.split {
         let after = |layers: usize, how: &str| {
-            format!("the first {layers} layers lie with the workers, who {how}, the others with the server")
+            format!("the first {layers} layers run on the workers, which {how}; the rest run on the server")
         };
         let text = match split {
             Split::Turns(layers) => after(layers, "take turns"),
             Split::UShaped(first, last) => format!(
-                "the first {first} and the last {last} layers lie with the workers, who take turns, the others with the server"
+                "the first {first} and the last {last} layers run on the workers, which take turns; the rest run on the server"
             ),
-            Split::Together(layers) => after(layers, "train at the same time"),
+            Split::Together(layers) => after(layers, "train in parallel"),
             Split::Columns => {
-                "each worker knows other features of all samples, the first one the classes; the first layer \
-                               lies with its inputs, the others with the server"
+                "vertical: each worker holds different features of all samples, and the first also holds \
+                 the labels; the first layer runs on the workers, the rest on the server"
                     .to_owned()
             }
         };
@@ -78,12 +78,20 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     }
     if let Some(Privacy { clip, noise, delta, epsilon, .. }) = plan.learning.rule.privacy {
         let budget = epsilon.map_or(String::new(), |epsilon| format!(", until epsilon is {epsilon}"));
-        say("privacy", format!("gradients of samples up to {clip}, noise {noise}, delta {delta}{budget}"));
+        say(
+            "privacy",
+            format!(
+                "per-sample gradients clipped to norm {clip}, noise multiplier {noise}, delta {delta}{budget}"
+            ),
+        );
     }
     if !plan.traces.is_empty() {
         let rates = plan.traces.iter().filter(|trace| matches!(trace.what, Changing::Rate(..))).count();
         let nodes = plan.traces.len() - rates;
-        say("traces", format!("{rates} lines whose rates change over time, {nodes} nodes that come and go"));
+        say(
+            "traces",
+            format!("{rates} links with varying bandwidth, {nodes} nodes with varying availability"),
+        );
     }
     if plan.expect != Expect::default() {
         say("expects", expect(&plan.expect));
@@ -118,7 +126,7 @@ pub fn as_text(name: &str, lines: &[(String, String)]) -> String {
 
 fn nodes(plan: &Plan) -> String {
     let depth = plan.nodes.iter().map(|node| node.depth).max().unwrap_or(0);
-    let tree = if plan.peers.is_none() { format!(", {depth} links deep") } else { String::new() };
+    let tree = if plan.peers.is_none() { format!(", depth {depth}") } else { String::new() };
     let later = plan.nodes.iter().filter(|node| node.joins_later).count();
     let later = if later > 0 { format!(", {later} of them join later") } else { String::new() };
     format!("{}{tree}{later}", hcddl_plan::scenario::draw::census(plan.nodes.iter()))
@@ -183,9 +191,9 @@ fn training(plan: &Plan) -> String {
         LocalWork::Steps(steps) => plural(steps, "gradient step"),
         LocalWork::Epochs(epochs) => plural(epochs, "epoch"),
     };
-    let mut text = format!("{local} for each job, batches of {}", learning.batch);
+    let mut text = format!("{local} per job, batch size {}", learning.batch);
     if !learning.own.is_empty() {
-        let _ = write!(text, " (otherwise for {})", plural(learning.own.len() as u64, "node"));
+        let _ = write!(text, " (overridden for {})", plural(learning.own.len() as u64, "node"));
     }
     // Plain gradients pass no local optimiser.
     if plan.peers.is_some() || plan.tiers.iter().any(|tier| tier.update != UpdateKind::Gradient) {
@@ -195,7 +203,7 @@ fn training(plan: &Plan) -> String {
         }
     }
     if let Some(norm) = rule.clip_norm {
-        let _ = write!(text, ", gradients at most {norm} long");
+        let _ = write!(text, ", gradients clipped to norm {norm}");
     }
     if rule.proximal > 0.0 {
         let _ = write!(text, ", proximal term {}", rule.proximal);
@@ -226,11 +234,11 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
     let traffic = match tier.traffic {
         Traffic::Broadcast => "sent",
         Traffic::Pull => "pulled",
-        Traffic::Relay => "passed on from child to child",
-        Traffic::Overlay => "passed on from child to child, updates added up on their way",
+        Traffic::Relay => "relayed between clients",
+        Traffic::Overlay => "relayed between clients, with updates summed on the way",
     };
     let mut text = format!(
-        "policy {}, fold {}, {apply}; children send {}{}; models are {traffic}{}",
+        "policy {}, aggregator {}, {apply}; clients send {}{}; models are {traffic}{}",
         choice(&tier.policy),
         choice(&tier.fold),
         kind(tier.update),
@@ -238,8 +246,11 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
         coded(tier.compress_down, codecs),
     );
     if let Some(secure) = &tier.secure {
-        let _ =
-            write!(text, "; it sees their mean alone, if {:.0} % of them answer", 100.0 * secure.threshold);
+        let _ = write!(
+            text,
+            "; secure aggregation, which needs {:.0} % of the clients to respond",
+            100.0 * secure.threshold
+        );
     }
     if let Some(uplink) = &tier.uplink {
         let when = match uplink.push {
@@ -247,30 +258,31 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
             Push::Every(k) => format!("after every {k} commits"),
             Push::OnRequest => "when its parent asks".to_owned(),
         };
-        let wait = if uplink.wait { "its children wait for the answer" } else { "its children go on" };
+        let wait =
+            if uplink.wait { "its clients wait for the reply" } else { "its clients continue training" };
         let adopt = f64::from(uplink.adopt_permille) / 1000.0;
-        let _ = write!(text, "; pushes {} {when}, {wait}, adopts {adopt} of the answer", kind(uplink.send));
+        let _ = write!(text, "; pushes {} {when}, {wait}, adopts {adopt} of the reply", kind(uplink.send));
     }
     text
 }
 
 fn coded(codec: Option<u16>, codecs: &[Choice]) -> String {
-    codec.map_or(String::new(), |index| format!(" coded by {}", choice(&codecs[usize::from(index)])))
+    codec.map_or(String::new(), |index| format!(" compressed with {}", choice(&codecs[usize::from(index)])))
 }
 
 fn network(network: &NetworkPlan) -> String {
     let contention = match network.contention {
         Contention::Tcp(settings) => {
-            let bbr = if settings.congestion == Congestion::Bbr { " by BBR" } else { "" };
+            let bbr = if settings.congestion == Congestion::Bbr { " with BBR" } else { "" };
             let what = if settings.resolution == Resolution::Packets { "packets" } else { "windows" };
-            format!("queues of {} and {what} of TCP{bbr}", settings.queue)
+            format!("queues of {} and TCP {what}{bbr}", settings.queue)
         }
-        Contention::None => "transfers do not disturb each other".to_owned(),
-        Contention::Fifo => "transfers pass one after the other".to_owned(),
+        Contention::None => "transfers do not compete for bandwidth".to_owned(),
+        Contention::Fifo => "transfers use a link one at a time".to_owned(),
         Contention::FairShare { unfairness } if unfairness > 0.0 => {
-            format!("transfers share rates, unfairness {unfairness}")
+            format!("transfers share bandwidth, unfairness {unfairness}")
         }
-        Contention::FairShare { .. } => "transfers share rates fairly".to_owned(),
+        Contention::FairShare { .. } => "transfers share bandwidth fairly".to_owned(),
     };
     let reliable = if network.reliable {
         format!("; resent after {} until acknowledged", network.resend_after)
@@ -297,8 +309,7 @@ fn links(network: &NetworkPlan) -> Vec<(String, String)> {
             } else {
                 String::new()
             };
-            let loss =
-                if link.loss > 0.0 { format!(", loses {} of the packets", link.loss) } else { String::new() };
+            let loss = if link.loss > 0.0 { format!(", packet loss {}", link.loss) } else { String::new() };
             (link.name.clone(), format!("{mean}{rate}{loss}"))
         })
         .collect();

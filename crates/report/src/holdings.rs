@@ -167,10 +167,10 @@ fn summary(held: &Held, out: &mut String) {
     let _ = write!(out, "{dealt} of {} training samples on {} nodes", held.train, held.nodes.len());
     let _ = held.validation.map_or(Ok(()), |count| write!(out, ", {count} to validate on"));
     let _ = writeln!(out, ", {} to test on", held.test);
-    let _ = writeln!(out, "samples on a node: {}", spread(held.nodes.iter().map(|n| n.samples).collect()));
+    let _ = writeln!(out, "samples per node: {}", spread(held.nodes.iter().map(|n| n.samples).collect()));
     if held.by != By::Nothing {
         let counts = held.nodes.iter().map(|node| node.counts.len()).collect();
-        let _ = writeln!(out, "{} on a node: {}", held.groups(), spread(counts));
+        let _ = writeln!(out, "{} per node: {}", held.groups(), spread(counts));
     }
     for (part, text) in &held.look.lines {
         let _ = writeln!(out, "{part}: {text}");
@@ -319,7 +319,7 @@ mod tests {
         assert!(
             text.ends_with(
                 "72 of 80 training samples on 3 nodes, 5 to validate on, 9 to test on\n\
-                 samples on a node: 2 to 60, mean 24.0\nclasses on a node: 1 to 2, mean 1.7\n\
+                 samples per node: 2 to 60, mean 24.0\nclasses per node: 1 to 2, mean 1.7\n\
                  test samples: 9 of 2 values\n"
             ),
             "{text}"

@@ -96,7 +96,7 @@ impl Memory {
             String::new()
         };
         [
-            ("memory, deployed".to_owned(), format!("about {deployed}, besides program and data")),
+            ("memory, deployed".to_owned(), format!("about {deployed}, excluding program and data")),
             ("memory, simulated".to_owned(), format!("about {with}{without}{threads}")),
         ]
     }

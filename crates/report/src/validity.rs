@@ -11,8 +11,8 @@ use serde_json::Value;
 pub fn section(facts: &[(String, String)]) -> Section {
     let mut section = Section::new("Validity");
     section.text(
-        "What stands behind these numbers. Gradients, folds, codecs and policies are really executed; time, traffic and \
-         energy are modelled as said here.",
+        "Assumptions behind these numbers. Gradients, aggregators, codecs and policies are executed; time, \
+         traffic and energy are modelled as described here.",
     );
     section.blocks.push(Block::Facts(facts.to_vec()));
     section
@@ -77,8 +77,8 @@ pub fn deployed() -> Vec<(String, String)> {
         ),
         (
             "weak point".to_owned(),
-            "moments of different nodes are on one clock but for half of the fastest round trip between them; those of one \
-             node are exact"
+            "timestamps of different nodes agree to within half of the fastest round trip between them; \
+             those of one node are exact"
                 .to_owned(),
         ),
     ]
@@ -89,33 +89,34 @@ fn weak_network(plan: &Plan) -> Vec<String> {
     let mut weak = Vec::new();
     match network.contention {
         Contention::None => weak.push(
-            "transfers do not disturb each other: pushes that meet at a server look faster than they are; use tcp for a \
-             parameter server"
+            "transfers do not compete for bandwidth: concurrent uploads to a server look faster than they \
+             are; use tcp for a parameter server"
                 .to_owned(),
         ),
         Contention::Fifo => weak.push(
-            "transfers pass one after the other: TCP shares instead, so first arrivals look too early".to_owned(),
+            "transfers use a link one at a time: real TCP shares it, so first arrivals look too early".to_owned(),
         ),
         Contention::Tcp(settings) if settings.resolution == Resolution::Packets => weak.push(
             "queues are first in, first out (no fq_codel), and receivers never limit a window: see the errors in docs/fidelity.md"
                 .to_owned(),
         ),
         Contention::Tcp(_) => weak.push(
-            "TCP is simulated by parts of its windows, and queues are first in, first out (no fq_codel). Two or three asynchronous \
-             workers that keep a line busy either move in step or take turns, also in reality, and small things decide which: \
-             time per commit can then be off by 40 % (docs/fidelity.md), so compare several seeds"
+            "TCP is simulated at window granularity, and queues are first in, first out (no fq_codel). On \
+             real networks too, two or three asynchronous workers that saturate a link either synchronise \
+             or alternate, depending on small effects. Time per commit can then be off by 40 % \
+             (docs/fidelity.md), so compare several seeds"
                 .to_owned(),
         ),
         Contention::FairShare { unfairness } => {
             weak.push(
-                "transfers are fluid and share rates at once: no packets, no slow start after a pause, no queues that \
-                 delay small messages on a busy link, no incast"
+                "transfers are fluid and share bandwidth instantly: no packets, no slow start after a \
+                 pause, no queues that delay small messages on a busy link, no incast"
                     .to_owned(),
             );
             if unfairness == 0.0 {
                 weak.push(
-                    "rates are shared exactly evenly, so that asynchronous workers fall in step as they do not in \
-                     reality: use tcp"
+                    "bandwidth is shared exactly evenly, which synchronises asynchronous workers \
+                     unrealistically: use tcp"
                         .to_owned(),
                 );
             }
@@ -124,16 +125,16 @@ fn weak_network(plan: &Plan) -> Vec<String> {
     let far = |link: &LinkPlan| link.latency.mean().is_some_and(|mean| mean.0 >= 5_000_000);
     if network.links.iter().any(far) && !matches!(network.contention, Contention::Tcp(_)) {
         weak.push(
-            "links with 5 ms or more: slow start costs several round trips after each pause there, which is not charged"
+            "links with 5 ms or more: slow start costs several round trips after each pause there, which is not modelled"
                 .to_owned(),
         );
     }
     if network.links.iter().any(|link| link.loss > 0.01) {
-        weak.push("loss above 1 %: its effect on TCP's rate is coarse there".to_owned());
+        weak.push("loss above 1 %: its effect on TCP throughput is modelled only coarsely".to_owned());
     }
     if plan.hosts.iter().any(|host| host.up == host.down) {
-        weak.push("a cell of WiFi is one medium that its stations share by airtime, with a fixed efficiency: retries, collisions and \
-             other networks on the channel are not modelled"
+        weak.push("a WiFi cell is one medium that its stations share by airtime, with a fixed efficiency: retries, \
+         collisions and other networks on the channel are not modelled"
                 .to_owned(),
        );
     }
@@ -152,7 +153,7 @@ fn weak_devices(plan: &Plan, calibrated: Calibrated) -> Vec<String> {
     }
     if !calibrated.links {
         weak.push(
-            "latencies and rates are those of profiles, which are assumed; calibrate with `hcddl profile`"
+            "latencies and bandwidths are assumed values from link profiles; calibrate with `hcddl profile`"
                 .to_owned(),
         );
     }

@@ -52,7 +52,7 @@ impl Eavesdropper {
 
     fn read(&self, message: &Message) -> Result<Seen, String> {
         let job = self.training.as_ref().ok_or("nothing was trained for it")?;
-        let hidden = "the update is hidden from whoever reads it: secure aggregation";
+        let hidden = "the update is masked by secure aggregation";
         let update = match (message.bodies.first().map(|body| &body.data), self.codec) {
             (Some(Data::Dense(update)), _) => update.clone(),
             (Some(data), Some(codec)) => {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "alie",
-    summary: "\"a little is enough\": the honest updates' mean, moved by as much as hides among them",
+    summary: "\"a little is enough\" (ALIE): sends the mean of the honest updates, shifted by `z` standard deviations",
     example: "{name: alie, z: 1.5}",
     positional: &["z"],
     options: options::<Alie>,
@@ -23,7 +23,7 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Alie {
-    /// How many standard deviations. Default: by the numbers of updates and liars, as the paper has it.
+    /// The shift in standard deviations. Default: computed from the numbers of updates and attackers, as in the paper.
     z: Option<f64>,
 }
 

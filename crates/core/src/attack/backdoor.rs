@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "backdoor",
-    summary: "pictures with a mark in the corner shall be taken for `target`; with `boost` by replacing the model",
+    summary: "backdoor poisoning: labels images with a trigger in the corner as `target`; `boost` adds model replacement",
     example: "{name: backdoor, target: 0, share: 0.5, size: 3, boost: 1}",
     positional: &["target", "share"],
     options: options::<Backdoor>,
@@ -20,13 +20,13 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Backdoor {
-    /// The class that marked pictures shall be taken for, from 0.
+    /// The class that the model should predict for images with the trigger, counted from 0.
     target: u32,
-    /// Part of the samples of each batch that get the mark, above 0 to 1.
+    /// Fraction of each batch that gets the trigger, in (0, 1].
     share: f64,
-    /// Height and width of the mark, in pixels.
+    /// Height and width of the trigger, in pixels.
     size: usize,
-    /// Factor on what the liar sends.
+    /// Factor by which the attacker scales its update.
     boost: f32,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "free_rider",
-    summary: "sends no work of its own: nothing, or a little noise that looks like some",
+    summary: "contributes no training: sends a zero update, optionally disguised with noise",
     example: "{name: free_rider, disguise: 0.0}",
     positional: &["disguise"],
     options: options::<FreeRider>,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "inner_product",
-    summary: "the opposite of the honest updates' mean, `epsilon` times as long (IPM)",
+    summary: "inner product manipulation (IPM): sends the mean of the honest updates times minus `epsilon`",
     example: "{name: inner_product, epsilon: 0.1}",
     positional: &["epsilon"],
     options: options::<InnerProduct>,
@@ -19,7 +19,7 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct InnerProduct {
-    /// Its length, as a part of the mean's.
+    /// Norm of the malicious update relative to that of the honest mean.
     epsilon: f32,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "label_flip",
-    summary: "trains on wrong classes: all in reverse order, or one renamed",
+    summary: "data poisoning: reverses the order of all labels, or relabels one class",
     example: "{name: label_flip, from: 1, to: 7}",
     positional: &["from", "to"],
     options: options::<LabelFlip>,
@@ -19,9 +19,9 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct LabelFlip {
-    /// The class that is renamed, from 0. Default: all are.
+    /// The class to relabel, counted from 0. Default: all classes.
     from: Option<u32>,
-    /// What it is called then.
+    /// The new label of that class.
     to: Option<u32>,
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "mimic",
-    summary: "repeats what one honest child sends",
+    summary: "copies the update of one honest client",
     example: "{name: mimic, child: 1}",
     positional: &["child"],
     options: options::<Mimic>,
@@ -19,7 +19,7 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Mimic {
-    /// Which of the honest children in a commit, in their order, from 1.
+    /// Position of the copied client among the honest clients of a commit, counted from 1.
     child: usize,
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "min_max",
-    summary: "the honest updates' mean, moved as far as the honest ones lie apart (min-max, min-sum)",
+    summary: "sends the honest mean, perturbed as far as the distances between honest updates allow (Min-Max, Min-Sum)",
     example: "{name: min_max, by: max, towards: deviation}",
     positional: &["by", "towards"],
     options: options::<MinMax>,
@@ -22,9 +22,9 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct MinMax {
-    /// What must not grow: the longest distance, or the sum of the squared ones.
+    /// The bound on the perturbation: the maximum distance or the sum of squared distances.
     by: By,
-    /// The direction.
+    /// Direction of the perturbation.
     towards: Towards,
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "noise",
-    summary: "adds Gaussian noise to its update, or sends nothing else",
+    summary: "adds Gaussian noise to the update, or sends only noise",
     example: "{name: noise, deviation: 1, alone: false}",
     positional: &["deviation"],
     options: options::<Noise>,
@@ -20,7 +20,7 @@ pub(super) const ROW: AttackRow = AttackRow {
 struct Noise {
     /// Standard deviation of each value.
     deviation: f64,
-    /// Whether the noise takes the place of the update.
+    /// Whether the noise replaces the update.
     alone: bool,
 }
 

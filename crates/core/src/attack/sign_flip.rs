@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: AttackRow = AttackRow {
     name: "sign_flip",
-    summary: "sends the opposite of its update, `scale` times as long",
+    summary: "negates the update and multiplies it by `scale`",
     example: "{name: sign_flip, scale: 1}",
     positional: &["scale"],
     options: options::<SignFlip>,
@@ -18,7 +18,7 @@ pub(super) const ROW: AttackRow = AttackRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct SignFlip {
-    /// How many times as long as the honest update.
+    /// Norm of the malicious update relative to the honest one.
     scale: f32,
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "bf16",
-        summary: "the upper half of an f32: 2 bytes for each value, about 2 digits, the whole range",
+        summary: "bfloat16: 2 bytes per value, about 2 significant digits, the range of float32",
         example: "{name: bf16}",
         positional: &[],
         options: options::<NoOptions>,

@@ -13,9 +13,9 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct BiSparse {
-    /// Which share of the values is sent, those of the largest amount.
+    /// Fraction of the values to send; those of largest magnitude are chosen.
     fraction: f64,
-    /// Share of the last step in each one; optimisers of the workers then need none.
+    /// Momentum applied at the sender. The workers' optimisers then need no momentum of their own.
     momentum: f32,
 }
 
@@ -29,7 +29,7 @@ impl Default for BiSparse {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "bi_sparse",
-        summary: "as top_k, with momentum at the sender that goes on while values wait (Deep Gradient Compression)",
+        summary: "top-k sparsification with momentum correction at the sender (Deep Gradient Compression)",
         example: "{name: bi_sparse, fraction: 0.01, momentum: 0.9}",
         positional: &["fraction", "momentum"],
         options: options::<BiSparse>,

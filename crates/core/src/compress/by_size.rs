@@ -8,11 +8,11 @@ use std::sync::Arc;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Tensors with fewer values are small.
+    /// Tensors with fewer values than this count as small.
     bound: usize,
-    /// Codes small tensors.
+    /// Codec for small tensors.
     small: Pick<dyn Codec>,
-    /// Codes large ones, each by itself.
+    /// Codec for large tensors, applied to each separately.
     large: Pick<dyn Codec>,
 }
 
@@ -26,7 +26,7 @@ impl Default for Options {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "by_size",
-        summary: "small tensors by one codec, large ones by another (GeoMX's mixed precision)",
+        summary: "one codec for small tensors and another for large ones (GeoMX's mixed precision)",
         example: "{name: by_size, bound: 1000, small: fp16, large: bi_sparse}",
         positional: &["bound", "small", "large"],
         options: options::<Options>,

@@ -8,9 +8,9 @@ use std::sync::Arc;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Picks values: top_k, random_k or bi_sparse.
+    /// The sparsifier: top_k, random_k or bi_sparse.
     first: Pick<dyn Codec>,
-    /// Codes them.
+    /// The codec that compresses the selected values.
     then: Pick<dyn Codec>,
 }
 
@@ -24,7 +24,7 @@ impl Default for Options {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "chain",
-        summary: "the values that `first` picks, coded by `then`, as in chain(top_k(0.01), fp16)",
+        summary: "sparsifies with `first`, then compresses the selected values with `then`, as in chain(top_k(0.01), fp16)",
         example: "{name: chain, first: top_k, then: fp16}",
         positional: &["first", "then"],
         options: options::<Options>,
@@ -37,7 +37,7 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Arc<dyn Codec>, OptionE
     let first: Arc<dyn Codec> = first.build(tables).map_err(|error| error.below("first"))?;
     let then = within("then", then.build(tables).map_err(|error| error.below("then"))?)?;
     if first.plain_values(1000) == 0 {
-        let message = format!("`{}` picks no values that another codec could code", first.name());
+        let message = format!("`{}` is not a sparsifier, so it cannot come first in a chain", first.name());
         return Err(OptionError::new("first", message, "top_k, random_k, bi_sparse"));
     }
     Ok(Arc::new(Chain { first, then }))

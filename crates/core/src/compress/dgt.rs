@@ -17,31 +17,31 @@ const LOST: u32 = u32::MAX;
 /// Largest code of a value in four bits: 15 levels from minus to plus the block's largest amount.
 const LEVEL_MAX: f32 = 7.0;
 
-/// What becomes of blocks that contribute little. GeoMX's `ENABLE_DGT` 1, 2 and 3.
+/// How low-contribution blocks are sent. GeoMX's `ENABLE_DGT` 1, 2 and 3.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum Rest {
-    /// They travel in datagrams, behind everything else, and may get lost.
+    /// As low-priority datagrams, which may be lost.
     #[default]
     Datagrams,
-    /// They travel behind everything else, and all arrive; some too late.
+    /// Reliably but at low priority, so some arrive too late.
     Background,
-    /// They travel with the others, in four bits a value; what that loses waits for the next time.
+    /// With the other blocks, quantised to 4 bits per value with error feedback.
     FourBits,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Dgt {
-    /// Which share of the blocks always arrives as it is, those that contribute most.
+    /// Fraction of the blocks that is sent reliably and uncompressed; the highest contributions are chosen.
     share: f64,
-    /// Values of a block.
+    /// Number of values per block.
     block: usize,
-    /// Share of what a block contributed before in what it does now.
+    /// Decay of the moving average of each block's contribution.
     alpha: f32,
-    /// What becomes of the other blocks: `datagrams`, `background`, `four_bits`.
+    /// How the other blocks are sent: `datagrams`, `background`, `four_bits`.
     rest: Rest,
-    /// The server goes on without the blocks that are missing when none has come for so long, a duration.
+    /// How long the server waits for the next block before it continues without the missing ones, a duration.
     patience: Duration,
 }
 
@@ -56,7 +56,7 @@ impl Default for Dgt {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "dgt",
-        summary: "the blocks that contribute most arrive, the others behind everything else, or never (GeoMX's DGT)",
+        summary: "sends the most important blocks reliably and the rest at low priority or precision (GeoMX's DGT)",
         example: "{name: dgt, share: 0.8, block: 1024, alpha: 0.3, rest: datagrams, patience: 50ms}",
         positional: &["share"],
         options: options::<Dgt>,

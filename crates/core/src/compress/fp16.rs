@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "fp16",
-        summary: "half precision: 2 bytes for each value, about 3 digits, at most 65504",
+        summary: "half precision: 2 bytes per value, about 3 significant digits, magnitudes up to 65504",
         example: "{name: fp16}",
         positional: &[],
         options: options::<NoOptions>,

@@ -157,8 +157,8 @@ fn within(key: &'static str, codec: Arc<dyn Codec>) -> Result<Arc<dyn Codec>, Op
         return Ok(codec);
     }
     let message =
-        format!("`{}` sends pieces of whole updates, not of what another codec makes", codec.name());
-    Err(OptionError::new(key, message, "a codec whose encodings arrive as a whole"))
+        format!("`{}` splits whole updates into blocks and cannot be nested in another codec", codec.name());
+    Err(OptionError::new(key, message, "a codec that sends each tensor in one piece"))
 }
 
 /// Values as little-endian bytes.

@@ -18,7 +18,7 @@ struct Natural;
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "natural",
-        summary: "random rounding to powers of two, right in the mean; nine bits for each value",
+        summary: "unbiased stochastic rounding to powers of two, 9 bits per value (natural compression)",
         example: "{name: natural}",
         positional: &[],
         options: options::<NoOptions>,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Columns of the thin matrices.
+    /// Rank of the approximation.
     rank: usize,
 }
 
@@ -28,7 +28,7 @@ impl Default for Options {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "power_sgd",
-        summary: "each matrix as a product of two with `rank` columns; the rest waits for the next time",
+        summary: "low-rank approximation of each matrix, with error feedback (PowerSGD)",
         example: "{name: power_sgd, rank: 2}",
         positional: &["rank"],
         options: options::<Options>,

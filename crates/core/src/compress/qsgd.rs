@@ -13,9 +13,9 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Qsgd {
-    /// Bits for each value, its sign included, from 2 to 8.
+    /// Bits per value, including the sign, from 2 to 8.
     bits: u32,
-    /// Values that share a length; smaller buckets lose less and cost 4 bytes each.
+    /// Number of values that share one norm. Smaller buckets are more accurate; each costs 4 bytes.
     bucket: usize,
 }
 
@@ -29,7 +29,7 @@ impl Default for Qsgd {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "qsgd",
-        summary: "random rounding to a few levels, `bits` for each value, right in the mean (QSGD)",
+        summary: "unbiased stochastic quantisation to `bits` bits per value (QSGD)",
         example: "{name: qsgd, bits: 4, bucket: 512}",
         positional: &["bits", "bucket"],
         options: options::<Qsgd>,

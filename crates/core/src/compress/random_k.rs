@@ -13,9 +13,9 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct RandomK {
-    /// Which share of the values is sent.
+    /// Fraction of the values to send.
     fraction: f64,
-    /// Whether what was left out is added to the next update; if not, what is sent is scaled up instead.
+    /// Whether unsent values are added to the next update. If false, the sent values are scaled up instead.
     error_feedback: bool,
 }
 
@@ -29,7 +29,7 @@ impl Default for RandomK {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "random_k",
-        summary: "the share `fraction`, at random places that cost no bytes; the rest waits for the next time",
+        summary: "random sparsification with error feedback: sends a `fraction` of the values and no indices",
         example: "{name: random_k, fraction: 0.01, error_feedback: true}",
         positional: &["fraction"],
         options: options::<RandomK>,

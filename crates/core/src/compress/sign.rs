@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Sign {
-    /// Whether what was left out is added to the next update. Without it training may diverge.
+    /// Whether the quantisation error is added to the next update. Without it training may diverge.
     error_feedback: bool,
 }
 
@@ -26,7 +26,7 @@ impl Default for Sign {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "sign",
-        summary: "one bit for each value, and their mean size; the rest waits for the next time (EF-signSGD)",
+        summary: "1-bit quantisation with error feedback: sends the signs and the mean magnitude (EF-signSGD)",
         example: "{name: sign, error_feedback: true}",
         positional: &[],
         options: options::<Sign>,

@@ -12,8 +12,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct TernGrad {
-    /// Values beyond so many standard deviations are cut to them first, which makes s smaller; the paper has 2.5. Default: none
-    /// are.
+    /// Clips values to this many standard deviations before quantisation; the paper uses 2.5. Default: no clipping.
     clip: Option<f32>,
 }
 
@@ -21,7 +20,7 @@ struct TernGrad {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "terngrad",
-        summary: "0 or the largest size among all, at random and right in the mean; two bits for each value (TernGrad)",
+        summary: "unbiased ternary quantisation, 2 bits per value (TernGrad)",
         example: "{name: terngrad, clip: null}",
         positional: &["clip"],
         options: options::<TernGrad>,

@@ -158,9 +158,9 @@ fn bad_options_name_the_key_the_value_and_what_is_right() {
         (json!("power_sgd(0)"), "rank: `0` is out of bounds; allowed: 1 or more"),
         (json!("bi_sparse(0.1, 1)"), "momentum: `1` is out of bounds"),
         (json!("by_size(10, fp61)"), "small: unknown codec `fp61`"),
-        (json!("chain(sign, fp16)"), "first: `sign` picks no values that another codec could code"),
-        (json!("chain(top_k, dgt)"), "then: `dgt` sends pieces of whole updates"),
-        (json!("by_size(10, fp16, dgt)"), "large: `dgt` sends pieces"),
+        (json!("chain(sign, fp16)"), "first: `sign` is not a sparsifier, so it cannot come first in a chain"),
+        (json!("chain(top_k, dgt)"), "then: `dgt` splits whole updates into blocks"),
+        (json!("by_size(10, fp16, dgt)"), "large: `dgt` splits whole updates"),
         (json!("dgt(1.5)"), "share: `1.5` is out of bounds; allowed: 0 to 1"),
         (json!("fp61"), "did you mean `fp16`?"),
     ] {

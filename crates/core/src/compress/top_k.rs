@@ -24,9 +24,9 @@ pub struct TopK {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Which share of the values is sent, those of the largest amount.
+    /// Fraction of the values to send; those of largest magnitude are chosen.
     fraction: f64,
-    /// Whether what was left out is added to the next update.
+    /// Whether unsent values are added to the next update.
     error_feedback: bool,
 }
 
@@ -40,7 +40,7 @@ impl Default for Options {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "top_k",
-        summary: "the share `fraction` of largest magnitude; the rest waits for the next time",
+        summary: "top-k sparsification with error feedback: sends the `fraction` of values with the largest magnitude",
         example: "{name: top_k, fraction: 0.01, error_feedback: true}",
         positional: &["fraction"],
         options: options::<Options>,

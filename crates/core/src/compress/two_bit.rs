@@ -22,7 +22,7 @@ pub struct TwoBit {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Values above it are sent as it, those below minus it as its opposite, all others as 0.
+    /// Values above it are sent as `threshold`, values below its negative as `-threshold`, and all others as 0.
     threshold: f32,
 }
 
@@ -36,7 +36,7 @@ impl Default for Options {
 pub(super) fn row() -> Row<BuildCodec> {
     Row {
         name: "two_bit",
-        summary: "plus or minus `threshold` or nothing, 16 values in 4 bytes; the rest waits for the next time",
+        summary: "2-bit quantisation to 0 or plus or minus `threshold`, with error feedback",
         example: "{name: two_bit, threshold: 0.5}",
         positional: &["threshold"],
         options: options::<Options>,

@@ -116,7 +116,7 @@ macro_rules! numbers {
 /// For theory: no time but what is asked for, no energy, no network.
 const IDEAL: Numbers = Numbers {
     name: "instant",
-    summary: "computes in no time and without energy, for theory",
+    summary: "an ideal device whose computation takes no time or energy",
     example: "{name: instant, overhead: 0ms, cores: 1, idle_watts: 0, load_watts: 0, nic: ideal}",
     positional: &[],
     gflops: f64::INFINITY,
@@ -157,14 +157,14 @@ const ROWS: &[Numbers] = &[
              140.0, 4, "15GB/s", 6e6, "20us", 0.03, 12.0, 41.0, 3e-9, "lan-gige"),
     IDEAL,
     Numbers {
-        name: "fixed", summary: "every gradient step takes `step_time`, all else no time, for theory",
+        name: "fixed", summary: "an ideal device on which a gradient step takes `step_time` and other work takes no time",
         example: "{name: fixed, step_time: 20ms, overhead: 0ms, cores: 1, idle_watts: 0, load_watts: 0, nic: ideal}",
         positional: &["step_time"],
         ..IDEAL
     },
     Numbers {
         name: "a100", summary: "NVIDIA A100 (80 GB): 312 Tflop/s of bf16 by its data sheet, of which training reaches 40 % \
-                                (assumed); for models that are only costed",
+         (assumed); for timing-only models",
         example: "{name: a100, gflops: 312000, efficiency: 0.4, memory: 2000GB/s, overhead: 0ms, cores: 1, idle_watts: 50, \
                   load_watts: 400, nic: ideal}",
         gflops: 312_000.0, memory: "2000GB/s", idle_watts: 50.0, load_watts: 400.0, utilisation: Some(0.4),
@@ -172,7 +172,7 @@ const ROWS: &[Numbers] = &[
     },
     Numbers {
         name: "h100", summary: "NVIDIA H100 (SXM): 989 Tflop/s of bf16 by its data sheet, of which training reaches 40 % \
-                                (assumed); for models that are only costed",
+         (assumed); for timing-only models",
         example: "{name: h100, gflops: 989000, efficiency: 0.4, memory: 3350GB/s, overhead: 0ms, cores: 1, idle_watts: 70, \
                   load_watts: 700, nic: ideal}",
         gflops: 989_000.0, memory: "3350GB/s", idle_watts: 70.0, load_watts: 700.0, utilisation: Some(0.4),
@@ -183,39 +183,38 @@ const ROWS: &[Numbers] = &[
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// f32 operations per second of the fastest matrix products with all threads, in billions. Default: the device's, as
-    /// in the example.
+    /// Peak float32 matrix multiplication speed with all threads, in Gflop/s. Default: the device's, as in the example.
     gflops: Option<f64>,
-    /// Threads that share out a large step. Default: the device's, as in the example.
+    /// Number of threads used for a large step. Default: the device's, as in the example.
     threads: Option<u32>,
-    /// What part of `gflops` each kind of kernel reaches: a file that `hcddl profile --device` wrote, its content, or one
-    /// share for all, from above 0 to 1 (a step then takes the larger of operations and bytes over their rates). Default:
-    /// the table of the program; 1 where `gflops` is infinite, 0.4 for accelerators.
+    /// Fraction of `gflops` that each kind of kernel reaches. Give a file written by `hcddl profile --device`, its content, or
+    /// one number in (0, 1]. With a number, a step takes the longer of its compute time and its memory time. Default: the
+    /// built-in table; 1 if `gflops` is infinite, 0.4 for accelerators.
     #[schemars(with = "Option<EfficiencyWritten>")]
     efficiency: Option<Value>,
-    /// Rate of memory: bytes that one thread copies. Default: the device's, as in the example.
+    /// Memory bandwidth of a single-threaded copy. Default: the device's, as in the example.
     memory: Option<Rate>,
-    /// Bytes of the last cache. Default: the device's, as in the example.
+    /// Size of the last-level cache in bytes. Default: the device's, as in the example.
     cache: Option<f64>,
-    /// Time that each job takes besides. Default: the device's, as in the example.
+    /// Fixed time added to each job. Default: the device's, as in the example.
     overhead: Option<Duration>,
     /// Standard deviation of the logarithm of a job's time, from 0 to 2. Default: the device's, as in the example.
     jitter: Option<f64>,
-    /// Phases in which it is slow. Default: none.
+    /// Random phases in which the device is slower. Default: none.
     slow: Option<Slow>,
-    /// How it slows down when it gets hot. Default: never.
+    /// Thermal throttling. Default: none.
     thermal: Option<Warm>,
     /// Time of each gradient step, instead of one computed from operations and memory.
     step_time: Option<Pick<dyn Distribution>>,
-    /// Jobs that it computes side by side. Default: 1.
+    /// Number of jobs that run in parallel. Default: 1.
     cores: Option<u32>,
-    /// Power when it computes nothing. Default: the device's, as in the example.
+    /// Idle power in watts. Default: the device's, as in the example.
     idle_watts: Option<f64>,
-    /// Power when it computes. Default: the device's, as in the example.
+    /// Power under load in watts. Default: the device's, as in the example.
     load_watts: Option<f64>,
-    /// Energy of a byte that it sends or receives. Default: the device's, as in the example.
+    /// Energy per byte sent or received. Default: the device's, as in the example.
     joules_per_byte: Option<f64>,
-    /// Its network card: the name of a kind of link. Default: the device's, as in the example.
+    /// The NIC, as the name of a link profile. Default: the device's, as in the example.
     #[schemars(with = "Option<Name<LinkProfile>>")]
     nic: Option<String>,
 }
@@ -223,7 +222,7 @@ struct Options {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Slow {
-    /// How many times as long jobs take in a slow phase.
+    /// Factor on compute time during a slow phase.
     factor: f64,
     /// Mean time between two slow phases.
     normal_mean: Duration,
@@ -231,7 +230,7 @@ struct Slow {
     slow_mean: Duration,
 }
 
-/// The forms of `efficiency`, for the schema.
+/// Kernel efficiency: a fraction, a file name or a table.
 #[derive(schemars::JsonSchema)]
 #[serde(untagged)]
 #[allow(dead_code)]
@@ -244,19 +243,19 @@ enum EfficiencyWritten {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Warm {
-    /// Kelvin per watt from the chip to the air: a bare Pi 4B about 10, with a heat sink 6 (assumed).
+    /// Thermal resistance from chip to air in kelvin per watt: about 10 for a bare Pi 4B, 6 with a heat sink (assumed).
     resistance: f64,
-    /// In which it comes nearer to its last temperature by 63 %: some minutes.
+    /// Time in which the chip covers 63 % of the way to its steady temperature, typically a few minutes.
     time_constant: Duration,
-    /// Degrees Celsius of the air. Default: 25.
+    /// Ambient temperature in degrees Celsius. Default: 25.
     ambient: Option<f64>,
-    /// Degrees from which on the clock is `soft_clock`. Default: 80.
+    /// Temperature in degrees Celsius at which the clock drops to `soft_clock`. Default: 80.
     soft: Option<f64>,
-    /// Degrees from which on the clock is `hard_clock`. Default: 85.
+    /// Temperature in degrees Celsius at which the clock drops to `hard_clock`. Default: 85.
     hard: Option<f64>,
-    /// Share of the full clock. Default: 0.8.
+    /// Fraction of the full clock speed above `soft`. Default: 0.8.
     soft_clock: Option<f64>,
-    /// Share of the full clock. Default: 0.5.
+    /// Fraction of the full clock speed above `hard`. Default: 0.5.
     hard_clock: Option<f64>,
 }
 
@@ -288,8 +287,8 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Profile, OptionError> {
         None if numbers.positional.contains(&"step_time") => {
             return Err(OptionError::new(
                 "step_time",
-                "it is missing",
-                "a duration or a distribution of them",
+                "this option is required",
+                "a duration or a distribution of durations",
             ));
         }
         None => None,
@@ -342,12 +341,12 @@ fn check(profile: &Profile) -> Result<(), OptionError> {
 
 /// The table that is written, or that of the program.
 fn efficiency(written: Option<Value>, gflops: f64) -> Result<Option<Arc<Efficiency>>, OptionError> {
-    let allowed = "a share from above 0 to 1, a file that `hcddl profile --device` wrote, or what is in it";
+    let allowed = "a fraction in (0, 1], a file written by `hcddl profile --device`, or its content";
     let table = match written {
         None => return Ok(gflops.is_finite().then(shipped::table)),
         Some(Value::Object(map)) => serde_json::from_value::<Efficiency>(Value::Object(map)),
         Some(other) => {
-            let what = format!("expected a share or a table, found `{other}`");
+            let what = format!("expected a fraction or a table, found `{other}`");
             return Err(OptionError::new("efficiency", what, allowed));
         }
     };

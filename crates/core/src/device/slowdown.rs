@@ -67,13 +67,13 @@ pub fn table() -> Table<BuildSlowdown> {
         build,
     };
     Table::new::<Slowdown>(vec![
-        row("none", "all are equal", "{name: none}", &[], options::<NoOptions>, |choice, _| {
+        row("none", "no device is slowed down", "{name: none}", &[], options::<NoOptions>, |choice, _| {
             let NoOptions {} = choice.options()?;
             Ok(Slowdown::None)
         }),
         row(
             "uniform",
-            "between min and max",
+            "slowdown factors between `min` and `max`",
             "{name: uniform, min: 1, max: 3}",
             &["min", "max"],
             options::<UniformOptions>,
@@ -89,7 +89,7 @@ pub fn table() -> Table<BuildSlowdown> {
         ),
         row(
             "some",
-            "a share is slower",
+            "a fraction of the devices is slower by `factor`",
             "{name: some, share: 0.1, factor: 5}",
             &["share", "factor"],
             options::<SomeOptions>,
@@ -133,9 +133,9 @@ fn lognormal(choice: &Choice, _: &dyn Tables) -> Result<Slowdown, OptionError> {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct SomeOptions {
-    /// Which share of them is slower, from 0 to 1.
+    /// Fraction of the devices that are slower, from 0 to 1.
     share: f64,
-    /// How many times as long those take.
+    /// Factor on the compute time of the slower devices.
     factor: f64,
 }
 

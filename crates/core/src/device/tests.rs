@@ -181,7 +181,7 @@ fn options_override_and_are_checked() {
     assert_eq!((pi.nic.as_str(), pi.slow_phase.unwrap().factor), ("wifi5", 2.0));
     for (value, part) in [
         (json!("pi-4"), "did you mean `pi-4b`?"),
-        (json!("fixed"), "step_time: it is missing"),
+        (json!("fixed"), "step_time: this option is required"),
         (json!("fixed(0)"), ""),
         (json!({"name": "pi-5", "gflops": 0}), "gflops: `0` is out of bounds"),
         (json!({"name": "pi-5", "jitter": -1}), "jitter: `-1` is out of bounds; allowed: 0 to 2"),
@@ -204,7 +204,7 @@ fn options_override_and_are_checked() {
         (json!({"name": "pi-5", "efficiency": 1}), ""),
         (
             json!({"name": "pi-5", "efficiency": 1.5}),
-            "efficiency: expected a share or a table, found `1.5`; allowed: a share from above 0 to 1, a file",
+            "efficiency: expected a fraction or a table, found `1.5`; allowed: a fraction in (0, 1], a file",
         ),
         (
             json!({"name": "pi-5", "efficiency": {"kinds": {}, "reach": [], "cache": 1, "context": [1, 1]}}),

@@ -49,22 +49,27 @@ impl Strange {
 impl std::fmt::Display for Strange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Strange::NotFinite => write!(f, "has values that are not finite; it is not folded"),
-            Strange::Length(len) => write!(f, "has {len} values, not as many as the model; it is not folded"),
-            Strange::Version(version) => {
-                write!(f, "says that it is based on version {version}, which does not exist yet")
+            Strange::NotFinite => write!(f, "has values that are not finite; it is not aggregated"),
+            Strange::Length(len) => {
+                write!(f, "has {len} values, which differs from the model's size; it is not aggregated")
             }
-            Strange::Shortened(norm) => write!(f, "has a norm of {norm:.3e}; it is shortened to `max_norm`"),
+            Strange::Version(version) => {
+                write!(f, "claims to be based on version {version}, which does not exist yet")
+            }
+            Strange::Shortened(norm) => write!(f, "has a norm of {norm:.3e}; it is clipped to `max_norm`"),
             Strange::Long(norm) => write!(
                 f,
-                "has a norm of {norm:.3e}, more than 10,000 times that of the model; `max_norm` of the server's \
-                 tier would bound it"
+                "has a norm of {norm:.3e}, more than 10,000 times that of the model; set `max_norm` in the \
+                 server's tier to clip it"
             ),
             Strange::Cut(values) => {
-                write!(f, "has {values} values beyond `secure.range`, which are cut there: set a larger one")
+                write!(f, "has {values} values beyond `secure.range`, which are clipped; increase the range")
             }
             Strange::Missing => {
-                write!(f, "lost the part for this server with a connection; it is folded without that part")
+                write!(
+                    f,
+                    "lost this server's shard when a connection broke; it is aggregated without that shard"
+                )
             }
         }
     }

@@ -13,13 +13,13 @@ pub struct Trace(Recorded<Span>);
 #[serde(deny_unknown_fields)]
 pub(super) struct Recording {
     // Reading files is not the business of the pure core: the scenario replaces this by `records`.
-    /// A file of the columns time_s and latency_ms, relative to the scenario's.
+    /// A CSV file with the columns time_s and latency_ms, relative to the scenario file.
     #[serde(default)]
     csv: Option<String>,
-    /// The same here: pairs of a time and a latency.
+    /// Inline records instead of a file: pairs of a time and a latency.
     #[serde(default)]
     records: Vec<(Duration, Duration)>,
-    /// Whether it begins again after its last record.
+    /// Whether the trace restarts after its last record.
     #[serde(default)]
     repeat: bool,
 }
@@ -42,7 +42,7 @@ impl Trace {
             return Err(OptionError::new("csv", message, "`csv` in a scenario file, or `records`"));
         }
         if options.records.is_empty() {
-            let message = "a trace without records";
+            let message = "the trace has no records";
             return Err(OptionError::new("", message, "`csv`: a file of time_s,latency_ms"));
         }
         let records = options.records.into_iter().map(|(at, latency)| (at.0, latency.0)).collect();

@@ -17,29 +17,28 @@ impl Pluggable for Contention {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct FairShare {
-    /// Standard deviation of the logarithm of a transfer's weight, from 0 (all alike) to 3.
+    /// Standard deviation of the logarithm of a transfer's weight, from 0 (fair sharing) to 3.
     unfairness: f64,
 }
 
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Tcp {
-    /// What the queue of each line holds: as many bytes as pass in this time, a duration. What comes to a full queue is
-    /// lost and sent again.
+    /// Queue capacity of each link, as the time needed to drain it, a duration. Packets that reach a full queue are dropped and
+    /// retransmitted.
     queue: Duration,
-    /// Bytes that pass at once when a line has been idle, as shapers with a token bucket let them (`tbf`); 0 for none.
+    /// Token bucket size (as in `tbf`): the bytes that an idle link passes at once; 0 for none.
     burst: Bytes,
-    /// Where lines are narrow: `card`, at the machines' own network cards, in front of which Linux keeps the queue of each
-    /// connection short; `line`, behind them (routers, DSL, shapers), where whole windows wait.
+    /// Where the bottleneck is: `nic`, at the host's NIC, where Linux keeps each connection's queue short; or `line`, on the
+    /// access link (router, DSL, shaper), where whole TCP windows queue.
     bottleneck: Bottleneck,
-    /// What controls congestion at the senders: `cubic`, the usual one, or `bbr`; `hcddl deploy check` tells which one hosts
-    /// have.
+    /// TCP congestion control: `cubic` or `bbr`. `hcddl deploy check` reports which one your hosts use.
     congestion: Congestion,
-    /// What is followed through the queues: parts of `windows`, or `packets`, which has fewer estimates and takes time
-    /// for each byte that is sent; with `cubic` only.
+    /// Granularity of the TCP model: `windows` or `packets`. `packets` approximates less, takes longer the more bytes are sent,
+    /// and needs `cubic`.
     resolution: Resolution,
-    /// How much of each link's mean latency passes in the programs at its two ends, a duration. Kernels acknowledge without
-    /// them, so a round trip of TCP is shorter than two latencies by twice as much. `hcddl profile` measures it.
+    /// The part of each link's mean latency that is spent in the applications at its ends, a duration. TCP acknowledgements
+    /// skip it, so a round trip takes 2 x (latency - host_delay). `hcddl profile` measures it.
     host_delay: Duration,
 }
 
@@ -61,7 +60,7 @@ pub fn table() -> Table<BuildContention> {
     };
     let fair_share = Row {
         name: "fair_share",
-        summary: "all share alike at each moment, as a fluid",
+        summary: "concurrent transfers share bandwidth fairly (fluid model)",
         example: "{name: fair_share, unfairness: 0.0}",
         positional: &["unfairness"],
         options: options::<FairShare>,
@@ -73,7 +72,7 @@ pub fn table() -> Table<BuildContention> {
     };
     let tcp = Row {
         name: "tcp",
-        summary: "queues, and windows of TCP that are kept between messages",
+        summary: "models queues and TCP congestion windows, which persist between messages",
         example: "{name: tcp, queue: 300ms, burst: 0B, bottleneck: card, congestion: cubic, resolution: windows, host_delay: 0ns}",
         positional: &["queue"],
         options: options::<Tcp>,
@@ -111,7 +110,7 @@ pub fn table() -> Table<BuildContention> {
     Table::new::<Contention>(vec![
         tcp,
         fair_share,
-        row("fifo", "one after the other", "{name: fifo}", fifo),
-        row("none", "transfers do not disturb each other", "{name: none}", none),
+        row("fifo", "transfers use a link one at a time", "{name: fifo}", fifo),
+        row("none", "transfers do not compete for bandwidth", "{name: none}", none),
     ])
 }

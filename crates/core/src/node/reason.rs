@@ -120,7 +120,7 @@ impl std::fmt::Display for Reason {
             Reason::Rounds => write!(f, "after the configured rounds"),
             Reason::Target => write!(f, "at the target accuracy"),
             Reason::TimeLimit => write!(f, "at the limit of virtual time"),
-            Reason::Privacy => write!(f, "with the privacy budget"),
+            Reason::Privacy => write!(f, "at the privacy budget"),
             Reason::Interrupted => write!(f, "early: interrupted"),
             Reason::Stalled(why) | Reason::Failed(why) => write!(f, "early: {why}"),
         }

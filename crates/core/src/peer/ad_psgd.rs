@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "ad_psgd",
-    summary: "no rounds: after each gradient a peer takes the mean with one neighbour, and steps from there",
+    summary: "asynchronous: after each gradient, a peer averages with one neighbour and then takes its step (AD-PSGD)",
     example: "{name: ad_psgd, lr: 0.1}",
     positional: &["lr"],
     options: options::<Options>,
@@ -23,8 +23,8 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta. Default: 0.1, or, where `training` has an optimizer, schedule or proximal term, the steps that
-    /// these make.
+    /// Learning rate. Default: 0.1, unless `training` sets an optimizer, schedule or proximal term, which then determine the
+    /// step.
     lr: Option<f32>,
 }
 

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "adasum",
-    summary: "an all-reduce whose sum allows for what gradients have in common; in pairs",
+    summary: "all-reduce that combines gradients pairwise and discounts their common direction (Adasum)",
     example: "{name: adasum, optimizer: null, every: null, broadcast: false}",
     positional: &[],
     options: options::<Options>,

@@ -27,9 +27,9 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta.
+    /// Learning rate (eta).
     lr: f32,
-    /// How far peers go towards consensus in a round, up to 1: the more a codec leaves out, the less.
+    /// Consensus step size, up to 1. Stronger compression needs a smaller value.
     gamma: f64,
 }
 

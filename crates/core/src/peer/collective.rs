@@ -30,16 +30,17 @@ const BUCKET: usize = 250_000;
 /// Phases from here on are steps of the broadcast at the start.
 const BROADCAST: u64 = 1 << 32;
 
-/// Options of every algorithm of the family.
+/// Options shared by all all-reduce algorithms.
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Options {
-    /// The optimiser that every peer runs on what was combined. Default: `sgd(0.1)` for gradients, `sgd(1)` for changes.
+    /// The optimiser that every peer applies to the aggregate. Default: `sgd(0.1)` for gradients, `sgd(1)` for model deltas.
     optimizer: Option<Pick<dyn ServerOptimizer>>,
-    /// Each peer makes so many steps of its own by `training.optimizer`, and the changes that these made are combined:
-    /// local SGD; with `{name: momentum, lr: 0.7, beta: 0.9, nesterov: true}` as `optimizer` DiLoCo without a server. Default: gradients are combined.
+    /// Number of local steps of `training.optimizer` before model deltas are aggregated (local SGD). With `{name: momentum, lr:
+    /// 0.7, beta: 0.9, nesterov: true}` as `optimizer`, this is DiLoCo without a server. Default: gradients are aggregated.
     every: Option<u64>,
-    /// Whether the first peer sends its model to all others at the start, as Horovod does. All start alike anyway.
+    /// Whether the first peer sends its model to all others at the start, as Horovod does. The initial weights are identical
+    /// either way.
     broadcast: bool,
 }
 
@@ -399,8 +400,7 @@ impl Node for Peer {
         self.me = if self.rules.exchange.around() { self.setup.position } else { cx.me.index() };
         match event {
             Event::Start if self.setup.restarted => out.push(Effect::Finish(Reason::Failed(
-                "a peer of an all-reduce was started again: its part of the sum is lost, and the others cannot take it \
-                 back"
+                "a peer of an all-reduce restarted: its partial sum is lost, so it cannot rejoin"
                     .to_owned(),
             ))),
             Event::Start => self.begin(out),
@@ -425,7 +425,7 @@ impl Node for Peer {
                 _ => {}
             },
             Event::Down(lost) if !self.state.idle => out.push(Effect::Finish(Reason::Failed(format!(
-                "{} is lost, and an all-reduce cannot go on without it; d_psgd and servers can",
+                "{} is lost, and an all-reduce cannot continue without it; use d_psgd or a parameter server to tolerate failures",
                 self.setup.name(lost)
             )))),
             _ => {}

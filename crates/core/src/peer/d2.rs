@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "d2",
-    summary: "D-PSGD from two models and gradients, which removes the error of different data",
+    summary: "D-PSGD that uses the previous model and gradient to correct for non-IID data (D2)",
     example: "{name: d2, lr: 0.1}",
     positional: &["lr"],
     options: options::<ConstantStep>,

@@ -24,8 +24,8 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta. Default: 0.1, or, where `training` has an optimizer, schedule or proximal term, the steps that
-    /// these make.
+    /// Learning rate. Default: 0.1, unless `training` sets an optimizer, schedule or proximal term, which then determine the
+    /// step.
     lr: Option<f32>,
     /// Factor mu of a decaying step size: eta becomes eta (1 - mu eta) before each round.
     decay: f64,

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "dinno",
-    summary: "each peer trains with its own optimiser on its loss plus duals and penalties that lead to consensus",
+    summary: "consensus ADMM: each peer optimises its loss plus dual and penalty terms (DiNNO)",
     example: "{name: dinno, rho: 0.5, scaling: 1}",
     positional: &["rho", "scaling"],
     options: options::<Options>,

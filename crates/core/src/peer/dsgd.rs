@@ -28,11 +28,11 @@ pub(super) const ROW: PeerRow = PeerRow {
 struct Options {
     /// Step size alpha.
     lr: f32,
-    /// Its decay mu: alpha becomes alpha (1 - mu alpha) before each round.
+    /// Step size decay mu: alpha becomes alpha (1 - mu alpha) before each round.
     decay: f64,
     /// Whether peers mix or step first.
     first: First,
-    /// Whose models are mixed: of the same round, or those that neighbours before a peer have mixed already.
+    /// Which neighbour models are mixed: those from the start of the round, or those that earlier peers have already mixed.
     order: Order,
 }
 
@@ -68,7 +68,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn PeerAlgorithm>, Opti
     if (first, order) == (First::Step, Order::GaussSeidel) {
         return Err(OptionError::new(
             "order",
-            "`gauss_seidel` with `first: step`",
+            "`gauss_seidel` cannot be combined with `first: step`",
             "jacobi, or `first: mix`",
         ));
     }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "gossip",
-    summary: "no rounds: peers train, and talk to one neighbour at a time",
+    summary: "asynchronous gossip: peers train and exchange models with one neighbour at a time",
     example: "{name: gossip, lr: 0.1, way: push_pull, every: 100ms}",
     positional: &["lr"],
     options: options::<Options>,
@@ -29,12 +29,12 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta. Default: 0.1, or, where `training` has an optimizer, schedule or proximal term, the steps that
-    /// these make.
+    /// Learning rate. Default: 0.1, unless `training` sets an optimizer, schedule or proximal term, which then determine the
+    /// step.
     lr: Option<f32>,
-    /// Who gets whose model.
+    /// Direction of each exchange.
     way: Way,
-    /// Time between two talks that a peer begins. Default: one after each of its steps.
+    /// Time between the exchanges that a peer starts. Default: one exchange after each step.
     every: Option<Duration>,
 }
 
@@ -47,9 +47,9 @@ impl Default for Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Way {
-    /// The neighbour gets the peer's.
+    /// The peer sends its model to the neighbour.
     Push,
-    /// The peer gets the neighbour's.
+    /// The peer fetches the neighbour's model.
     Pull,
     /// Both get the mean.
     PushPull,

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "matcha",
-    summary: "D-PSGD over pairs of neighbours that are drawn in each round, by a budget of communication",
+    summary: "D-PSGD over matchings sampled each round within a communication budget (MATCHA)",
     example: "{name: matcha, lr: 0.1, budget: 0.5}",
     positional: &["lr", "budget"],
     options: options::<Options>,
@@ -26,9 +26,9 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta.
+    /// Learning rate (eta).
     lr: f32,
-    /// Share of the matchings that are used in a round on average, up to 1.
+    /// Average fraction of the matchings used per round, up to 1.
     budget: f64,
 }
 

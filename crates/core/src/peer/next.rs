@@ -29,9 +29,9 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How far a peer goes towards its minimum, up to 1.
+    /// Step size towards the peer's local minimiser, up to 1.
     alpha: f32,
-    /// Its decay mu: alpha becomes alpha (1 - mu alpha) before each round.
+    /// Step size decay mu: alpha becomes alpha (1 - mu alpha) before each round.
     decay: f64,
     /// Factor tau of the proximal term.
     tau: f32,

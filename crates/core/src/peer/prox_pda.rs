@@ -32,7 +32,7 @@ pub(super) const ROW: PeerRow = PeerRow {
 struct Options {
     /// Penalty beta: a gradient moves a peer of d neighbours by 1/(2 beta d).
     beta: f64,
-    /// How the loss enters a peer's minimum.
+    /// How each peer solves its primal problem.
     primal: Primal,
 }
 
@@ -45,9 +45,9 @@ impl Default for Options {
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum Primal {
-    /// Linearised: one gradient, and the minimum is exact.
+    /// Exactly, for the loss linearised with one gradient.
     Gradient,
-    /// As it is: steps of the local optimiser.
+    /// Approximately, with steps of the local optimiser.
     Steps,
 }
 

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "push_sum",
-    summary: "stochastic gradient push: peers share out models with weights, also over links of one direction",
+    summary: "stochastic gradient push: peers send weighted models, which also works over directed links",
     example: "{name: push_sum, lr: 0.1, to: all}",
     positional: &["lr"],
     options: options::<Options>,
@@ -27,9 +27,9 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Copy, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Step size eta.
+    /// Learning rate (eta).
     lr: f32,
-    /// Whom a peer tells in a round.
+    /// The neighbours that a peer sends to in each round.
     to: To,
 }
 
@@ -44,7 +44,7 @@ impl Default for Options {
 enum To {
     /// All its neighbours.
     All,
-    /// In round k the peer 2^k places on, and around again: needs the topology `exponential` or `complete`.
+    /// In round k, the peer 2^k positions ahead, cyclically. Needs the topology `exponential` or `complete`.
     One,
 }
 
@@ -83,8 +83,8 @@ impl PeerAlgorithm for PushSum {
         {
             return Ok(());
         }
-        Err("`to: one` needs links to the peers 1, 2, 4, .. places on: use `topology: {name: exponential, peers: N}` \
-             or `complete`"
+        Err("`to: one` needs links to the peers 1, 2, 4, ... positions ahead: use `topology: {name: \
+         exponential, peers: N}` or `complete`"
             .to_owned())
     }
 

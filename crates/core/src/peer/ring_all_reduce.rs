@@ -9,7 +9,7 @@ use crate::domain::{NodeId, options};
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "ring_all_reduce",
-    summary: "synchronous SGD; gradients are averaged around a ring in parts",
+    summary: "synchronous SGD that averages gradients with ring all-reduce",
     example: "{name: ring_all_reduce, optimizer: null, every: null, broadcast: false}",
     positional: &[],
     options: options::<Options>,

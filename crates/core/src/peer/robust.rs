@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "robust",
-    summary: "each peer combines its neighbours' models by a fold that withstands liars (BRIDGE, ClippedGossip)",
+    summary: "each peer combines its neighbours' models with a Byzantine-robust aggregator (BRIDGE, ClippedGossip)",
     example: "{name: robust, fold: median, lr: 0.1}",
     positional: &["fold", "lr"],
     options: options::<Options>,
@@ -29,11 +29,11 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Clone, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How models are combined: a choice (`hcddl list folds`) without a memory of its own. `{name: private, clip: 1, noise: 0}` shortens
-    /// differences to 1. Default: trimmed_mean.
+    /// A stateless aggregator for the models: a choice (`hcddl list aggregators`). `{name: dp_fedavg, clip: 1,
+    /// noise_multiplier: 0}` clips differences to norm 1. Default: trimmed_mean.
     fold: Option<Pick<dyn FoldRule>>,
-    /// Step size eta. Default: 0.1, or, where `training` has an optimizer, schedule or proximal term, the steps that
-    /// these make.
+    /// Learning rate. Default: 0.1, unless `training` sets an optimizer, schedule or proximal term, which then determine the
+    /// step.
     lr: Option<f32>,
     /// Factor mu of a decaying step size: eta becomes eta (1 - mu eta) before each round.
     decay: f64,
@@ -76,8 +76,8 @@ impl PeerAlgorithm for Robust {
             return Ok(());
         }
         Err(format!(
-            "`{}` needs {least} models, and a peer with {fewest} neighbours has {}: use a graph with more links, or allow for \
-             fewer liars",
+            "`{}` needs {least} models, and a peer with {fewest} neighbours has {}: use a graph with more \
+             links, or tolerate fewer Byzantine peers",
             self.fold.name(),
             fewest + 1
         ))

@@ -14,7 +14,7 @@ use std::ops::Range;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "tree_all_reduce",
-    summary: "the same by recursive halving and doubling: as many bytes as a ring in 2 log2 n steps",
+    summary: "all-reduce by recursive halving and doubling: the traffic of a ring in 2 log2 n steps",
     example: "{name: tree_all_reduce, optimizer: null, every: null, broadcast: false}",
     positional: &[],
     options: options::<Options>,

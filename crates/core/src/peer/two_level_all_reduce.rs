@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 pub(super) const ROW: PeerRow = PeerRow {
     name: "two_level_all_reduce",
-    summary: "the same within clusters, then between their heads: few bytes between clusters",
+    summary: "hierarchical all-reduce: within clusters, then between their heads, which saves traffic between clusters",
     example: "{name: two_level_all_reduce, cluster: 4, optimizer: null, every: null, broadcast: false}",
     positional: &["cluster"],
     options: both::<Clusters, Options>,
@@ -26,7 +26,7 @@ pub(super) const ROW: PeerRow = PeerRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Clusters {
-    /// Peers of a cluster: the first so many, the next so many, and so on. The first of each is its head.
+    /// Number of consecutive peers per cluster. The first peer of each cluster is its head.
     cluster: usize,
 }
 

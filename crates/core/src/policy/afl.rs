@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "afl",
-        summary: "FedAvg for the mixture of clients that the model is worst for (agnostic federated learning)",
+        summary: "FedAvg that optimises for the worst-case mixture of clients (agnostic federated learning)",
         example: "{name: afl, rate: 0.1, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false, timeout: null}",
         positional: &["rate"],
@@ -27,7 +27,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// gamma: how fast the shares of clients follow their losses; 0 leaves all alike.
+    /// Learning rate of the client weights (gamma); 0 keeps them equal.
     rate: f64,
 }
 

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "async_diloco",
-        summary: "DiLoCo without rounds: delayed Nesterov, fewer steps for slow children",
+        summary: "asynchronous DiLoCo with delayed Nesterov momentum and fewer steps for slow workers",
         example: "{name: async_diloco, every: 8, dylu: true, lr: 0.7, beta: 0.9}",
         positional: &["every"],
         options: both::<Outer, Options>,
@@ -30,9 +30,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// N: updates between two moves of the momentum; the paper's is the number of children.
+    /// Number of updates between momentum steps (N). The paper uses the number of workers.
     every: u64,
-    /// Whether slow children make fewer steps.
+    /// Whether slow workers take fewer steps (dynamic local updates).
     dylu: bool,
 }
 

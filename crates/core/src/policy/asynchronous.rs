@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "async",
-        summary: "every update is applied on arrival; its sender goes on with the new model",
+        summary: "asynchronous SGD: applies each update on arrival and returns the new model to its sender",
         example: "{name: async, staleness_max: null}",
         positional: &["staleness_max"],
         options: options::<AsyncOptions>,
@@ -25,7 +25,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct AsyncOptions {
-    /// Updates that are staler than this are dropped; none when absent.
+    /// Updates with a higher staleness are dropped. Default: no limit.
     staleness_max: Option<u64>,
 }
 

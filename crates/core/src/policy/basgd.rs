@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "basgd",
-        summary: "asynchronous, withstands liars: commits the median of buffers that children fill, each its own (BASGD)",
+        summary: "Byzantine-robust asynchronous SGD: assigns workers to buffers and commits the median of the buffers (BASGD)",
         example: "{name: basgd, buffers: 5}",
         positional: &["buffers"],
         options: options::<Options>,
@@ -25,7 +25,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// B: buffers; more than twice as many as there are liars.
+    /// Number of buffers (B). Use more than twice the number of Byzantine workers.
     buffers: usize,
 }
 

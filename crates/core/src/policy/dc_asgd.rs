@@ -11,7 +11,7 @@ use crate::domain::{Choice, OptionError, Row, Tables, options};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "dc_asgd",
-        summary: "asynchronous; each gradient is corrected for the distance the model moved since (DC-ASGD)",
+        summary: "asynchronous SGD with delay compensation of stale gradients (DC-ASGD)",
         example: "{name: dc_asgd, lambda: 0.04, adaptive: false, decay: 0.95, snapshot: own}",
         positional: &["lambda"],
         options: options::<DelayCompensated>,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "dc_asgd_a",
-        summary: "as dc_asgd, with a correction that adapts to the size of each gradient (DC-ASGD-a)",
+        summary: "dc_asgd with compensation that adapts to the gradient's magnitude (DC-ASGD-a)",
         example: "{name: dc_asgd_a, lambda: 2, decay: 0.95}",
         positional: &["lambda"],
         options: options::<Options>,

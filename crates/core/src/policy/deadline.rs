@@ -28,7 +28,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 struct Options {
     /// Length of a round.
     after: Duration,
-    /// Updates without which the round is not closed.
+    /// Minimum number of updates needed to close a round.
     minimum: usize,
     /// What happens to an update of an older round.
     late: Late,
@@ -52,7 +52,7 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     if after.0 == Span::ZERO {
         return Err(OptionError::new(
             "after",
-            "a round of no time gets no answer",
+            "no update can arrive in a round of length 0",
             "more than 0, as in `1s`",
         ));
     }

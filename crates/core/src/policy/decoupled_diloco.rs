@@ -34,9 +34,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// K: answers without which nothing is merged; fewer if fewer children are there.
+    /// Minimum number of updates to aggregate (K), capped at the number of available workers.
     quorum: usize,
-    /// How long the server then waits for others, as a share of how long the quorum took in the last round.
+    /// Extra wait after the quorum is reached, as a fraction of the time that the previous quorum took.
     grace: f64,
 }
 

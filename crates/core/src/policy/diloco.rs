@@ -24,7 +24,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
     trials: &["diloco", "{name: diloco, lr: 1, beta: 0}"],
 };
 
-/// The outer optimiser of the family.
+/// The outer optimiser of the DiLoCo variants.
 #[derive(Clone, Copy, Deserialize, Serialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Outer {

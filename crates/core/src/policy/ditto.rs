@@ -15,7 +15,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "ditto",
-        summary: "FedAvg whose children each keep a model of their own near the common one (Ditto)",
+        summary: "personalisation: FedAvg in which each client also trains a personal model close to the global one (Ditto)",
         example: "{name: ditto, lambda: 0.1, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false, timeout: null}",
         positional: &["lambda"],
@@ -28,7 +28,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How strongly a child's own model is drawn to the common one; 0 for not at all.
+    /// Strength of the regulariser that pulls a personal model towards the global model; 0 disables it.
     lambda: f64,
 }
 

@@ -19,7 +19,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "easgd",
-        summary: "children keep their own models, tied to the server's by springs (EASGD)",
+        summary: "elastic averaging: workers keep their own models, which are pulled towards the server's (EASGD)",
         example: "{name: easgd, alpha: 0.1, asynchronous: false}",
         positional: &["alpha"],
         options: options::<Options>,
@@ -35,10 +35,10 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// a: the share of the distance that both ends of a spring move; with n children of a synchronous server at most 1/n,
-    /// or the centre overshoots. The paper's is .9/n.
+    /// Moving rate: the fraction of their distance by which the worker and server models approach each other. With n
+    /// synchronous workers, values above 1/n overshoot. The paper uses 0.9/n.
     alpha: f64,
-    /// Whether each child meets the centre on its own.
+    /// Whether each worker synchronises with the server independently.
     asynchronous: bool,
 }
 

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "esync",
-        summary: "rounds in which fast children make more steps, as many as fit in until the slowest is done (ESync)",
+        summary: "synchronous rounds in which fast workers take extra steps until the slowest finishes (ESync)",
         example: "{name: esync, eps: 500ms}",
         positional: &["eps"],
         options: options::<Options>,
@@ -33,8 +33,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How much earlier than the slowest a child must be able to finish another step: room for what the measured times
-    /// do not know.
+    /// Safety margin: a worker takes another step only if it can finish this long before the slowest worker.
     eps: Duration,
 }
 

@@ -10,7 +10,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fedasync",
-        summary: "asynchronous; the model is mixed with each worker's, less the staler it is (FedAsync)",
+        summary: "asynchronous; mixes each client's model into the global one with a weight that falls with staleness (FedAsync)",
         example: "{name: fedasync, alpha: 0.6, staleness: polynomial, a: 0.5, b: 4, staleness_max: null}",
         positional: &["alpha"],
         options: options::<Options>,

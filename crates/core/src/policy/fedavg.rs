@@ -10,7 +10,7 @@ use crate::domain::{Choice, OptionError, Row, Tables, options};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fedavg",
-        summary: "rounds of local training; model deltas averaged by samples (FedAvg, FedOpt, FedProx)",
+        summary: "federated averaging: rounds of local training, with model deltas weighted by sample count (FedAvg)",
         example: "{name: fedavg, clients: null, fraction: null, backup: 0, wait_for: null, cancel: false, timeout: null}",
         positional: &["clients"],
         options: options::<SyncOptions>,

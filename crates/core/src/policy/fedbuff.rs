@@ -29,7 +29,7 @@ struct Options {
     k: usize,
     /// Exponent of the staleness weight; 0 for none.
     exponent: f64,
-    /// Children that train at the same time, drawn at random; all when absent.
+    /// Number of randomly chosen clients that train concurrently. Default: all.
     concurrency: Option<usize>,
 }
 
@@ -52,7 +52,7 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
         ));
     }
     if concurrency == Some(0) {
-        return Err(OptionError::new("concurrency", "nobody would train", "1 or more"));
+        return Err(OptionError::new("concurrency", "no client would train", "1 or more"));
     }
     Ok(Composition {
         policy: Box::new(FedBuff { k, exponent, concurrency, draws: 0 }),

@@ -16,7 +16,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "feddyn",
-        summary: "FedAvg with a regulariser that each child adapts from round to round (FedDyn)",
+        summary: "FedAvg with a dynamic regulariser on each client (FedDyn)",
         example: "{name: feddyn, alpha: 0.01, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false}",
         positional: &["alpha"],

@@ -14,7 +14,7 @@ use crate::domain::{Choice, OptionError, Row, Tables, both, option_names, option
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fednova",
-        summary: "FedAvg that counts each child's steps alike, however many they are (FedNova)",
+        summary: "FedAvg that normalises each update by its number of local steps (FedNova)",
         example: "{name: fednova, momentum: 0.0, mu: 0.0, lr: 0.1, clients: null, fraction: null, backup: 0, \
                   wait_for: null, cancel: false}",
         positional: &["momentum"],

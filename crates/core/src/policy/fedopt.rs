@@ -63,11 +63,11 @@ const fn row(name: &'static str, options: Options, build: Build) -> Row<Build> {
 struct TwoMoments {
     /// The server's learning rate eta.
     lr: f64,
-    /// Decay of the mean change.
+    /// Decay of the first moment of the model deltas.
     beta1: f64,
-    /// Decay of the mean square of changes.
+    /// Decay of the second moment of the model deltas.
     beta2: f64,
-    /// tau: added to the root; the larger, the less adaptive.
+    /// Added to the denominator (tau). Larger values make the step less adaptive.
     eps: f64,
 }
 
@@ -82,9 +82,9 @@ impl Default for TwoMoments {
 struct Adagrad {
     /// The server's learning rate eta.
     lr: f64,
-    /// Decay of the mean change.
+    /// Decay of the first moment of the model deltas.
     beta1: f64,
-    /// tau: added to the root; the larger, the less adaptive.
+    /// Added to the denominator (tau). Larger values make the step less adaptive.
     eps: f64,
 }
 
@@ -99,7 +99,7 @@ impl Default for Adagrad {
 struct Momentum {
     /// The server's learning rate eta.
     lr: f64,
-    /// Decay of the velocity; 0 is FedAvg.
+    /// Server momentum; 0 is FedAvg.
     beta: f64,
 }
 

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fedper",
-        summary: "FedAvg whose children keep some layers for themselves (FedPer, FedBN)",
+        summary: "personalisation: FedAvg in which some layers stay local to each client (FedPer, FedBN)",
         example: "{name: fedper, own: [linear2], clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false, timeout: null}",
         positional: &["own"],
@@ -29,8 +29,8 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// What stays with the children: layers (`linear2`), all of a kind (`batch_norm`) or single tensors (`linear2.bias`). Default:
-    /// the last layer; of a model with a single one its last tensor.
+    /// The parameters that stay local: layers (`linear2`), all layers of a type (`batch_norm`) or tensors (`linear2.bias`).
+    /// Default: the last layer, or the last tensor of a single-layer model.
     own: Vec<String>,
 }
 
@@ -97,7 +97,7 @@ impl LocalMethod for FedPer {
         }
         let is_own = |tensor: &str| names.iter().any(|name| is_called(tensor, name));
         if !names.is_empty() && tensors.iter().all(|(tensor, _)| is_own(tensor)) {
-            let message = "nothing of the model is left that could be averaged";
+            let message = "all parameters would stay local, leaving nothing to average";
             return Err(OptionError::new("own", message, "some of its layers"));
         }
         let (mut own, mut start) = (Vec::new(), 0);

@@ -19,7 +19,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fedprox",
-        summary: "FedAvg with a proximal term, and work that is only partly done (FedProx)",
+        summary: "FedAvg with a proximal term and partial work from stragglers (FedProx)",
         example: "{name: fedprox, mu: 0.01, stragglers: 0.0, parts: 20, clients: null, fraction: null, \
                   backup: 0, wait_for: null, cancel: false, timeout: null}",
         positional: &["mu"],
@@ -34,9 +34,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 struct Options {
     /// Factor mu of the proximal term; 0 is FedAvg.
     mu: f64,
-    /// Share of the children of a round, drawn anew each time, that do only a part of their work.
+    /// Fraction of the clients, redrawn each round, that complete only part of their work.
     stragglers: f64,
-    /// A straggler does a random number of so many equal parts of its work, at least one.
+    /// Number of equal parts in a job. A straggler completes a random number of them, at least one.
     parts: u64,
 }
 
@@ -50,7 +50,7 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let (sync, options): (SyncOptions, Options) = SyncOptions::and(written)?;
     let Options { mu, stragglers, parts } = options;
     OptionError::check(mu >= 0.0 && mu.is_finite(), "mu", mu, "0 or more")?;
-    OptionError::check((0.0..=1.0).contains(&stragglers), "stragglers", stragglers, "a share, 0 to 1")?;
+    OptionError::check((0.0..=1.0).contains(&stragglers), "stragglers", stragglers, "a fraction, 0 to 1")?;
     OptionError::check((1..=1_000_000).contains(&parts), "parts", parts, "1 to 1000000")?;
     Ok(Composition {
         policy: Box::new(Partly { sync: Sync::new(sync.clone()), stragglers, parts, draws: 0 }),

@@ -10,7 +10,7 @@ use crate::domain::{Choice, OptionError, Row, Tables, options};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "fsa",
-        summary: "rounds with a barrier whose gradients are added up, at every level (GeoMX's FSA)",
+        summary: "fully synchronous rounds that sum gradients at every level (GeoMX's FSA)",
         example: "{name: fsa, clients: null, fraction: null, backup: 0, wait_for: null, cancel: false, timeout: null}",
         positional: &[],
         options: options::<SyncOptions>,

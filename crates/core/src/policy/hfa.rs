@@ -10,7 +10,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "hfa",
-        summary: "K1 steps at workers, K2 plain means in parties, then the plain mean of the parties (GeoMX)",
+        summary: "hierarchical averaging: K1 local steps per party round, K2 party rounds per global round (GeoMX's HFA)",
         example: "{name: hfa, k1: null, k2: 1}",
         positional: &["k1", "k2"],
         options: options::<Options>,
@@ -22,9 +22,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Local steps of a worker between two means of its party. Default: as `training.local` says.
+    /// Local steps per aggregation within a party. Default: `training.local`.
     k1: Option<u64>,
-    /// Means of a party between two of the global server; there without meaning.
+    /// Party aggregations per global aggregation. It has no effect on the global server.
     k2: u64,
 }
 
@@ -40,7 +40,11 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
         return Err(OptionError::new("k1", "workers that make 0 steps learn nothing", "1 or more"));
     }
     if k2 == 0 {
-        return Err(OptionError::new("k2", "parties without a mean have nothing to push", "1 or more"));
+        return Err(OptionError::new(
+            "k2",
+            "a party needs at least one aggregation before it can push",
+            "1 or more",
+        ));
     }
     Ok(compose(Edge::new(k1, k2), "mean"))
 }

@@ -16,7 +16,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "hierfavg",
-        summary: "FedAvg of edges below a cloud: kappa1 steps at clients, kappa2 rounds at edges (HierFAVG)",
+        summary: "client-edge-cloud FedAvg: kappa1 local steps per edge round, kappa2 edge rounds per cloud round (HierFAVG)",
         example: "{name: hierfavg, kappa1: null, kappa2: 1}",
         positional: &["kappa1", "kappa2"],
         options: options::<Options>,
@@ -28,9 +28,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Local steps of a client between two rounds of its edge. Default: as `training.local` says.
+    /// Local steps per edge round. Default: `training.local`.
     kappa1: Option<u64>,
-    /// Rounds of an edge between two of the cloud; at the cloud without meaning.
+    /// Edge rounds per cloud round. It has no effect on the cloud server.
     kappa2: u64,
 }
 
@@ -46,7 +46,11 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
         return Err(OptionError::new("kappa1", "clients that make 0 steps learn nothing", "1 or more"));
     }
     if kappa2 == 0 {
-        return Err(OptionError::new("kappa2", "edges without a round have nothing to push", "1 or more"));
+        return Err(OptionError::new(
+            "kappa2",
+            "an edge server needs at least one round before it can push",
+            "1 or more",
+        ));
     }
     Ok(compose(Edge::new(kappa1, kappa2), "weighted"))
 }

@@ -24,9 +24,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Updates in a commit.
+    /// Number of updates per commit.
     k: usize,
-    /// Whether a worker goes on at once and may contribute more than one of the K.
+    /// Whether a worker continues immediately and may contribute more than one of the K.
     batch: bool,
 }
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "k_batch_async",
-        summary: "commits the mean of every K batches, whoever computes them; nobody ever waits (K-batch-async)",
+        summary: "commits the mean of every K batches from any workers; workers never wait (K-batch-async)",
         example: "{name: k_batch_async, k: 4}",
         positional: &["k"],
         options: options::<Options>,
@@ -20,7 +20,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Updates in a commit; one child may send several.
+    /// Number of updates per commit. One worker may contribute several.
     k: usize,
 }
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "k_batch_sync",
-        summary: "commits K batches of the newest version, whoever computes them; the rest is told to stop",
+        summary: "commits the first K batches computed on the latest model and cancels the rest (K-batch-sync)",
         example: "{name: k_batch_sync, k: 4}",
         positional: &["k"],
         options: options::<Options>,
@@ -25,7 +25,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Options {
-    /// Updates in a commit; one child may send several.
+    /// Number of updates per commit. One worker may contribute several.
     pub k: usize,
 }
 

@@ -12,7 +12,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "k_sync",
-        summary: "rounds of the first K gradients; the other workers are told to stop (K-sync)",
+        summary: "commits the first K gradients of each round and cancels the other workers' jobs (K-sync)",
         example: "{name: k_sync, k: 2}",
         positional: &["k"],
         options: options::<Options>,
@@ -24,7 +24,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Updates in a commit, each of another child.
+    /// Number of updates per commit, each from a different worker.
     k: usize,
 }
 

@@ -14,7 +14,7 @@ use serde::Deserialize;
 pub(super) const LOCAL_SGD: PolicyRow = PolicyRow {
     row: Row {
         name: "local_sgd",
-        summary: "the mean of all parameters after every H local steps (local SGD)",
+        summary: "averages the models after every H local steps (local SGD)",
         example: "{name: local_sgd, steps: 8}",
         positional: &["steps"],
         options: options::<Local>,
@@ -29,7 +29,7 @@ pub(super) const LOCAL_SGD: PolicyRow = PolicyRow {
 pub(super) const POST_LOCAL: PolicyRow = PolicyRow {
     row: Row {
         name: "post_local",
-        summary: "one step a round at first, then local SGD (post-local SGD)",
+        summary: "one step per round at first, then local SGD (post-local SGD)",
         example: "{name: post_local, until: 100, steps: 8}",
         positional: &["until", "steps"],
         options: options::<PostLocal>,
@@ -44,7 +44,7 @@ pub(super) const POST_LOCAL: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Local {
-    /// H: local steps between two means.
+    /// Local steps per round (H).
     steps: u64,
 }
 
@@ -57,9 +57,9 @@ impl Default for Local {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct PostLocal {
-    /// t': rounds of one step before the others.
+    /// Number of initial single-step rounds (t').
     until: u64,
-    /// H: local steps between two means from then on.
+    /// Local steps per round after the initial phase (H).
     steps: u64,
 }
 

@@ -20,7 +20,7 @@ use serde::Deserialize;
 pub(super) const MIME: PolicyRow = PolicyRow {
     row: Row {
         name: "mime",
-        summary: "local steps with the server's momentum and a correction of drift (Mime)",
+        summary: "local steps with the server's momentum and drift correction (Mime)",
         example: "{name: mime, beta: 0.9, clients: null, fraction: null, backup: 0, wait_for: null, cancel: false}",
         positional: &["beta"],
         options: both::<SyncOptions, Options>,

@@ -15,7 +15,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "q_fedavg",
-        summary: "FedAvg for which clients with a higher loss count more, so that all fare alike (q-FedAvg)",
+        summary: "fair FedAvg: gives more weight to clients with a higher loss (q-FedAvg)",
         example: "{name: q_fedavg, q: 1.0, lr: 0.1, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false, timeout: null}",
         positional: &["q"],
@@ -28,9 +28,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// q: 0 for the mean; the larger, the more alike clients fare.
+    /// Fairness exponent. 0 gives the mean; larger values even out performance across clients.
     q: f64,
-    /// Learning rate of the clients' steps, as `training.optimizer` has it.
+    /// The clients' learning rate. It should match `training.optimizer`.
     lr: f64,
 }
 

@@ -26,10 +26,10 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// R: staleness from which on a gradient is ignored. In theory the best is ceil(sigma^2 / eps), with the variance
-    /// sigma^2 of a gradient and the wanted eps = |grad f|^2. 1 is SGD on whoever comes first.
+    /// Gradients with at least this staleness are ignored (R). The theoretical optimum is ceil(sigma^2 / eps) for gradient
+    /// variance sigma^2 and target eps = |grad f|^2. With 1, only the first gradient on each model is used.
     threshold: u64,
-    /// Whether a child is told to begin anew with the newest model as soon as its work will be ignored.
+    /// Whether a worker restarts from the latest model as soon as its job becomes too stale.
     cancel: bool,
 }
 

@@ -17,7 +17,7 @@ use serde::Deserialize;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "scaffold",
-        summary: "FedAvg whose children correct their drift with control variates (SCAFFOLD)",
+        summary: "FedAvg that corrects client drift with control variates (SCAFFOLD)",
         example: "{name: scaffold, option: 2, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false, timeout: null}",
         positional: &["option"],
@@ -30,8 +30,8 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How a child makes its new control variate: 1 is the gradient at the server's model over its whole shard, 2 what its
-    /// steps have been on average.
+    /// How a client updates its control variate: 1 uses the full local gradient at the server's model, 2 the average of its
+    /// local steps.
     option: u8,
 }
 

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "ssp",
-        summary: "asynchronous, but whoever is more than `slack` clocks ahead of the slowest waits (SSP)",
+        summary: "stale synchronous parallel: a worker waits when it is more than `slack` iterations ahead of the slowest (SSP)",
         example: "{name: ssp, slack: 3}",
         positional: &["slack"],
         options: options::<Options>,
@@ -26,7 +26,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Clocks that a worker may be ahead of the slowest.
+    /// Number of iterations that a worker may be ahead of the slowest.
     slack: u64,
 }
 

@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "streaming_diloco",
-        summary: "DiLoCo in fragments of the model, sent while children go on training (Streaming DiLoCo)",
+        summary: "DiLoCo that sends the model in fragments while workers keep training (Streaming DiLoCo)",
         example: "{name: streaming_diloco, fragments: 4, alpha: 0.5, lr: 0.7, beta: 0.9}",
         positional: &["fragments", "alpha"],
         options: both::<Outer, Options>,
@@ -33,9 +33,9 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// P: parts of the model, of the same length.
+    /// Number of equally sized model fragments (P).
     fragments: usize,
-    /// What a child keeps of its own when it gets a fragment back; 0 takes the server's.
+    /// Weight of the worker's own parameters when it merges a returned fragment; 0 uses only the server's.
     alpha: f64,
 }
 

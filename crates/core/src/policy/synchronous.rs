@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "sync",
-        summary: "rounds with a barrier; client sampling, backup workers, K of N",
+        summary: "synchronous SGD, with optional client sampling, backup workers or K-of-N waiting",
         example: "{name: sync, clients: null, fraction: null, backup: 0, wait_for: null, cancel: false, timeout: null}",
         positional: &[],
         options: options::<SyncOptions>,
@@ -38,22 +38,22 @@ pub(super) const ROW: PolicyRow = PolicyRow {
     ],
 };
 
-/// Who takes part in a round, and how many are waited for. Shared with `fedavg`.
+/// Client participation and waiting rules of a round, shared with `fedavg`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct SyncOptions {
-    /// Children selected for a round; all when absent.
+    /// Number of clients selected per round. Default: all.
     pub clients: Option<usize>,
-    /// The same as a share of the children that are alive, in (0, 1].
+    /// Fraction of the available clients selected per round, in (0, 1], instead of `clients`.
     pub fraction: Option<f64>,
-    /// Selected children that are not waited for: with `clients: 13`, 3 more than are needed.
+    /// Number of selected clients that the server does not wait for. With `clients: 13` and `backup: 3` it waits for 10.
     pub backup: usize,
-    /// Answers waited for (K of N) instead of all but `backup`.
+    /// Number of updates to wait for (K of N), instead of `backup`.
     pub wait_for: Option<usize>,
-    /// Whether children that are not waited for are told to stop.
+    /// Whether to cancel the jobs of clients that the server no longer waits for.
     pub cancel: bool,
-    /// When a round ends, with those who have answered by then, or with the first one to answer after it. Counted from
-    /// when the server sends its model.
+    /// Round timeout, counted from when the server sends its model. The round closes with the updates received by then, or with
+    /// the next one if there are none.
     pub timeout: Option<Duration>,
 }
 
@@ -78,7 +78,7 @@ impl SyncOptions {
         {
             return Err(OptionError::new(
                 "fraction",
-                format!("expected a share, found {fraction}"),
+                format!("expected a fraction, found {fraction}"),
                 "above 0 and at most 1",
             ));
         }
@@ -90,14 +90,14 @@ impl SyncOptions {
             ));
         }
         if options.wait_for == Some(0) {
-            return Err(OptionError::new("wait_for", "a round of 0 answers commits nothing", "1 or more"));
+            return Err(OptionError::new("wait_for", "a round of 0 updates commits nothing", "1 or more"));
         }
         if options.wait_for.is_some() && options.backup > 0 {
             return Err(OptionError::new("backup", "`wait_for` is given too", "one of backup and wait_for"));
         }
         if options.timeout == Some(Duration(Span::ZERO)) {
             let allowed = "more than 0, as in `30s`";
-            return Err(OptionError::new("timeout", "a round of no time gets no answer", allowed));
+            return Err(OptionError::new("timeout", "no update can arrive in a round of length 0", allowed));
         }
         Ok(options)
     }

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "waves",
-        summary: "every update is applied on arrival, but all begin again together (the older HCDDL)",
+        summary: "applies each update on arrival, but starts the next wave only when all workers have replied (the older HCDDL)",
         example: "{name: waves, concurrency: null}",
         positional: &["concurrency"],
         options: options::<Options>,
@@ -25,14 +25,14 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Children that work at the same time; all when absent. The older HCDDL had 2.
+    /// Number of workers that train concurrently; the older HCDDL used 2. Default: all.
     concurrency: Option<usize>,
 }
 
 fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let Options { concurrency } = options.options()?;
     if concurrency == Some(0) {
-        return Err(OptionError::new("concurrency", "nobody would train", "1 or more"));
+        return Err(OptionError::new("concurrency", "no client would train", "1 or more"));
     }
     Ok(Composition {
         policy: Box::new(Waves { concurrency, waiting: BTreeSet::new() }),

@@ -10,14 +10,14 @@ use super::pld;
 use crate::domain::math;
 use serde::{Deserialize, Serialize};
 
-/// How what steps tell is added up.
+/// The privacy accountant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Accountant {
     /// Rényi differential privacy: what Opacus and most papers report.
     #[default]
     Rdp,
-    /// Distributions of the privacy loss: a smaller epsilon for the same steps, closer to the truth.
+    /// Privacy loss distributions: a tighter bound on epsilon for the same steps.
     Pld,
 }
 

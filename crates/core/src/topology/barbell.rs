@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "barbell",
-        summary: "two complete graphs of `peers` each, joined by a line of `between` more peers, or by one link",
+        summary: "two complete graphs of `peers` each, joined by a path of `between` more peers, or by one link",
         example: "{name: barbell, peers: 5, between: 0}",
         positional: &["peers", "between"],
         options: options::<Options>,
@@ -21,7 +21,7 @@ pub(super) fn row() -> Row<BuildTopology> {
 struct Options {
     /// Peers of each of the two complete graphs.
     peers: u64,
-    /// Peers on the line between them.
+    /// Number of peers on the path between the two graphs.
     between: u64,
 }
 

@@ -10,7 +10,7 @@ use serde::Deserialize;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "delaunay",
-        summary: "peers at places, random ones in the unit square unless written, are linked as the Delaunay triangulation has it",
+        summary: "Delaunay triangulation of the peers' positions, which default to random points in the unit square",
         example: "{name: delaunay, peers: 10, seed: 0}",
         positional: &["peers"],
         options: options::<Options>,
@@ -21,15 +21,15 @@ pub(super) fn row() -> Row<BuildTopology> {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Number of peers at random places in the unit square; as many as `positions` where those are written.
+    /// Number of peers, placed randomly in the unit square. If `positions` is given, it must match their number.
     peers: Option<u64>,
-    /// The place of each peer, `[x, y]`.
+    /// The position of each peer, `[x, y]`.
     positions: Vec<Place>,
     /// A CSV file with a line `x,y` or `name,x,y` for each peer, relative to the scenario.
     csv: Option<String>,
     /// Names of the peers, instead of peer1, peer2, ...
     names: Vec<String>,
-    /// Seed of random places.
+    /// Seed of the random positions.
     seed: u64,
 }
 
@@ -41,8 +41,8 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
     order.sort_by(|a, b| places[*a].partial_cmp(&places[*b]).expect("places are finite"));
     if let Some(pair) = order.windows(2).find(|pair| places[pair[0]] == places[pair[1]]) {
         let [a, b] = [pair[0], pair[1]].map(|peer| call(&options.names, peer));
-        let message = format!("`{a}` and `{b}` are at the same place");
-        return Err(OptionError::new("positions", message, "a place of its own for each peer"));
+        let message = format!("`{a}` and `{b}` are at the same position");
+        return Err(OptionError::new("positions", message, "a distinct position for each peer"));
     }
     let points: Vec<Point> = places.iter().map(|[x, y]| Point { x: *x, y: *y }).collect();
     let triangles = triangulate(&points).triangles;
@@ -72,7 +72,7 @@ mod tests {
         assert_eq!(line.links, [(0, 2), (1, 2)]);
         assert_eq!(build(json!({"name": "delaunay", "peers": 2})).unwrap().links, [(0, 1)]);
         let twice = build(json!({"name": "delaunay", "positions": [[0, 0], [1, 0], [0, 0]]})).unwrap_err();
-        assert!(twice.to_string().contains("`peer1` and `peer3` are at the same place"), "{twice}");
+        assert!(twice.to_string().contains("`peer1` and `peer3` are at the same position"), "{twice}");
         for seed in 0..20 {
             let topology = build(json!({"name": "delaunay", "peers": 200, "seed": seed})).unwrap();
             assert!(components(200, &topology.links).iter().all(|c| *c == 0) && topology.links.len() < 600);

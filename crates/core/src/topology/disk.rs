@@ -12,7 +12,7 @@ const PEERS_MAX: usize = 5000;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "disk",
-        summary: "peers at places are linked where they are within `radius`; or `fiedler` is the connectivity wanted, and the radius follows",
+        summary: "geometric graph: links peers within `radius`, or derives the radius from the algebraic connectivity `fiedler`",
         example: "{name: disk, peers: 10, radius: 0.5, seed: 0, attempts: 100}",
         positional: &["peers", "radius"],
         options: options::<Options>,
@@ -23,22 +23,22 @@ pub(super) fn row() -> Row<BuildTopology> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Number of peers at random places in the unit square; as many as `positions` where those are written.
+    /// Number of peers, placed randomly in the unit square. If `positions` is given, it must match their number.
     peers: Option<u64>,
-    /// Greatest distance of two peers that are linked, in the unit of the positions.
+    /// Maximum distance between linked peers, in the unit of the positions.
     radius: Option<f64>,
     /// Instead of a radius: the second smallest eigenvalue of the Laplacian (Fiedler value); the radius is the one whose
     /// graph comes nearest.
     fiedler: Option<f64>,
-    /// The place of each peer, `[x, y]`.
+    /// The position of each peer, `[x, y]`.
     positions: Vec<Place>,
     /// A CSV file with a line `x,y` or `name,x,y` for each peer, relative to the scenario.
     csv: Option<String>,
     /// Names of the peers, instead of peer1, peer2, ...
     names: Vec<String>,
-    /// Seed of random places.
+    /// Seed of the random positions.
     seed: u64,
-    /// Times that random places are drawn, until the graph is connected, before this is an error.
+    /// Maximum number of random placements tried to get a connected graph.
     attempts: u64,
 }
 
@@ -70,9 +70,11 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
             Some(radius)
         }
         (None, Some(_)) => None,
-        (None, None) => return Err(OptionError::new("radius", "no radius", "`radius` or `fiedler`")),
+        (None, None) => {
+            return Err(OptionError::new("radius", "the radius is missing", "`radius` or `fiedler`"));
+        }
         (Some(_), Some(_)) => {
-            return Err(OptionError::new("fiedler", "both a radius and a Fiedler value", "one of them"));
+            return Err(OptionError::new("fiedler", "both `radius` and `fiedler` are set", "one of them"));
         }
     };
     let topology = drawn_of(attempts, options.seed, |stream| {

@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "exponential",
-        summary: "each peer is linked to those 1, 2, 4, 8, ... places further: about 2 log2(n) neighbours, diameter about log2(n) / 2",
+        summary: "each peer is linked to those 1, 2, 4, 8, ... positions ahead: about 2 log2(n) neighbours, diameter about log2(n) / 2",
         example: "{name: exponential, peers: 16}",
         positional: &["peers"],
         options: options::<Options>,

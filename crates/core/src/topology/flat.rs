@@ -7,7 +7,7 @@ use serde::Deserialize;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "flat",
-        summary: "one server, `workers` workers below it; with `servers: S` the model is held by S servers, each with a part",
+        summary: "one parameter server with `workers` workers; `servers: S` shards the model across S servers",
         example: "{name: flat, workers: 4, servers: 1}",
         positional: &["workers"],
         options: options::<Options>,
@@ -18,9 +18,9 @@ pub(super) fn row() -> Row<BuildTopology> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Workers below the server.
+    /// Number of workers.
     workers: u64,
-    /// Servers that hold the model together, each a part of it (MXNet's key slicing, GeoMX's MultiGPS).
+    /// Number of servers across which the model is sharded (MXNet's key slicing, GeoMX's MultiGPS).
     servers: u64,
 }
 

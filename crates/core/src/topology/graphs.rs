@@ -28,7 +28,7 @@ fn cycle(first: u64, count: u64) -> impl Iterator<Item = (u64, u64)> {
 pub(super) fn ring() -> Row<BuildTopology> {
     Row {
         name: "ring",
-        summary: "each peer has the one before and the one after it as neighbours",
+        summary: "each peer is linked to the previous and the next peer",
         example: "{name: ring, peers: 10}",
         positional: &["peers"],
         options: options::<Peers>,

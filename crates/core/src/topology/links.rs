@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "links",
-        summary: "written out: `peers` and their `links`, a `file` with them, or `servers` (the root first), `workers` and `links: [[server, child], ...]`",
+        summary: "an explicit graph: `peers` and their `links`, a `file` with them, or `servers` (the root first), `workers` and `links: [[server, child], ...]`",
         example: "{name: links, peers: [a, b, c], links: [[a, b], [b, c]]}",
         positional: &[],
         options: options::<Options>,
@@ -29,9 +29,9 @@ struct Options {
     peers: Vec<String>,
     /// Pairs of names: a server and its child, or two peers.
     links: Vec<(String, String)>,
-    /// A file with the links of peers, relative to the scenario: a link a line, an adjacency matrix (CSV) or GraphML.
+    /// A file with the links of peers, relative to the scenario: an edge list, an adjacency matrix (CSV) or GraphML.
     file: Option<String>,
-    /// The place of each peer, `[x, y]`, for drawings.
+    /// The position of each peer, `[x, y]`, for drawings.
     positions: Vec<Place>,
 }
 
@@ -43,10 +43,14 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
     }
     if !options.positions.is_empty() && options.positions.len() != options.peers.len() {
         let message = format!("{} positions for {} peers", options.positions.len(), options.peers.len());
-        return Err(OptionError::new("positions", message, "a place for each peer, or none"));
+        return Err(OptionError::new("positions", message, "a position for each peer, or none"));
     }
     if options.peers.is_empty() == (options.servers.is_empty() && options.workers.is_empty()) {
-        return Err(OptionError::new("", "name the nodes", "`peers`, or `servers` and `workers`"));
+        return Err(OptionError::new(
+            "",
+            "name either peers, or servers and workers",
+            "`peers`, or `servers` and `workers`",
+        ));
     }
     let names = names(&options)?;
     let index: BTreeMap<&str, u32> = names.iter().zip(0..).map(|(name, i)| (name.as_str(), i)).collect();
@@ -84,9 +88,9 @@ fn names(options: &Options) -> Result<Vec<NodeName>, OptionError> {
         let (key, i, name) = written[later];
         let message = match written[earlier].2 == name {
             true => format!("a second `{name}`"),
-            false => format!("`{name}` differs from `{}` by its letters' case alone", written[earlier].2),
+            false => format!("`{name}` differs from `{}` only in case", written[earlier].2),
         };
-        let allowed = "each name once, whatever its case: names become names of files";
+        let allowed = "names that are unique ignoring case, because they are used as file names";
         return Err(OptionError::new(&format!("{key}.{i}"), message, allowed));
     }
     Ok(names)
@@ -214,7 +218,7 @@ mod tests {
                 json!({"name": "links", "servers": ["g"], "workers": ["a\u{1b}[31m"]}),
                 "workers.0: `a\\u{1b}[31m`",
             ),
-            (json!({"name": "links"}), "name the nodes"),
+            (json!({"name": "links"}), "name either peers, or servers and workers"),
         ] {
             let error = build(value.clone()).unwrap_err().to_string();
             assert!(error.contains(part), "{value}: {error}");

@@ -4,20 +4,20 @@ use super::metropolis;
 use crate::domain::Stream;
 use serde::{Deserialize, Serialize};
 
-/// How weights follow from the graph, d_i being the degree of peer i and L the Laplacian.
+/// How mixing weights are derived from the graph. d_i is the degree of peer i, and L is the Laplacian.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
     /// 1/(1 + max(d_i, d_j)).
     #[default]
     Metropolis,
-    /// 1/(1 + d_i): all that a peer hears, and itself, alike. On a graph whose degrees differ the mean of the models is
-    /// not kept.
+    /// 1/(1 + d_i): equal weights for a peer and its neighbours. If degrees differ, this does not preserve the mean of the
+    /// models.
     Uniform,
     /// 1/(1 + max d) for every link.
     MaxDegree,
-    /// The same weight for every link with which peers agree fastest: 2/(l_2 + l_n), by the least and the greatest
-    /// eigenvalue of L (Xiao and Boyd, Fast linear iterations for distributed averaging, 2004).
+    /// The constant link weight with the fastest consensus: 2/(l_2 + l_n), by the least and the greatest eigenvalue of L (Xiao
+    /// and Boyd, Fast linear iterations for distributed averaging, 2004).
     Best,
 }
 

@@ -11,7 +11,7 @@ const PAIRS_MAX: u64 = 4_000_000_000;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "moving",
-        summary: "peers that move, linked while they are within `radius`; places from `tracks`, a CSV, or the robots of `data: lidar`",
+        summary: "peers that move, linked while they are within `radius`; positions from `tracks`, a CSV, or the robots of `dataset: lidar`",
         example: "{name: moving, radius: 1, tracks: [[[0, 0, 0]], [[0, 1, 0], [10, 5, 0]]], every: 1}",
         positional: &[],
         options: options::<Options>,
@@ -22,18 +22,17 @@ pub(super) fn row() -> Row<BuildTopology> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Greatest distance of two peers that are linked, in the unit of the places.
+    /// Maximum distance between linked peers, in the unit of the positions.
     radius: f64,
-    /// For each peer its places over time, `[round, x, y]`; between them it moves in a straight line, after the last it
-    /// stays.
+    /// Waypoints `[round, x, y]` of each peer. A peer moves in a straight line between them and stops at the last.
     tracks: Vec<Vec<[f64; 3]>>,
-    /// Rounds from one look at the places to the next: the graph changes only then.
+    /// Number of rounds between updates of the graph.
     every: u64,
-    /// A CSV file with a heading such as `node,round,x,y` or `node,time,x,y`, relative to the scenario, instead of tracks.
+    /// A CSV file with a header such as `node,round,x,y` or `node,time,x,y`, relative to the scenario, instead of tracks.
     csv: Option<String>,
-    /// `data`: as the robots of `data: lidar` drive, by the batches that they have seen; places are in pixels.
+    /// With `data`, peers follow the robots of `dataset: lidar`, advancing with each batch. Positions are in pixels.
     along: Option<String>,
-    /// Seconds of a file's column `time` that one round stands for.
+    /// Seconds per round, used to convert the file's `time` column.
     round_lasts: Option<f64>,
     /// Names of the peers, instead of peer1, peer2, ...
     names: Vec<String>,
@@ -57,11 +56,11 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
     let options: Options = choice.options()?;
     unread(options.csv.as_ref())?;
     if options.along.is_some() {
-        let message = "the ways in the data have not been read";
+        let message = "the trajectories in the data have not been read";
         return Err(OptionError::new("along", message, "`along` in a scenario file, or `tracks`"));
     }
     if options.round_lasts.is_some() {
-        let message = "this belongs to a file with times";
+        let message = "this option needs a file with a `time` column";
         return Err(OptionError::new("round_lasts", message, "only with `csv`"));
     }
     let peers = at_least("tracks", options.tracks.len() as u64, 2, "track")?;
@@ -77,7 +76,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
         options.tracks.iter().filter_map(|track| track.last()).map(|place| place[0]).fold(0.0, f64::max);
     let looks = last as u64 / options.every + 2;
     if looks.saturating_mul(peers * peers / 2) > PAIRS_MAX {
-        let message = format!("{peers} peers are looked at {looks} times");
+        let message = format!("the graph of {peers} peers would be rebuilt {looks} times");
         return Err(OptionError::new("every", message, "a greater `every`, or fewer peers"));
     }
     let mut phases: Vec<Phase> = Vec::new();
@@ -95,7 +94,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
         let [first, alone] = [0, alone].map(|peer| call(&options.names, peer));
         return Err(OptionError {
             key: "radius".to_owned(),
-            message: format!("in no round does news get from `{first}` to `{alone}`"),
+            message: format!("no sequence of links ever connects `{first}` to `{alone}`"),
             allowed: String::new(),
             hint: "raise the radius".to_owned(),
         });
@@ -106,12 +105,12 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
 /// The first place that is wrong, and why.
 fn check(track: &[[f64; 3]]) -> Result<(), (usize, String)> {
     if track.is_empty() {
-        return Err((0, "no place".to_owned()));
+        return Err((0, "the track has no positions".to_owned()));
     }
     let mut before = -1.0;
     for (at, place) in track.iter().enumerate() {
         if !place.iter().all(|v| v.is_finite()) || place[0] < 0.0 || place[0] > 1e12 {
-            return Err((at, format!("expected a place, found {place:?}")));
+            return Err((at, format!("expected a position, found {place:?}")));
         }
         if place[0] <= before {
             return Err((at, format!("round {} does not follow round {before}", place[0])));
@@ -161,14 +160,17 @@ mod tests {
     fn mistakes_are_named() {
         let tracks = json!([[[0, 0, 0]], [[0, 1, 0], [4, 5, 0]]]);
         for (options, expected) in [
-            (json!({"radius": 0.5, "tracks": tracks}), "in no round does news get from `peer1` to `peer2`"),
+            (
+                json!({"radius": 0.5, "tracks": tracks}),
+                "no sequence of links ever connects `peer1` to `peer2`",
+            ),
             (json!({"radius": 0, "tracks": tracks}), "radius"),
             (json!({"every": 0, "tracks": tracks}), "every"),
             (
                 json!({"tracks": [[[0, 0, 0]], [[3, 0, 0], [2, 0, 0]]]}),
                 "tracks.1.1: round 2 does not follow round 3",
             ),
-            (json!({"tracks": [[[0, 0, 0]], []]}), "tracks.1.0: no place"),
+            (json!({"tracks": [[[0, 0, 0]], []]}), "tracks.1.0: the track has no positions"),
             (json!({"csv": "a.csv"}), "have not been read"),
             (json!({"tracks": tracks, "round_lasts": 2}), "only with `csv`"),
         ] {

@@ -23,7 +23,7 @@ pub(super) fn places(
         return Err(OptionError::new("peers", message, "as many as positions, or leave it out"));
     }
     if let Some(i) = written.iter().position(|place| !place.iter().all(|v| v.is_finite())) {
-        let message = format!("expected a place, found {:?}", written[i]);
+        let message = format!("expected a position, found {:?}", written[i]);
         return Err(OptionError::new(&format!("positions.{i}"), message, "two numbers, [x, y]"));
     }
     Ok(written.to_vec())
@@ -47,7 +47,7 @@ pub(super) fn named(mut topology: Topology, names: &[String]) -> Result<Topology
         return Err(OptionError::new(
             &format!("names.{later}"),
             message,
-            "each name once, whatever its case",
+            "names that are unique ignoring case",
         ));
     }
     Ok(topology)

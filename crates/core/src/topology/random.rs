@@ -28,7 +28,7 @@ struct Options {
     probability: f64,
     /// Seed of the graph.
     seed: u64,
-    /// Graphs that are drawn, until one is connected, before this is an error.
+    /// Maximum number of random graphs tried to get a connected one.
     attempts: u64,
 }
 

@@ -23,11 +23,11 @@ pub(super) fn row() -> Row<BuildTopology> {
 struct Options {
     /// Number of peers.
     peers: u64,
-    /// Neighbours of each peer; peers times degree is even.
+    /// Number of neighbours per peer. `peers` times `degree` must be even.
     degree: u64,
     /// Seed of the graph.
     seed: u64,
-    /// Graphs that are drawn, until one is connected, before this is an error.
+    /// Maximum number of random graphs tried to get a connected one.
     attempts: u64,
 }
 

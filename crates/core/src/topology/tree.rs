@@ -7,7 +7,7 @@ use serde::Deserialize;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "tree",
-        summary: "servers below servers; `fanout` ends with the workers of each last server, or write `servers: [{workers: 2}, ...]`, each with `workers` and `servers` of its own",
+        summary: "a hierarchy of servers; give the `fanout` of each level, or nest `servers: [{workers: 2}, ...]`",
         example: "{name: tree, fanout: [2, 2], global_servers: 1}",
         positional: &[],
         options: options::<Options>,
@@ -27,7 +27,7 @@ struct Options {
     workers: u64,
     /// Servers below the root, instead of `fanout`.
     servers: Vec<ServerOptions>,
-    /// Servers that hold the root's model together, each a part of it (MXNet's key slicing, GeoMX's MultiGPS).
+    /// Number of servers across which the root's model is sharded (MXNet's key slicing, GeoMX's MultiGPS).
     global_servers: u64,
 }
 
@@ -40,9 +40,9 @@ impl Default for Options {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct ServerOptions {
-    /// Its workers.
+    /// Number of workers of this server.
     workers: u64,
-    /// Servers below it.
+    /// Servers below this server.
     servers: Vec<ServerOptions>,
 }
 
@@ -52,7 +52,11 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
     let root = |grower: &mut Grower| grower.root("global_servers", options.global_servers);
     match options.fanout {
         Some(_) if options.workers > 0 || !options.servers.is_empty() => {
-            return Err(OptionError::new("fanout", "`fanout` beside `workers` or `servers`", "one of them"));
+            return Err(OptionError::new(
+                "fanout",
+                "`fanout` cannot be combined with `workers` or `servers`",
+                "one of them",
+            ));
         }
         Some(fanout) => {
             check_fanout(&fanout)?;
@@ -112,7 +116,7 @@ fn written(
         return Err(OptionError::new(key, "a server without workers or servers", allowed));
     }
     if depth > DEPTH_MAX {
-        return Err(OptionError::new(key, "a deeper tree", format!("at most {DEPTH_MAX} levels")));
+        return Err(OptionError::new(key, "the tree is too deep", format!("at most {DEPTH_MAX} levels")));
     }
     grower.workers(options.workers, server)?;
     for (i, below) in options.servers.iter().enumerate() {

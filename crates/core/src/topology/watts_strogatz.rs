@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 pub(super) fn row() -> Row<BuildTopology> {
     Row {
         name: "watts_strogatz",
-        summary: "a ring in which each peer has `neighbours` near ones, and each link is moved to a random peer with `probability`: a small world; redrawn until connected",
+        summary: "small-world graph: a ring lattice of degree `neighbours` whose links are rewired with `probability`; redrawn until connected",
         example: "{name: watts_strogatz, peers: 20, neighbours: 4, probability: 0.1, seed: 0, attempts: 100}",
         positional: &["peers", "neighbours", "probability"],
         options: options::<Options>,
@@ -22,13 +22,13 @@ pub(super) fn row() -> Row<BuildTopology> {
 struct Options {
     /// Number of peers.
     peers: u64,
-    /// Neighbours of each peer before links are moved: half of them on each side; an even number.
+    /// Neighbours of each peer before links are rewired: half of them on each side; an even number.
     neighbours: u64,
-    /// Probability that a link is moved, from 0 to 1.
+    /// Probability that a link is rewired, from 0 to 1.
     probability: f64,
     /// Seed of the graph.
     seed: u64,
-    /// Graphs that are drawn, until one is connected, before this is an error.
+    /// Maximum number of random graphs tried to get a connected one.
     attempts: u64,
 }
 

@@ -25,7 +25,7 @@ pub struct Bursts {
     pub bad: Span,
     /// The probability that a message gets lost in a good state.
     pub loss_good: f64,
-    /// The same in a bad state.
+    /// The probability that a message gets lost in a bad state, from 0 to 1.
     pub loss_bad: f64,
 }
 
@@ -72,21 +72,21 @@ impl Pluggable for Loss {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Independent {
-    /// The probability, from 0 to 1.
+    /// Probability that a message is lost, from 0 to 1.
     p: f64,
 }
 
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct GilbertElliott {
-    /// How long a good state lasts in the mean, a duration.
+    /// Mean time in the good state, a duration.
     good: Duration,
-    /// How long a bad state lasts in the mean, a duration.
+    /// Mean time in the bad state, a duration.
     bad: Duration,
     /// The probability that a message gets lost in a good state, from 0 to 1.
     #[serde(default)]
     loss_good: f64,
-    /// The same in a bad state.
+    /// The probability that a message gets lost in a bad state, from 0 to 1.
     #[serde(default = "certain")]
     loss_bad: f64,
 }
@@ -119,7 +119,7 @@ pub fn table() -> Table<BuildLoss> {
     Table::new::<Loss>(vec![
         Row {
             name: "independent",
-            summary: "each message by itself",
+            summary: "each message is lost independently",
             example: "{name: independent, p: 0.1}",
             positional: &["p"],
             options: options::<Independent>,
@@ -127,7 +127,7 @@ pub fn table() -> Table<BuildLoss> {
         },
         Row {
             name: "gilbert_elliott",
-            summary: "in bursts: each link has good and bad times of exponential length",
+            summary: "bursty loss: each link alternates between good and bad states of exponential duration",
             example: "{name: gilbert_elliott, good: 10s, bad: 1s, loss_good: 0.0, loss_bad: 1.0}",
             positional: &["good", "bad", "loss_good", "loss_bad"],
             options: options::<GilbertElliott>,

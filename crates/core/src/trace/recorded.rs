@@ -22,12 +22,12 @@ impl<V: Copy> Recorded<V> {
     /// No records, times that do not grow, one record that shall repeat.
     pub fn new(records: Vec<(Span, V)>, repeat: bool) -> Result<Self, OptionError> {
         if records.is_empty() {
-            let message = "a trace without records";
+            let message = "the trace has no records";
             return Err(OptionError::new("", message, "`csv`, or `records` here"));
         }
         if let Some(i) = records.windows(2).position(|pair| pair[1].0 <= pair[0].0) {
             let message = format!("record {} is not later than the one before it", i + 1);
-            return Err(OptionError::new("records", message, "times that grow"));
+            return Err(OptionError::new("records", message, "increasing times"));
         }
         if repeat && records.len() < 2 {
             return Err(OptionError::new("repeat", "one record cannot be repeated", "2 or more records"));

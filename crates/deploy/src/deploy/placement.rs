@@ -94,7 +94,10 @@ fn metrics_ports(plan: &Plan, pool: &[Host], seats: &[Seat]) -> Result<(), Place
             return Err(error(message, "a lower one"));
         };
         if taken.contains(&(host.destination(), port)) {
-            let message = format!("from `{first}` on, port {port} of `{}` is that of a node", host.name);
+            let message = format!(
+                "with ports starting at `{first}`, port {port} of `{}` collides with a node's port",
+                host.name
+            );
             return Err(error(message, "a port below `deploy.port`, or far above it"));
         }
         *before += 1;

@@ -52,7 +52,7 @@ pub(super) fn lost_commits(run: &Path, plan: &Plan) -> Vec<String> {
     for node in plan.nodes.iter().filter(is_root) {
         lost.extend(rebirths(run, &node.name).into_iter().map(|Rebirth { from, reached, .. }| {
             format!(
-                "{} was started again from version {from}: {} commits since its last checkpoint are lost",
+                "{} restarted from version {from}: {} commits since its last checkpoint are lost",
                 node.name,
                 reached.saturating_sub(from)
             )

@@ -227,7 +227,7 @@ impl Certificate {
     pub fn text(&self) -> String {
         let how = match &self.held_out_from {
             Some(fitted_to) => format!("held out: fitted to {fitted_to}"),
-            None => "not held out: fitted to these very rounds, since there are few".to_owned(),
+            None => "not held out: fitted to the same rounds, because there are too few".to_owned(),
         };
         let mut text =
             format!("certificate of a profile: {}, {} rounds\n{how}\n", self.scenario, self.rounds);

@@ -118,8 +118,8 @@ fn one_life(plan: &Plan, logs: &Logs) -> Result<(), ReplayError> {
     };
     match logs.0.iter().position(reborn) {
         Some(node) => Err(ReplayError::Cannot(format!(
-            "{} was started more than once in this run, which can only be executed exactly: leave --order, --clock \
-             and --from out",
+            "{} restarted during this run, so only an exact replay is possible: remove --order, --clock and \
+             --from",
             plan.nodes[node].name
         ))),
         None => Ok(()),
@@ -137,7 +137,7 @@ fn differences(plan: &Plan, changed: &Plan) -> Result<Vec<NodeId>, ReplayError> 
     let same =
         plan.nodes.len() == changed.nodes.len() && plan.nodes.iter().zip(&changed.nodes).all(same_place);
     for (what, same) in [
-        ("nodes and their places", same),
+        ("nodes and their placement", same),
         ("devices", devices(plan) == devices(changed)),
         ("seeds", text(&plan.seeds) == text(&changed.seeds)),
         ("data, model and local training", text(&plan.learning) == text(&changed.learning)),
@@ -164,7 +164,8 @@ fn differences(plan: &Plan, changed: &Plan) -> Result<Vec<NodeId>, ReplayError> 
 /// scenario.
 fn complain(plan: &Plan, kept: &Kept) -> Result<(), ReplayError> {
     let name = |node: NodeId| &plan.nodes[node.index()].name;
-    let why = "the order of the run cannot be kept at other times; does a policy look at the clock?";
+    let why =
+        "the recorded order cannot be reproduced with different timing; a policy may depend on the clock";
     if let Some((node, Version(version))) = kept.differs {
         return Err(ReplayError::Cannot(format!(
             "version {version} of {} has another digest: {why}",
@@ -178,7 +179,7 @@ fn complain(plan: &Plan, kept: &Kept) -> Result<(), ReplayError> {
         .find(|(node, _)| plan.nodes[node.index()].parent.is_none() && plan.peers.is_none())
     {
         Some((node, next)) => {
-            Err(ReplayError::Cannot(format!("{} never came to {next}: {why}", name(*node))))
+            Err(ReplayError::Cannot(format!("{} never reached {next}: {why}", name(*node))))
         }
         None => Ok(()),
     }

@@ -346,7 +346,7 @@ impl Player<'_> {
                 let (from, _, life) = *stream;
                 let sent = self.sent.get(stream).map_or(0, |(count, _)| *count);
                 let why = format!(
-                    "a message of {} (life {life}) that is not among the {sent} it sent according to its log",
+                    "a message of {} (incarnation {life}) that is not among the {sent} it sent according to its log",
                     name(from)
                 );
                 self.result.cut.push(Cut { node: *node, left: track.entries.len() - track.at, why });

@@ -89,7 +89,7 @@ pub(super) async fn listen(
         tokio::spawn(async move {
             let answering = answer(caller, &process, &edges);
             let heard = tokio::time::timeout(process.handshake_timeout, answering).await;
-            refuse(pass, heard.unwrap_or_else(|_| Err("it did not say who it is".to_owned()))).await;
+            refuse(pass, heard.unwrap_or_else(|_| Err("it did not identify itself".to_owned()))).await;
         });
     }
 }
@@ -117,7 +117,7 @@ async fn answer(
     let name = process.names.get(hello.from.index()).ok_or("it is not a node of this run")?;
     let shown = quic.peer_identity().and_then(|shown| shown.downcast::<Vec<CertificateDer<'static>>>().ok());
     if !process.lines.as_ref().is_some_and(|lines| lines.tls.is(shown.as_deref().map(Vec::as_slice), name)) {
-        return Err(format!("it says that it is `{name}`, its certificate does not"));
+        return Err(format!("it claims to be `{name}`, which does not match its certificate"));
     }
     let edge = edges.get(&hello.from).ok_or("it is not a neighbour of this node")?;
     edge.tell(EdgeEvent::Line { connection: hello.connection, quic });
@@ -139,9 +139,9 @@ pub(super) async fn dial(
                 edge.tell(EdgeEvent::Line { connection, quic: quic.clone() });
                 quic.closed().await;
             }
-            Ok(Err(why)) => process.warn(node, "pieces", &format!("pieces of updates get lost: {why}")),
+            Ok(Err(why)) => process.warn(node, "pieces", &format!("update datagrams are being lost: {why}")),
             Err(_) => {
-                let why = "pieces of updates get lost: no answer over UDP; does a firewall keep it out?";
+                let why = "update datagrams are being lost: no answer over UDP; check the firewall";
                 process.warn(node, "pieces", why);
             }
         }
@@ -150,9 +150,9 @@ pub(super) async fn dial(
 }
 
 async fn call(process: &Process, node: NodeId, address: &str, connection: u64) -> Result<Connection, String> {
-    let lines = process.lines.as_ref().ok_or("this run has no pieces")?;
+    let lines = process.lines.as_ref().ok_or("this run does not use datagrams")?;
     let mut found = tokio::net::lookup_host(address).await.map_err(|error| error.to_string())?;
-    let address = found.next().ok_or("the address means nothing")?;
+    let address = found.next().ok_or("the address is invalid")?;
     let any = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let endpoint = Endpoint::client(SocketAddr::new(any, 0)).map_err(|error| error.to_string())?;
     let name = lines.tls.name_of(process.name(node));
@@ -218,7 +218,7 @@ impl Queue {
         let Outgoing { stamp: Stamp { life, ordinal }, message, .. } = outgoing;
         let frame = match wire::encode(message) {
             Ok(frame) => frame,
-            Err(error) => return tracing::error!("a piece of an update cannot be sent: {error}"),
+            Err(error) => return tracing::error!("an update datagram cannot be sent: {error}"),
         };
         let mut bytes = BytesMut::with_capacity(STAMP + frame.len());
         bytes.put_u32_le(*life);
@@ -314,10 +314,10 @@ impl Ear {
                 self.edge.tell(EdgeEvent::Bulk { connection: self.connection, incoming });
             }
             Ok(_) => {
-                self.process.warn(self.node, "pieces", "it sends something else among pieces of updates")
+                self.process.warn(self.node, "pieces", "it sent a datagram that is not part of an update")
             }
             Err(error) => {
-                let what = format!("a piece of an update was refused: {error}");
+                let what = format!("an update datagram was refused: {error}");
                 self.process.warn(self.node, "pieces", &what);
             }
         }

@@ -86,7 +86,7 @@ impl Door {
             }
             Ok(Ok(_)) => ("device", "its certificate is not that of a device".to_owned()),
             Ok(Err(error)) => ("tls", format!("no TLS connection: {error}")),
-            Err(_) => ("silent", format!("it did not prove itself within {HANDSHAKE:?}")),
+            Err(_) => ("silent", format!("it did not authenticate within {HANDSHAKE:?}")),
         };
         pass.refuse(kind, &why).await;
         None

@@ -156,7 +156,7 @@ impl Edge {
             }
             EdgeEvent::Met { connection, result } => match result {
                 Ok(meeting) => {
-                    let why = "an old process answers".to_owned();
+                    let why = "an earlier incarnation of the node answered".to_owned();
                     let told = Told::Met { connection, other: Some(meeting.standing) };
                     self.tell(told, Hand { meeting: Some(meeting), why, ..hand });
                 }
@@ -245,13 +245,21 @@ impl Edge {
         let Some(caller) = hand.caller.take() else { return };
         let why = match refusal {
             Refusal::Dials => {
-                self.process.warn(self.node, "called", "it called, but is to be called; refused");
-                "this node dials, it does not wait to be called"
+                self.process.warn(
+                    self.node,
+                    "called",
+                    "refused an incoming connection on a link that this node should open",
+                );
+                "this node opens the connection and does not accept it"
             }
             Refusal::Alone => "no control connection came before this one",
             Refusal::Outdated => {
-                self.process.warn(self.node, "old", "an old process of it called; refused");
-                "this node has been started again elsewhere"
+                self.process.warn(
+                    self.node,
+                    "old",
+                    "refused a connection from an earlier incarnation of the node",
+                );
+                "this node was restarted elsewhere"
             }
         };
         caller.refuse(why.to_owned(), self.process.handshake_timeout);

@@ -94,9 +94,9 @@ impl Gate {
         }
         drop(inside);
         let why = if all < self.total {
-            format!("{here} others from there are being answered")
+            format!("{here} other handshakes from that address are in progress")
         } else {
-            format!("{all} others are being answered")
+            format!("{all} other handshakes are in progress")
         };
         self.tell(from, "too many", &why);
         None

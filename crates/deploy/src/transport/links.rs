@@ -270,7 +270,10 @@ impl Links {
     /// it while the neighbour is not connected.
     pub fn notice(&self, to: NodeId, bytes: Vec<u8>) {
         if bytes.len() > NOTICE_BYTES_MAX {
-            tracing::error!("a notice of {} bytes was not sent: the most is {NOTICE_BYTES_MAX}", bytes.len());
+            tracing::error!(
+                "a notice of {} bytes was not sent: the maximum is {NOTICE_BYTES_MAX}",
+                bytes.len()
+            );
             return;
         }
         self.tell(to, EdgeEvent::Notice(bytes));

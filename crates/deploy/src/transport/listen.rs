@@ -51,7 +51,7 @@ pub(super) async fn listen(
         tokio::spawn(async move {
             let limit = process.handshake_timeout;
             let identified = tokio::time::timeout(limit, identify(tcp, &process)).await;
-            let late = || Err(("silent", format!("it did not say who it is within {limit:?}")));
+            let late = || Err(("silent", format!("it did not identify itself within {limit:?}")));
             let routed = identified.unwrap_or_else(|_| late()).and_then(|c| route(c, &process, &edges));
             if let Err((kind, why)) = routed {
                 pass.refuse(kind, &why).await;
@@ -70,7 +70,7 @@ async fn identify(tcp: TcpStream, process: &Process) -> Result<Caller, Refusal> 
     let name =
         process.names.get(hello.from.index()).ok_or(("node", "it is not a node of this run".to_owned()))?;
     if process.tls.as_ref().is_some_and(|tls| !tls.is(certificates.as_deref(), name)) {
-        return Err(("name", format!("it says that it is `{name}`, its certificate does not")));
+        return Err(("name", format!("it claims to be `{name}`, which does not match its certificate")));
     }
     Ok(Caller { hello, stream, early })
 }

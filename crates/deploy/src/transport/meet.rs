@@ -104,7 +104,7 @@ pub(super) async fn dial(
     };
     let (control, standing, early) = call(process, node, address, hello(Purpose::Control)).await?;
     if !early.is_empty() {
-        return Err("it spoke out of turn".to_owned());
+        return Err("it sent an unexpected handshake message".to_owned());
     }
     let (bulk, _, early) = call(process, node, address, hello(Purpose::Bulk)).await?;
     join(process, node, standing, (connection, control, false), (bulk, early), edge).await
@@ -144,7 +144,7 @@ pub(super) async fn welcome(
     let Hello { from: node, connection, standing, .. } = caller.hello;
     process.control.gone(node, limit).await;
     if !caller.early.is_empty() {
-        return Err("it spoke out of turn".to_owned());
+        return Err("it sent an unexpected handshake message".to_owned());
     }
     let answering = async {
         say(&mut caller.stream.io, &Answer::Welcome(ours)).await?;

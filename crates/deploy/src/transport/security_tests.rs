@@ -125,7 +125,7 @@ async fn strangers_are_refused_and_logged_and_the_run_goes_on() {
     // Another node of this run that claims to be worker 1.
     let other = Tls::new("guarded", &other_node).unwrap();
     assert_eq!(refused(&other, address, &hello("guarded")).await, None);
-    log.says("it says that it is `worker 1`, its certificate does not").await;
+    log.says("it claims to be `worker 1`, which does not match its certificate").await;
 
     // Itself, but not a neighbour; another run; another version; another node; nobody.
     let stranger = Hello { from: NodeId(2), ..hello("guarded") };
@@ -142,7 +142,7 @@ async fn strangers_are_refused_and_logged_and_the_run_goes_on() {
     log.says("not a node of this run").await;
 
     // A hello that claims to be long, and one that is cut short.
-    let late = "it did not say who it is within 1s";
+    let late = "it did not identify itself within 1s";
     for (bytes, says) in [(&[255, 255, 255, 127, 0][..], "no hello"), (&[100, 0, 0, 0, 1, 2], late)] {
         let mut stream = dial(&other, address).await.unwrap();
         stream.io.write_all(bytes).await.unwrap();

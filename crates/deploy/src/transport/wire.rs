@@ -95,7 +95,7 @@ pub enum WireError {
     #[error("checksum does not match: the frame was damaged")]
     Checksum,
     /// A claim beyond the limits.
-    #[error("{what} is {value}, allowed are {max}")]
+    #[error("{what} is {value}, the maximum is {max}")]
     TooLarge {
         /// What is too large.
         what: &'static str,
@@ -115,7 +115,7 @@ pub enum WireError {
         max: usize,
     },
     /// A field whose value has no meaning.
-    #[error("frame field `{0}` has a value without meaning")]
+    #[error("frame field `{0}` has an invalid value")]
     Field(&'static str),
     /// A timing-only message has no values to send.
     #[error("body `{0}` has no values: a timing-only message cannot be encoded")]

@@ -100,9 +100,15 @@ fn the_format_is_fixed() {
 fn a_claim_beyond_the_limits_is_refused_by_name() {
     let frame = encode(&update()).unwrap();
     let refuse = |limits: Limits| decode(&frame, &limits).unwrap_err().to_string();
-    assert_eq!(refuse(Limits { elements: 1, ..LIMITS }), "number of elements of a body is 2, allowed are 1");
-    assert_eq!(refuse(Limits { bodies: 0, ..LIMITS }), "number of bodies is 1, allowed are 0");
-    assert_eq!(refuse(Limits { frame_bytes: 100, ..LIMITS }), "frame size in bytes is 136, allowed are 100");
+    assert_eq!(
+        refuse(Limits { elements: 1, ..LIMITS }),
+        "number of elements of a body is 2, the maximum is 1"
+    );
+    assert_eq!(refuse(Limits { bodies: 0, ..LIMITS }), "number of bodies is 1, the maximum is 0");
+    assert_eq!(
+        refuse(Limits { frame_bytes: 100, ..LIMITS }),
+        "frame size in bytes is 136, the maximum is 100"
+    );
     assert!(decode(&frame, &Limits::for_model(2)).is_ok());
 }
 

@@ -7,7 +7,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Crop {
-    /// Pixels of 0 on each side, from which a part of the old size is cut.
+    /// Zero padding on each side before cropping, in pixels.
     padding: usize,
 }
 
@@ -45,7 +45,7 @@ impl Augment for Crop {
 pub fn row() -> Row<BuildAugment> {
     Row {
         name: "crop",
-        summary: "pads images with so many zeros and cuts them to their size again at a random place",
+        summary: "random crop: pads images with zeros and crops them back to their original size",
         example: "{name: crop, padding: 4}",
         positional: &["padding"],
         options: options::<Crop>,

@@ -39,7 +39,7 @@ impl Augment for Cutout {
 pub fn row() -> Row<BuildAugment> {
     Row {
         name: "cutout",
-        summary: "sets a square of this side around a random pixel to 0",
+        summary: "sets a random square of each image to 0",
         example: "{name: cutout, size: 16}",
         positional: &["size"],
         options: options::<Cutout>,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 struct Noise {
     /// Standard deviation, in units of the values after normalising.
     sigma: f64,
-    /// Whether node i of N has `sigma` i / N instead of all the same.
+    /// Whether node i of N uses `sigma` times i / N instead of `sigma`.
     skew: bool,
 }
 

@@ -10,11 +10,11 @@ use serde::Deserialize;
 struct Options {
     /// Number of classes.
     classes: usize,
-    /// Values of a sample.
+    /// Number of features per sample.
     features: usize,
-    /// Training samples.
+    /// Number of training samples.
     samples: usize,
-    /// Samples to test on.
+    /// Number of test samples.
     test_samples: usize,
     /// Standard deviation of a sample around the centre of its class; centres are standard normal.
     spread: f64,
@@ -30,7 +30,7 @@ impl Default for Options {
 pub fn row() -> Row<BuildData> {
     Row {
         name: "blobs",
-        summary: "synthetic classes, each a normal distribution around its own centre; from the data seed",
+        summary: "synthetic classification with one Gaussian cluster per class, generated from the data seed",
         example: "{name: blobs, classes: 10, features: 16, samples: 10000, test_samples: 1000, spread: 0.5}",
         positional: &[],
         options: options::<Options>,

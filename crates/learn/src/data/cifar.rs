@@ -16,7 +16,7 @@ const PIXELS: usize = 3 * SIDE * SIDE;
 pub fn cifar10() -> Row<BuildData> {
     Row {
         name: "cifar10",
-        summary: "CIFAR-10, colour images of 32x32, 50,000 and 10,000; binary version from the data directory",
+        summary: "CIFAR-10, colour images of 32x32, 50,000 for training and 10,000 for testing; binary version from the data directory",
         example: "{name: cifar10, normalise: unit}",
         positional: &[],
         options: options::<ImageOptions>,
@@ -33,7 +33,7 @@ pub fn cifar10() -> Row<BuildData> {
 pub fn cifar100() -> Row<BuildData> {
     Row {
         name: "cifar100",
-        summary: "CIFAR-100, colour images of 32x32, 50,000 and 10,000; binary version from the data directory",
+        summary: "CIFAR-100, colour images of 32x32, 50,000 for training and 10,000 for testing; binary version from the data directory",
         example: "{name: cifar100, labels: fine, normalise: unit}",
         positional: &["labels"],
         options: options::<Options>,
@@ -54,9 +54,9 @@ fn load_100(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<Da
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// 100 classes, or the 20 groups that they are in.
+    /// Which labels to use: the 100 classes or their 20 superclasses.
     labels: Level,
-    /// How pixels become numbers: `unit` (from 0 to 1), a mean and a deviation as in `[0.13, 0.31]`, `per_pixel`.
+    /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     normalise: Normalise,
 }
 

@@ -66,11 +66,11 @@ struct Given {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Words that come less often in the training part are unknown.
+    /// Words that occur less often in the training set map to the unknown token.
     min_frequency: usize,
-    /// Models have an output for the padding as well, the first one, which no word has.
+    /// Whether the model has an extra first output for the padding tag.
     pad_tag: bool,
-    /// What the mean of an evaluation is taken over: `batches` is the metric of torchtext's examples.
+    /// What evaluation metrics are averaged over: `batches` is the metric of torchtext's examples.
     average: Over,
 }
 
@@ -169,7 +169,7 @@ fn read(path: &Path) -> Result<Vec<Sentence>, OptionError> {
             continue;
         }
         if id.parse() != Ok(sentence.len() + 1) {
-            let message = format!("numbers a word `{id}` in line {}", number + 1);
+            let message = format!("has the invalid word ID `{id}` in line {}", number + 1);
             return Err(wrong(path, &message, (sentence.len() + 1).to_string()));
         }
         let Some(tag) = UPOS.iter().position(|upos| *upos == tag) else {

@@ -88,7 +88,7 @@ fn says_what_is_wrong_with_a_file() {
         (String::new(), "holds no sentences"),
         ("# only a comment\n\n".to_owned(), "holds no sentences"),
         (train().replace("NOUN", "NN"), "has the tag `NN` in line 10; allowed: ADJ, ADP"),
-        (train().replace("\n2\tthe", "\n3\tthe"), "numbers a word `3` in line 4"),
+        (train().replace("\n2\tthe", "\n3\tthe"), "invalid word ID `3` in line 4"),
     ] {
         let error = load_with(&text, &test(), json!({})).unwrap_err().to_string();
         assert!(error.contains(expected) && error.contains("a.conllu"), "{expected}: {error}");

@@ -102,7 +102,7 @@ pub(super) fn given(key: &str, path: &Path, context: &DataContext) -> Result<Pat
         && path.is_absolute()
         && found != path
     {
-        tracing::warn!("`{}` is not there: `{}` is read in its place", path.display(), found.display());
+        tracing::warn!("`{}` does not exist; reading `{}` instead", path.display(), found.display());
     }
     if let Err(error) = &mut found {
         key.clone_into(&mut error.key);

@@ -16,7 +16,7 @@ const ORDER_SEED: u64 = 0;
 pub fn row() -> Row<BuildData> {
     Row {
         name: "folders",
-        summary: "pictures (PNG, JPEG) in train, test and perhaps valid, in a folder for each class",
+        summary: "your own images (PNG, JPEG) in train, test and optionally valid, with one folder per class",
         example: "{name: folders, directory: pictures, resize: null, grey: false, normalise: unit}",
         positional: &["directory"],
         options: both::<Given, Options>,
@@ -51,11 +51,11 @@ struct Given {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Width and height that all pictures are brought to; else all must have the same.
+    /// Width and height to resize all images to. Without it, all images must have the same size.
     resize: Option<[u32; 2]>,
-    /// One channel of brightness instead of three colours.
+    /// Whether to convert images to greyscale.
     grey: bool,
-    /// How pixels become numbers: `unit` (from 0 to 1), a mean and a deviation as in `[0.13, 0.31]`, `per_pixel`.
+    /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     normalise: Normalise,
 }
 
@@ -134,7 +134,7 @@ fn part(
             entries(&folder.join(name))?.into_iter().partition(is_picture);
         if let Some(other) = others.iter().find(|path| !is_hidden(path)) {
             part.notes.push(format!(
-                "`{}` holds {} files and folders that are not read, such as `{}`: pictures are PNG or JPEG, in the folders of classes",
+                "`{}` holds {} files and folders that are not read, such as `{}`: images must be PNG or JPEG files in class folders",
                 folder.join(name).display(),
                 others.len(),
                 other.file_name().unwrap_or_default().to_string_lossy()
@@ -143,7 +143,7 @@ fn part(
         pictures.extend(files.into_iter().map(|path| (path, class as u16)));
     }
     if pictures.is_empty() {
-        return Err(wrong(folder, "holds no pictures", "PNG or JPEG files in the folders of classes"));
+        return Err(wrong(folder, "holds no images", "PNG or JPEG files in class folders"));
     }
     part.order = shuffled(pictures.len(), ORDER_SEED, "folders");
     for at in part.order.clone() {
@@ -166,7 +166,7 @@ fn read(
     let mut picture: DynamicImage = opened
         .map_err(image::ImageError::IoError)
         .and_then(ImageReader::decode)
-        .map_err(|e| wrong(path, &format!("cannot be read: {e}"), "a picture in PNG or JPEG"))?;
+        .map_err(|e| wrong(path, &format!("cannot be read: {e}"), "a PNG or JPEG image"))?;
     if let Some([width, height]) = options.resize {
         picture = picture.resize_exact(width, height, FilterType::Triangle);
     }
@@ -174,7 +174,7 @@ fn read(
         ([picture.width(), picture.height()], *size.get_or_insert([picture.width(), picture.height()]));
     if own != [width, height] {
         let message = format!("`{}` has {}x{} pixels", path.display(), own[0], own[1]);
-        let allowed = format!("{width}x{height} as others, or the option resize");
+        let allowed = format!("{width}x{height} like the other images, or set `resize`");
         return Err(file_error(message, allowed));
     }
     if options.grey {
@@ -285,12 +285,12 @@ mod tests {
             picture(&set.join("train/cat/9.png"), [9, 9], [0, 0, 0]);
         };
         let error = any(odd, json!({})).unwrap_err().to_string();
-        assert!(error.contains("pixels; allowed:") && error.contains("or the option resize"), "{error}");
+        assert!(error.contains("pixels; allowed:") && error.contains("or set `resize`"), "{error}");
         let empty = |set: &Path| {
             right(set);
             std::fs::remove_file(set.join("test/dog/1.png")).unwrap();
         };
-        assert!(any(empty, json!({})).unwrap_err().message.contains("holds no pictures"));
+        assert!(any(empty, json!({})).unwrap_err().message.contains("holds no images"));
         let bare = |set: &Path| std::fs::create_dir_all(set.join("train")).unwrap();
         assert!(any(bare, json!({})).unwrap_err().message.contains("holds 0 folders"));
         assert_eq!(any(right, json!({"resize": [0, 3]})).unwrap_err().key, "resize");

@@ -12,7 +12,7 @@ use std::path::Path;
 pub fn mnist() -> Row<BuildData> {
     Row {
         name: "mnist",
-        summary: "MNIST digits, 28x28, 60,000 and 10,000; IDX files from the data directory",
+        summary: "MNIST digits, 28x28, 60,000 training and 10,000 test images; IDX files from the data directory",
         example: "{name: mnist, normalise: unit, pool: false}",
         positional: &[],
         options: options::<Options>,
@@ -24,7 +24,7 @@ pub fn mnist() -> Row<BuildData> {
 pub fn fashion_mnist() -> Row<BuildData> {
     Row {
         name: "fashion_mnist",
-        summary: "Fashion-MNIST clothes, 28x28, 60,000 and 10,000; IDX files from the data directory",
+        summary: "Fashion-MNIST clothes, 28x28, 60,000 training and 10,000 test images; IDX files from the data directory",
         example: "{name: fashion_mnist, normalise: unit, pool: false}",
         positional: &[],
         options: options::<Options>,
@@ -56,7 +56,7 @@ struct Which {
     split: Split,
 }
 
-/// The six ways in which EMNIST is offered.
+/// The six splits of EMNIST.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Split {
@@ -113,9 +113,9 @@ impl Files {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Test images are trained on as well: 70,000 of MNIST, which federated sets are often dealt from.
+    /// Whether to add the test images to the training set. Federated benchmarks often partition all 70,000 MNIST images.
     pool: bool,
-    /// How pixels become numbers: `unit` (from 0 to 1), a mean and a deviation as in `[0.13, 0.31]`, `per_pixel`.
+    /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     normalise: Normalise,
 }
 
@@ -136,7 +136,7 @@ fn load(files: &Files, name: &str, options: &Options, context: &DataContext) -> 
             "training images of {height}x{width} pixels, test images of {}x{}",
             test.height, test.width
         );
-        return Err(file_error(message, "files of the same set"));
+        return Err(file_error(message, "files of the same dataset"));
     }
     if options.pool {
         train.pixels.extend(&test.pixels);
@@ -158,7 +158,7 @@ fn part(files: &Files, prefix: &str, name: &str, context: &DataContext) -> Resul
     if dims[0] != count[0] {
         let (images, labels) = (images.display(), labels.display());
         let message = format!("`{images}` holds {} images, `{labels}` {} labels", dims[0], count[0]);
-        return Err(file_error(message, "files of the same set"));
+        return Err(file_error(message, "files of the same dataset"));
     }
     let last = files.classes - 1 + usize::from(files.first);
     let allowed = usize::from(files.first)..=last;
@@ -229,7 +229,9 @@ fn parse(mut from: impl Read, rank: usize) -> Result<(Vec<usize>, Vec<u8>), Wron
     let mut one = [0u8; 1];
     match from.read(&mut one) {
         Ok(0) => {}
-        Ok(_) => return Err((format!("goes on after its {values} values"), "no more bytes".to_owned())),
+        Ok(_) => {
+            return Err((format!("has extra bytes after its {values} values"), "no more bytes".to_owned()));
+        }
         Err(e) => return Err((format!("cannot be read: {e}"), String::new())),
     }
     data.shrink_to_fit();

@@ -125,7 +125,7 @@ fn says_what_is_wrong_with_a_file() {
         (1, "", labels[..9].to_vec(), "is truncated: 1 of 3 values"),
         (1, "", labels[..6].to_vec(), "ends within its header"),
         (1, "", vec![], "ends within its header"),
-        (1, "", [labels.clone(), vec![1]].concat(), "goes on after its 3 values"),
+        (1, "", [labels.clone(), vec![1]].concat(), "has extra bytes after its 3 values"),
         (1, "", idx(&[3], &[1, 10, 0]), "label 10 of sample 1"),
         (1, "", idx(&[4], &[1, 2, 0, 3]), "holds 3 images"),
         (0, "", labels.clone(), "starts with 0x00000801"),

@@ -33,7 +33,7 @@ pub fn femnist() -> Row<BuildData> {
 pub fn shakespeare() -> Row<BuildData> {
     Row {
         name: "shakespeare",
-        summary: "Shakespeare of LEAF: 80 letters and the next one, by role in a play; JSON files",
+        summary: "LEAF's Shakespeare: next-character prediction from 80 characters, grouped by role; JSON files",
         example: "{name: shakespeare}",
         positional: &[],
         options: options::<NoOptions>,
@@ -48,7 +48,7 @@ pub fn shakespeare() -> Row<BuildData> {
 pub fn row() -> Row<BuildData> {
     Row {
         name: "leaf",
-        summary: "a set in LEAF's format, values or text by user; a directory with JSON files in train and test",
+        summary: "a dataset in LEAF's format, values or text by user; a directory with JSON files in train and test",
         example: "{name: leaf, directory: my_set, kind: values, classes: null, image: null}",
         positional: &["directory"],
         options: options::<Options>,
@@ -67,15 +67,15 @@ pub fn row() -> Row<BuildData> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// Where the folders train and test are.
+    /// The directory that contains `train` and `test`.
     directory: PathBuf,
-    /// What samples are: `values` (numbers and a class) or `text` (letters and the next one).
+    /// Sample type: `values` (features and a label) or `text` (next-character prediction).
     #[serde(default)]
     kind: Kind,
     /// Number of classes; one more than the largest label when left out.
     #[serde(default)]
     classes: Option<usize>,
-    /// Channels, height and width of values that are images.
+    /// Channels, height and width, if the samples are images.
     #[serde(default)]
     image: Option<[usize; 3]>,
 }
@@ -86,7 +86,7 @@ enum Kind {
     /// x are lists of numbers, y whole numbers.
     #[default]
     Values,
-    /// x are texts of one length, y the letter that comes next.
+    /// Each x is a string of the same length, and y is the next character.
     Text,
 }
 
@@ -138,7 +138,7 @@ fn read<X: DeserializeOwned, Y: DeserializeOwned>(
     let files = entries(folder)?.into_iter().filter(|path| path.extension().is_some_and(|e| e == "json"));
     for path in files {
         let mut file: File<X, Y> = serde_json::from_str(&read_text(&path)?).map_err(|e| {
-            wrong(&path, &format!("is not what was expected: {e}"), "a file in LEAF's format")
+            wrong(&path, &format!("has an unexpected format: {e}"), "a file in LEAF's format")
         })?;
         if file.users.len() != file.num_samples.len() {
             let message = format!("names {} users, but {} counts", file.users.len(), file.num_samples.len());
@@ -225,7 +225,7 @@ fn text(folders: &[PathBuf; 2]) -> Result<DataSet, OptionError> {
             }
             let mut next = y.chars();
             let (Some(c), None) = (next.next(), next.next()) else {
-                return Err(format!("`{y}` comes next, which is not one letter"));
+                return Err(format!("the target `{y}` is not a single character"));
             };
             labels.push(find(c)? as u16);
             Ok(())

@@ -93,7 +93,7 @@ fn letters_become_tokens_and_the_next_one_the_class() {
     for (x, y, expected) in [
         ("ab~", "a", "'~' is not one of LEAF's 80 letters"),
         ("abcd", "a", "4 letters instead of 3"),
-        ("abc", "", "`` comes next"),
+        ("abc", "", "`` is not a single character"),
     ] {
         let files = [files[0].clone(), ("shakespeare/test/a.json", say(x, y))];
         let error = build(&shakespeare(), &files, json!({})).unwrap_err().to_string();
@@ -116,7 +116,7 @@ fn says_what_is_wrong_with_a_file() {
         (with(&|f| f["user_data"]["eve"]["x"][1] = json!([1])), "sample 1: 1 values instead of 2"),
         (with(&|f| f["user_data"]["eve"]["y"][0] = json!(-1)), "sample 0: label -1"),
         (with(&|f| f["user_data"]["eve"]["y"][0] = json!(0.5)), "sample 0: label 0.5"),
-        (with(&|f| f["user_data"]["eve"]["x"][0] = json!("text")), "is not what was expected"),
+        (with(&|f| f["user_data"]["eve"]["x"][0] = json!("text")), "has an unexpected format"),
         (file(&[]), "holds no samples"),
     ] {
         let error = numbers(&file, &right, json!({})).unwrap_err().to_string();

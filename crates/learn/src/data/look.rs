@@ -86,8 +86,8 @@ impl DataSet {
             let most = values.iter().fold(0f32, |most, value| most.max(value.abs()));
             if (channels > 1 || height > 1) && most > PIXEL_MAX {
                 doubts.push(format!(
-                    "the pixels of images are numbers up to {most}; networks learn from a range as 0 to 1: divide them, \
-                     or give bytes"
+                    "pixel values go up to {most}, which can hinder training; scale them to the range 0 to \
+                     1, or store them as bytes"
                 ));
             }
             if values.first().is_some_and(|first| values.iter().all(|value| value == first)) {
@@ -97,7 +97,7 @@ impl DataSet {
         let (repeated, all) = (self.repeated(dealt), self.test.len());
         if repeated * 100 > all * REPEATED_PERCENT {
             doubts.push(format!(
-                "{repeated} of {all} test samples are training samples too, so accuracy tells nothing about new ones there"
+                "{repeated} of {all} test samples are also in the training set, so test accuracy may be too optimistic"
             ));
         }
         doubts
@@ -169,7 +169,7 @@ fn class_doubts(counts: &[usize]) -> Option<String> {
     match without[..] {
         [] => None,
         [0] => Some(
-            "no training sample is of class 0: labels that begin with 1 make a class more than there are"
+            "no training sample is of class 0: labels that begin with 1 add an empty class; number them from 0"
                 .to_owned(),
         ),
         [first, ..] => Some(format!(
@@ -232,13 +232,13 @@ mod tests {
                 .contains("every value of every training sample is 1")
         );
         let twice = doubt(set(&[1.0, 2.0, 3.0], &[0, 1, 2], &[3.0, 9.0], features));
-        assert!(twice.contains("1 of 2 test samples are training samples too"), "{twice}");
+        assert!(twice.contains("1 of 2 test samples are also in the training set"), "{twice}");
         let copies = doubt(set(&[3.0, 2.0, 3.0], &[0, 1, 2], &[9.0, 3.0, 8.0, 3.0], features));
         assert!(copies.contains("2 of 4 test samples"), "{copies}");
         let held_out = set(&[1.0, 2.0, 3.0], &[0, 1, 2], &[2.0], features);
         assert_eq!(doubt(held_out), "");
         let image = DataShape::images(1, 2, 1, 2);
         let raw = doubt(set(&[0.0, 255.0, 17.0, 3.0], &[0, 1], &[9.0, 8.0], image));
-        assert!(raw.contains("numbers up to 255"), "{raw}");
+        assert!(raw.contains("values go up to 255"), "{raw}");
     }
 }

@@ -45,7 +45,7 @@ pub type BuildData = fn(&Choice, &dyn Tables, &DataContext) -> Result<DataSet, O
 
 impl Pluggable for DataSet {
     type Build = BuildData;
-    const KIND: &'static str = "data set";
+    const KIND: &'static str = "dataset";
     const LIST: &'static str = "data";
     const COMMON: Option<Options> = Some(options::<DataOptions>);
 }
@@ -54,16 +54,16 @@ impl Pluggable for DataSet {
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub(crate) struct DataOptions {
-    /// Keep only the first so many training samples.
+    /// Maximum number of training samples, taken from the start.
     pub limit_train: Option<usize>,
-    /// Keep only the first so many test samples.
+    /// Maximum number of test samples, taken from the start.
     pub limit_test: Option<usize>,
-    /// How many times as many samples the first class has as the last, in the training set and in the test set; those between have
-    /// fewer each, by the same factor. Only the first samples of each class are kept.
+    /// Class imbalance: the size ratio of the first class to the last, in both the training and the test set. Sizes decay
+    /// exponentially in between. The first samples of each class are kept.
     pub long_tail: Option<f64>,
-    /// This share of the training samples, from the data seed, becomes the validation set.
+    /// Fraction of the training samples held out for validation, chosen with the data seed.
     pub validation: Option<f64>,
-    /// Changes of training images.
+    /// Data augmentation of the training images.
     pub augment: Vec<Pick<dyn Augment>>,
 }
 
@@ -192,11 +192,11 @@ pub enum Average {
     Batches,
 }
 
-/// Options of a set of images that has no others.
+/// Options of an image dataset.
 #[derive(Clone, Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ImageOptions {
-    /// How pixels become numbers: `unit` (from 0 to 1), a mean and a deviation as in `[0.13, 0.31]`, `per_pixel`.
+    /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     pub normalise: Normalise,
 }
 

@@ -42,7 +42,7 @@ impl<'a> Overview<'a> {
     /// When samples have none.
     pub fn classes(&self) -> Result<&'a [u16], OptionError> {
         self.classes.ok_or_else(|| {
-            let message = "these samples have no class of their own, which this partitioner goes by";
+            let message = "this partitioner needs one class label per sample, which this dataset lacks";
             OptionError::new("", message, "iid, or natural where samples have owners")
         })
     }
@@ -53,7 +53,7 @@ impl<'a> Overview<'a> {
     /// When that is unknown.
     pub fn owners(&self) -> Result<&'a Owners, OptionError> {
         self.owners.ok_or_else(|| {
-            let message = "these samples have no owners, which this partitioner goes by";
+            let message = "this partitioner groups samples by owner, but these samples have no owners";
             OptionError::new("", message, "iid, dirichlet or another one")
         })
     }

@@ -15,7 +15,7 @@ const UNKNOWN: u32 = 1;
 pub fn tinyshakespeare() -> Row<BuildData> {
     Row {
         name: "tinyshakespeare",
-        summary: "a million letters of Shakespeare by speaker: 80 letters and the next one; a text file",
+        summary: "next-character prediction on a million characters of Shakespeare, grouped by speaker; a text file",
         example: "{name: tinyshakespeare, window: 80, stride: 10, test_share: 0.1}",
         positional: &[],
         options: options::<Options>,
@@ -30,7 +30,7 @@ pub fn tinyshakespeare() -> Row<BuildData> {
 pub fn row() -> Row<BuildData> {
     Row {
         name: "text",
-        summary: "a text by speaker (`NAME:` and lines, parted by empty lines): some letters and the next one",
+        summary: "next-character prediction on your own text, grouped by speaker (`NAME:` blocks separated by empty lines)",
         example: "{name: text, file: play.txt, window: 80, stride: 10, test_share: 0.1}",
         positional: &["file"],
         options: both::<Given, Options>,
@@ -50,11 +50,11 @@ struct Given {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Letters of a sample.
+    /// Number of characters per sample.
     window: usize,
-    /// Letters from the start of a sample to that of the next; LEAF uses 1, which takes ten times the memory.
+    /// Offset between consecutive samples, in characters; LEAF uses 1, which takes ten times the memory.
     stride: usize,
-    /// The last share of what each speaker says is for the test.
+    /// Fraction at the end of each speaker's text that is used for testing.
     test_share: f64,
 }
 
@@ -103,7 +103,10 @@ fn load(options: &Options, path: &Path) -> Result<DataSet, OptionError> {
     for (part, what) in [(&train, "training"), (&test, "test")] {
         if part.classes.is_empty() {
             let message = format!("`{}` gives no {what} samples", path.display());
-            return Err(file_error(message, format!("a speaker with more than {window} letters for it")));
+            return Err(file_error(
+                message,
+                format!("a speaker with more than {window} characters in that split"),
+            ));
         }
     }
     let samples = |part: Part| {

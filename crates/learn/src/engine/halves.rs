@@ -35,7 +35,7 @@ pub(super) fn of(
     let network = network.map_err(|error| LearnError::at("model", error))?;
     let rule = &plan.rule;
     if rule.clip_norm.is_some() || rule.proximal != 0.0 || rule.privacy.is_some() {
-        let message = "`clip_norm`, `proximal` and `privacy` look at whole gradients, and nobody has one where the network is split";
+        let message = "`clip_norm`, `proximal_mu` and `privacy` need the whole gradient, which no node has in split learning";
         return Err(LearnError::at("split", OptionError::new("", message, "none of them")));
     }
     match how {
@@ -53,15 +53,15 @@ pub(super) fn check_changes(plan: &LearningPlan, augment: &Pipeline) -> Result<(
     if plan.split != Some(Split::Columns) || augment.is_empty() {
         return Ok(());
     }
-    let message = "`augment` moves pixels between workers that know different ones";
-    Err(LearnError::at("split", OptionError::new("", message, "`data` without `augment`")))
+    let message = "`augment` would move pixels between workers that hold different features";
+    Err(LearnError::at("split", OptionError::new("", message, "`dataset` without `augment`")))
 }
 
 impl Parted {
     fn halves(&self) -> Result<&Halves, String> {
         match self {
             Self::Halves(halves) => Ok(halves),
-            Self::Columns(_) => Err("this network is split by columns, not by layers".to_owned()),
+            Self::Columns(_) => Err("this network is split vertically, not by layers".to_owned()),
         }
     }
 

@@ -20,12 +20,12 @@ impl Engine {
         let (Input::Values { channels, height, width }, Output::Classes(_), false) =
             (shape.input, shape.output, shape.sequence)
         else {
-            return Err(format!("expected samples of plain values with a class each, found {}", shape.input));
+            return Err(format!("expected numeric samples with one class label each, found {}", shape.input));
         };
         if !(1..=SAMPLES_MAX).contains(&seen.samples) {
             return Err(format!(
-                "the update comes from {} samples, expected 1 to {SAMPLES_MAX}; a smaller `training.batch` or fewer local \
-                 steps leave less to be told apart",
+                "the update comes from {} samples, expected 1 to {SAMPLES_MAX}; use a smaller \
+                 `training.batch_size` or fewer local steps",
                 seen.samples
             ));
         }
@@ -33,7 +33,7 @@ impl Engine {
             return Err("a timing-only run has no gradients".to_owned());
         };
         if (model.len(), update.len()) != (self.params_len(), self.params_len()) {
-            return Err(format!("the update is about {} of {} values", update.len(), self.params_len()));
+            return Err(format!("the update covers {} of {} values", update.len(), self.params_len()));
         }
         let mut gradient: Vec<f32> = match seen.kind {
             UpdateKind::Gradient => update.to_vec(),
@@ -44,10 +44,10 @@ impl Engine {
             gradient[statistic.range.clone()].fill(0.0);
         }
         let found_classes = classes(network, &gradient, seen.samples as usize)
-            .ok_or("the model's last layer has no bias, which tells the classes")?;
+            .ok_or("the model's last layer has no bias, which is needed to recover the labels")?;
         let (trained_on, range) = self.trained_on(node, seen)?;
         if trained_on.samples == 0 {
-            let why = "this update comes from an empty batch, as `training.privacy` draws them at random; try another `--commit`";
+            let why = "this update comes from an empty batch, because `training.privacy` samples batches at random; try another `--commit`";
             return Err(why.to_owned());
         }
         let known = Known { network, model, gradient: &gradient, classes: &found_classes, range };

@@ -39,9 +39,9 @@ fn small_batches(engine: &Engine) -> Option<String> {
     let smallest = batches().min().unwrap_or(least);
     (count > 0).then(|| {
         format!(
-            "batch normalisation needs {least} samples or more in a batch, and {count} of {} shards end with a batch of \
-             {smallest}: its normalised values are 0 whatever the sample, and what lies before gets no gradient; use \
-             `drop_last: true`, another `batch`, larger shards, or group_norm",
+            "batch normalisation needs {least} samples or more in a batch, and {count} of {} shards end \
+             with a batch of {smallest}: its normalised values are 0 for any input, and earlier layers get \
+             no gradient; use `drop_last: true`, another `batch_size`, larger shards, or group_norm",
             engine.shards().len()
         )
     })

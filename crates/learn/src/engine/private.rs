@@ -32,14 +32,15 @@ pub(super) fn check(plan: &LearningPlan, network: &Network, data: &DataSet) -> R
         |message: &str, allowed: &str| Err(LearnError::at("privacy", OptionError::new("", message, allowed)));
     if network.layers().any(Layer::mixes_samples) {
         return refuse(
-            "batch normalisation mixes the samples of a batch, so that none is private",
+            "batch normalisation mixes the samples of a batch, which breaks per-sample privacy",
             "group_norm",
         );
     }
     match data.order {
         Order::Shuffled | Order::Bucketed => Ok(()),
-        Order::Windows { .. } => {
-            refuse("these data are seen in their order, and not drawn at random", "other data")
-        }
+        Order::Windows { .. } => refuse(
+            "differential privacy needs random sampling, but this dataset is read in order",
+            "other data",
+        ),
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn of(plan: &LearningPlan, tables: &dyn Tables, shape: &DataShape) ->
 impl Engine {
     /// See [`crate::Learner::slice`].
     pub(super) fn slice_step(&self, node: NodeId, step: &SliceStep) -> Result<SliceMade, String> {
-        let slices = self.slices.as_ref().ok_or("this network is not computed slice by slice")?;
+        let slices = self.slices.as_ref().ok_or("this model does not support layer-by-layer overlap")?;
         let (index, shard) = self.shard(node).ok_or_else(|| format!("{node} holds no training samples"))?;
         let mut work = WORK.take();
         let Work { network, batch, image, .. } = &mut work;

@@ -21,7 +21,7 @@ const FALLEN_RAD: f64 = 12.0 * std::f64::consts::PI / 180.0;
 #[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct CartPole {
-    /// Steps after which an episode ends well.
+    /// Maximum number of steps per episode.
     steps: usize,
 }
 

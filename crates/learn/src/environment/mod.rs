@@ -100,18 +100,18 @@ pub const ENVIRONMENT_OPTIONS: &str =
 #[derive(Clone, Debug, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub struct EnvironmentOptions {
-    /// Gradient steps on the same episodes; that many are an epoch.
+    /// Number of gradient steps on each batch of episodes, which counts as one epoch.
     pub updates: u64,
-    /// How much less a reward counts that comes a step later.
+    /// Discount factor.
     pub gamma: f64,
-    /// From 1, advantages by all rewards to the end of the episode, to 0, by the next reward and the critic alone.
+    /// The lambda of generalised advantage estimation, from 0 (one-step estimates) to 1 (full returns).
     pub lambda: f64,
-    /// How far the probability of an action may move, as a share, before its gradient is cut off.
+    /// PPO's clipping range for the probability ratio.
     pub clip: f64,
-    /// Factor of the critic's loss beside the actor's. Adam does not see it; plain SGD needs a small one where rewards are
-    /// large.
+    /// Weight of the critic's loss relative to the actor's. Adam is insensitive to it; plain SGD needs a small value if rewards
+    /// are large.
     pub value_weight: f64,
-    /// Variance of each number of an action around the actor's output; without effect where actions are choices.
+    /// Variance of continuous actions around the actor's output. It has no effect on discrete actions.
     pub variance: f64,
     /// Episodes that a policy is evaluated on, the same ones each time.
     pub test_episodes: usize,

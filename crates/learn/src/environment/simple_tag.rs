@@ -45,7 +45,7 @@ struct SimpleTag {
     predators: usize,
     /// Obstacles, from 0 to 8.
     obstacles: usize,
-    /// Steps of an episode, in each of which all runners act. DiNNO counts the turns of its four runners: 200.
+    /// Steps per episode; all agents act in each step. DiNNO's 200 counts the turns of its four agents separately.
     steps: usize,
 }
 

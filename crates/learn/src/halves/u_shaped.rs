@@ -17,11 +17,11 @@ impl Halves {
         if last >= others {
             let all = first + others;
             let message = format!(
-                "expected a layer for the server, found the first {first} and the last {last} of {all} with the workers"
+                "expected a layer for the server, found the first {first} and the last {last} of {all} on the workers"
             );
             let allowed = match all {
                 2 => "a model of three layers or more".to_owned(),
-                _ => format!("`layers` and `last` that are {} at most together", all - 1),
+                _ => format!("`layers` and `last` that add up to at most {}", all - 1),
             };
             return Err(OptionError::new("", message, allowed));
         }
@@ -66,7 +66,7 @@ impl Halves {
         batch: &Batch,
         given: &Params,
     ) -> Result<HalfMade, String> {
-        let last = self.last.as_ref().ok_or("the last layers of this network lie with the server")?;
+        let last = self.last.as_ref().ok_or("the last layers of this network run on the server")?;
         let pass = self.top.after(self.front.after(at.pass(batch.samples, batch.steps)));
         let x = values(given, pass.rows() * self.top.output_len())?;
         self.to_loss(at, rule, (last, own), (pass, x), &batch.targets)

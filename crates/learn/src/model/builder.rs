@@ -171,7 +171,7 @@ impl NetworkBuilder {
         let wanted = self.data.output;
         let len = self.len()?;
         if self.layers.is_empty() || len != self.data.output_len() {
-            let message = format!("the last output is {}, the data's is {wanted}", self.now);
+            let message = format!("the model's output is {}, but the data needs {wanted}", self.now);
             return Err(OptionError::new("", message, "`linear(classes)` near the end, which fits the data"));
         }
         let per_step = match wanted {

@@ -11,13 +11,13 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Values of a letter's embedding.
+    /// Size of the character embedding.
     embedding: usize,
-    /// Values of each layer's state.
+    /// Hidden size of each layer.
     hidden: usize,
-    /// Recurrent layers.
+    /// Number of recurrent layers.
     layers: usize,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 
@@ -42,7 +42,7 @@ fn build(options: Options, tables: &dyn Tables, shape: &DataShape) -> Result<Net
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "char_lstm",
-        summary: "the next token of a text: embedding, LSTM layers, linear on the last step",
+        summary: "next-token prediction: embedding, LSTM layers, linear on the last step",
         example: "{name: char_lstm, embedding: 8, hidden: 256, layers: 2, init: torch}",
         positional: &[],
         options: options::<Options>,

@@ -13,11 +13,11 @@ use serde::Deserialize;
 struct Options {
     /// Filters of the convolution.
     filters: usize,
-    /// Side of the convolution's window.
+    /// Kernel size of the convolution.
     kernel: usize,
     /// Outputs of the hidden layer.
     hidden: usize,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

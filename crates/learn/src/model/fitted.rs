@@ -189,7 +189,7 @@ impl NetworkBuilder {
             return Err(OptionError::new("groups", message, "a divisor of the channels"));
         }
         if channels / groups * pixels == 1 {
-            let message = format!("{groups} groups of one value each, which normalised is always 0");
+            let message = format!("{groups} groups of one value each, which would always normalise to 0");
             return Err(OptionError::new("groups", message, "fewer groups"));
         }
         let activation = Activation::Identity;
@@ -202,7 +202,7 @@ impl NetworkBuilder {
     /// When its input is a token.
     pub fn layer_norm(self) -> Result<Self, OptionError> {
         if self.len()? == 1 {
-            let message = "a row of one value, which normalised is always 0";
+            let message = "a row of one value, which would always normalise to 0";
             return Err(OptionError::new("", message, "more than one value before it"));
         }
         self.elementwise(|len| LayerNorm { len })

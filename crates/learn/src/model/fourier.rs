@@ -15,7 +15,7 @@ struct Options {
     hidden: Vec<usize>,
     /// Angular frequency of the sines.
     scale: f32,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

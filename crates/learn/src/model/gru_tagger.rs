@@ -14,15 +14,15 @@ use serde::Deserialize;
 struct Options {
     /// Kind of the recurrent layers.
     cell: Cell,
-    /// Values of a word's embedding.
+    /// Size of the word embedding.
     embedding: usize,
-    /// Values of each layer's state.
+    /// Hidden size of each layer.
     hidden: usize,
-    /// Recurrent layers.
+    /// Number of recurrent layers.
     layers: usize,
-    /// Probability that a value between layers is set to 0 while training.
+    /// Dropout probability between layers.
     dropout: f32,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

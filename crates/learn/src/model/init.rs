@@ -97,11 +97,11 @@ fn plain(choice: &Choice, init: Init) -> Result<Init, OptionError> {
     Ok(init)
 }
 
-/// The options of a model whose layers are fixed, and which starts as those of Keras and MXNet do.
+/// Options of a fixed architecture, initialised by default as in Keras and MXNet.
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct OnlyInit {
-    /// How parameters start.
+    /// Weight initialisation.
     pub init: Pick<Init>,
 }
 

@@ -154,9 +154,9 @@ fn errors_name_the_layer_and_the_option() {
         ),
         (
             json!(["linear(84)"]),
-            "layers[0]: the last output is 84 values, the data's is one of 10 classes for each sample",
+            "layers[0]: the model's output is 84 values, but the data needs one of 10 classes for each sample",
         ),
-        (json!([]), "layers: the last output is 2 x 12 x 12 values"),
+        (json!([]), "layers: the model's output is 2 x 12 x 12 values"),
         (
             json!([{"name": "residual", "layers": ["relu", "conv2d(3, 99)"]}]),
             "layers[0].layers[1]: `conv2d`: a convolution kernel of 99x99",

@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 
@@ -23,7 +23,7 @@ impl Default for Options {
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "linear",
-        summary: "one linear layer under the loss that fits the data: linear regression for numbers",
+        summary: "one linear layer with a loss chosen from the data; linear regression for numeric targets",
         example: "{name: linear, init: torch}",
         positional: &[],
         options: options::<Options>,

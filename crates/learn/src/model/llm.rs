@@ -11,9 +11,9 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Parameters, as in `1.3e9`.
+    /// Number of parameters, as in `1.3e9`.
     parameters: f64,
-    /// Tokens of a sample: a batch has `training.batch` times as many.
+    /// Tokens per sample (the sequence length).
     tokens: f64,
 }
 
@@ -30,7 +30,7 @@ const PARAMETERS_MAX: f64 = 1e15;
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "llm",
-        summary: "a language model of so many parameters, by its cost alone: needs `timing_only: true`",
+        summary: "cost model of a large language model of a given size; needs `timing_only: true`",
         example: "{name: llm, parameters: 30.0e6, tokens: 1024}",
         positional: &["parameters", "tokens"],
         options: options::<Options>,
@@ -41,8 +41,12 @@ pub fn row() -> Row<BuildModel> {
             OptionError::check(whole(parameters, PARAMETERS_MAX), "parameters", parameters, allowed)?;
             OptionError::check(whole(tokens, 1e9), "tokens", tokens, "a whole number from 1")?;
             if shape.sequence {
-                let message = "a model that is known by its cost reads no text";
-                return Err(OptionError::new("", message, "no `data`: what a sample is, `tokens` says"));
+                let message = "this model only simulates cost and reads no data";
+                return Err(OptionError::new(
+                    "",
+                    message,
+                    "no `dataset`; set the sequence length with `tokens`",
+                ));
             }
             let layer = Costed {
                 inputs: shape.row_len(),

@@ -9,11 +9,11 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Outputs of each hidden layer.
+    /// Width of each hidden layer.
     hidden: Vec<usize>,
-    /// What follows each of them.
+    /// Activation after each hidden layer.
     activation: Activation,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

@@ -13,11 +13,11 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// What the number of channels is multiplied by.
+    /// Width multiplier for the number of channels.
     width: f64,
-    /// What evaluations are normalised with.
+    /// The statistics used during evaluation.
     statistics: Statistics,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

@@ -22,7 +22,7 @@ struct Options {
     width: usize,
     /// Channels in a group.
     group: usize,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

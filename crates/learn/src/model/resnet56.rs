@@ -15,9 +15,9 @@ use serde::Deserialize;
 struct Options {
     /// Blocks in each of the three stages: a depth of 9 blocks + 2.
     blocks: usize,
-    /// What evaluations are normalised with.
+    /// The statistics used during evaluation.
     statistics: Statistics,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 

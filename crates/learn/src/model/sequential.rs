@@ -11,10 +11,10 @@ use serde::Deserialize;
 struct Options {
     /// The layers, in order.
     layers: Vec<Pick<NetworkBuilder>>,
-    /// What is minimised. Default: what fits the data.
+    /// The loss function. Default: chosen from the data.
     loss: Option<Loss>,
     #[serde(default = "torch")]
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 
@@ -26,8 +26,7 @@ fn torch() -> Pick<Init> {
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "layers",
-        summary: "your own: layers one after another (`hcddl list layers`); the loss is by default the one that \
-                  fits the data",
+        summary: "your own sequence of layers (`hcddl list layers`); by default the loss is chosen from the data",
         example: "{name: layers, layers: [linear(64), relu, linear(classes)], init: torch}",
         positional: &[],
         options: options::<Options>,

@@ -10,9 +10,9 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// What comes before the cross-entropy.
+    /// Activation applied before the cross-entropy loss.
     activation: Before,
-    /// How parameters start.
+    /// Weight initialisation.
     init: Pick<Init>,
 }
 
@@ -22,11 +22,11 @@ impl Default for Options {
     }
 }
 
-/// What comes before the cross-entropy, which has a softmax of its own.
+/// Activation applied before the cross-entropy loss, which includes its own softmax.
 #[derive(Clone, Copy, Deserialize, PartialEq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 enum Before {
-    /// Nothing else.
+    /// No extra activation.
     Softmax,
     /// A sigmoid: FedML's logistic regression (python/fedml/model/linear/lr.py).
     Sigmoid,

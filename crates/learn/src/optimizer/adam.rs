@@ -48,14 +48,13 @@ pub(super) struct Adam {
     lr: f64,
     /// Decay of the mean of the gradients.
     beta1: f64,
-    /// Decay of the mean of their squares.
+    /// Decay of the mean of the squared gradients.
     beta2: f64,
     /// Added to the denominator.
     epsilon: f64,
-    /// `adam`: factor of the L2 penalty, added to the gradient. `adamw`: share of a parameter that a step with learning
-    /// rate 1 would take away.
+    /// Weight decay: an L2 penalty added to the gradient in `adam`, decoupled decay in `adamw`.
     weight_decay: f64,
-    /// Whether both means survive from job to job.
+    /// Whether the moment estimates are kept between jobs.
     persistent: bool,
     #[serde(skip)]
     is_decoupled: bool,

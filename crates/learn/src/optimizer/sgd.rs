@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: OptimizerRow = OptimizerRow {
     name: "sgd",
-    summary: "plain SGD, momentum or Nesterov's form of it, L2 penalty",
+    summary: "SGD with optional momentum, Nesterov momentum and weight decay",
     example: "{name: sgd, lr: 0.1, momentum: 0.0, nesterov: false, weight_decay: 0.0, persistent: false}",
     positional: &["lr"],
     options: options::<Sgd>,
@@ -23,11 +23,11 @@ pub(super) struct Sgd {
     pub(super) lr: f64,
     /// Momentum; 0 for plain SGD.
     pub(super) momentum: f64,
-    /// Nesterov's form of momentum.
+    /// Whether to use Nesterov momentum.
     pub(super) nesterov: bool,
     /// Factor of the L2 penalty, added to the gradient.
     pub(super) weight_decay: f64,
-    /// Whether momentum survives from job to job.
+    /// Whether momentum is kept between jobs.
     pub(super) persistent: bool,
 }
 
@@ -43,7 +43,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn LocalOptimizer>, Opt
     check_share("momentum", sgd.momentum)?;
     check_not_negative("weight_decay", sgd.weight_decay)?;
     if sgd.nesterov && sgd.momentum == 0.0 {
-        let message = "without momentum there is nothing to look ahead with";
+        let message = "`nesterov` needs momentum";
         return Err(OptionError::new("nesterov", message, "with `momentum` above 0"));
     }
     Ok(Arc::new(sgd))

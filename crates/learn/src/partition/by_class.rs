@@ -9,8 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct ByClass {
-    /// Whether a class stays whole, at one node: with ten classes and ten nodes each has one class and nothing of another.
-    /// Parts are then as unequal as the classes are.
+    /// Whether each class goes entirely to one node. Shard sizes then follow the class sizes.
     whole: bool,
 }
 
@@ -39,7 +38,7 @@ impl Partitioner for ByClass {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "by_class",
-        summary: "samples sorted by class, one contiguous part for each node",
+        summary: "non-IID: sorts samples by class and gives each node a contiguous part",
         example: "{name: by_class, whole: false}",
         positional: &[],
         options: options::<ByClass>,

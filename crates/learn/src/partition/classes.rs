@@ -11,7 +11,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Classes {
-    /// Classes of each node.
+    /// Number of classes per node.
     per_node: usize,
 }
 
@@ -65,7 +65,7 @@ fn short(class: usize, samples: usize, holders: usize) -> OptionError {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "classes",
-        summary: "per_node classes for each node, a class in equal parts for those who hold it (NIID-Bench's #C = k)",
+        summary: "non-IID: `per_node` classes per node, each split equally among its nodes (NIID-Bench's #C = k)",
         example: "{name: classes, per_node: 2}",
         positional: &["per_node"],
         options: options::<Classes>,

@@ -12,11 +12,11 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Dirichlet {
-    /// Concentration; the less, the more the shards differ.
+    /// Concentration. Smaller values make the shards more non-IID.
     alpha: f64,
-    /// It is drawn again until each shard has so many samples.
+    /// Minimum shard size. The partition is redrawn until every shard reaches it.
     min_size: usize,
-    /// Whether a shard that has its share gets no more.
+    /// Whether a shard stops receiving samples once it reaches the average size.
     balance: bool,
 }
 
@@ -67,7 +67,7 @@ impl Dirichlet {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "dirichlet",
-        summary: "label skew: shares of each class from Dirichlet(alpha); small alpha, few classes on a node",
+        summary: "non-IID label skew: class proportions from Dirichlet(alpha); a small alpha gives each node few classes",
         example: "{name: dirichlet, alpha: 0.5, min_size: 10, balance: true}",
         positional: &["alpha"],
         options: options::<Dirichlet>,

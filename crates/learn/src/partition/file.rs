@@ -8,10 +8,10 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Listed {
-    /// Reading files is not the business of partitioners: the scenario replaces this by `nodes`.
+    /// A CSV file that assigns samples to nodes, relative to the scenario file, instead of `nodes`.
     file: Option<String>,
-    /// The number of the node of each sample, from 0 in the order of the nodes that hold samples; -1 for nobody. Liars with
-    /// `samples: drawn` hold none.
+    /// The node index of each sample, or -1 to leave it unused. Nodes that hold samples are counted from 0, without attackers
+    /// that have `samples: drawn`.
     nodes: Vec<i64>,
 }
 
@@ -28,10 +28,8 @@ impl Partitioner for Listed {
         let place = |i: usize| samples.places.map_or(i, |places| places.of[i] as usize);
         let read = samples.places.map_or(samples.len, |places| places.read);
         if self.nodes.len() != read {
-            let message = format!(
-                "the list gives nodes for {} samples, and {read} were read to train on",
-                self.nodes.len()
-            );
+            let message =
+                format!("the list assigns {} samples, but the training set has {read}", self.nodes.len());
             return Err(refuse(message, "a number for each training sample".to_owned()));
         }
         let mut split = vec![Vec::new(); shards];
@@ -43,7 +41,10 @@ impl Partitioner for Listed {
             let shard = usize::try_from(*node).ok().and_then(|node| split.get_mut(node));
             let Some(shard) = shard else {
                 let message = format!("sample {} belongs to node {node}", place(sample as usize));
-                return Err(refuse(message, format!("0 to {}, or -1 for nobody", shards.saturating_sub(1))));
+                return Err(refuse(
+                    message,
+                    format!("0 to {}, or -1 for an unused sample", shards.saturating_sub(1)),
+                ));
             };
             shard.push(sample);
         }
@@ -63,7 +64,7 @@ impl Partitioner for Listed {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "file",
-        summary: "as a list says: `file`, a CSV of `sample,node` or a node a line, or `nodes`; numbers from 0, -1: nobody",
+        summary: "explicit assignment from `nodes` or a CSV `file` (`sample,node`, or one node per line); indices start at 0, and -1 means unused",
         example: "{name: file, nodes: [0, 1, 1, 0]}",
         positional: &["file"],
         options: options::<Listed>,
@@ -95,11 +96,11 @@ mod tests {
         };
         assert_eq!(split(json!([1, 0, 1, -1, 0]), 2).unwrap(), [vec![1, 4], vec![0, 2]]);
         for (nodes, shards, part) in [
-            (json!([0, 1]), 2, "nodes for 2 samples, and 5 were read"),
+            (json!([0, 1]), 2, "assigns 2 samples, but the training set has 5"),
             (json!([0, 1, 2, 0, 0]), 2, "sample 2 belongs to node 2; allowed: 0 to 1"),
             (json!([0, -2, 1, 0, 0]), 2, "sample 1 belongs to node -2"),
             (json!([0, 0, 0, 0, 0]), 2, "node 1 of 2 gets no samples"),
-            (json!([0, 0, 0, 0, 0]), 0, "no node trains"),
+            (json!([0, 0, 0, 0, 0]), 0, "no training nodes"),
         ] {
             let error = split(nodes, shards).unwrap_err().to_string();
             assert!(error.contains(part), "{part}: {error}");

@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Iid {
-    /// In which order samples are dealt.
+    /// The order in which samples are assigned.
     order: Order,
 }
 
@@ -37,7 +37,7 @@ impl Partitioner for Iid {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "iid",
-        summary: "equal shards; order is shuffled or strided (sample i to shard i modulo shards)",
+        summary: "IID shards of equal size; order is shuffled or strided (sample i to shard i modulo shards)",
         example: "{name: iid, order: shuffled}",
         positional: &[],
         options: options::<Iid>,

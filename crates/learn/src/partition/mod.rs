@@ -44,7 +44,7 @@ impl Pluggable for dyn Partitioner {
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub(crate) struct PartitionOptions {
-    /// This share of each shard is held out; together that is the test set, instead of the data set's own.
+    /// Fraction of each shard held out for testing. These samples replace the dataset's test set.
     pub test_share: Option<f64>,
 }
 
@@ -68,7 +68,11 @@ pub fn table() -> Table<BuildPartition> {
 /// Refuses fewer than `least` samples for each shard.
 fn enough(samples: usize, shards: usize, least: usize) -> Result<(), OptionError> {
     if shards == 0 {
-        return Err(OptionError::new("", "no node trains, so nobody can hold the data", "1 or more workers"));
+        return Err(OptionError::new(
+            "",
+            "there are no training nodes to partition the data across",
+            "1 or more workers",
+        ));
     }
     if samples < shards.saturating_mul(least) {
         let message = format!("{samples} training samples are too few for {shards} shards");

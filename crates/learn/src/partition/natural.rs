@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Natural {
-    /// How owners are dealt to nodes: in turn, or the largest first to who has least.
+    /// How owners are assigned to nodes: in turn, or largest first to the node with the fewest samples.
     deal: Deal,
 }
 
@@ -59,7 +59,7 @@ impl Partitioner for Natural {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "natural",
-        summary: "by user or speaker, one or more for each node; deal is round_robin or balanced (largest first)",
+        summary: "groups samples by user or speaker, one or more per node; `deal` is round_robin or balanced (largest first)",
         example: "{name: natural, deal: round_robin}",
         positional: &[],
         options: options::<Natural>,

@@ -15,9 +15,9 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct PowerLaw {
-    /// Classes of each node.
+    /// Number of classes per node.
     per_node: usize,
-    /// Samples of each of its classes that every node gets first.
+    /// Number of samples that each node initially gets from each of its classes.
     first: usize,
     /// Standard deviation of the logarithm of a node's share of the rest.
     sigma: f64,
@@ -91,7 +91,7 @@ fn short(class: usize, samples: usize, needed: usize) -> OptionError {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "power_law",
-        summary: "per_node classes for each node, sizes from a lognormal (FedProx' MNIST); leaves some samples unused",
+        summary: "non-IID: `per_node` classes per node with log-normal sizes (FedProx's MNIST); leaves some samples unused",
         example: "{name: power_law, per_node: 2, first: 5, sigma: 2}",
         positional: &["per_node"],
         options: options::<PowerLaw>,

@@ -10,9 +10,9 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Quantity {
-    /// Concentration; the less, the more the sizes differ.
+    /// Concentration. Smaller values make the shard sizes more unequal.
     beta: f64,
-    /// It is drawn again until each shard has so many samples.
+    /// Minimum shard size. The partition is redrawn until every shard reaches it.
     min_size: usize,
 }
 

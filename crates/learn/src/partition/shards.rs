@@ -10,7 +10,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Shards {
-    /// Pieces that each node gets.
+    /// Number of pieces per node.
     per_node: usize,
 }
 
@@ -34,7 +34,7 @@ impl Partitioner for Shards {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "shards",
-        summary: "samples sorted by class and cut into pieces; per_node of them for each node, at random",
+        summary: "non-IID: sorts samples by class, cuts them into pieces and gives each node `per_node` random pieces",
         example: "{name: shards, per_node: 2}",
         positional: &["per_node"],
         options: options::<Shards>,

@@ -20,7 +20,7 @@ impl Partitioner for Slices {
 pub fn row() -> Row<BuildPartition> {
     Row {
         name: "slices",
-        summary: "equal contiguous slices of the samples as they come",
+        summary: "equal contiguous slices of the samples in their original order",
         example: "{name: slices}",
         positional: &[],
         options: options::<Slices>,

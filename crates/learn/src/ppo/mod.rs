@@ -187,8 +187,8 @@ fn network(
     let (row, choice) = tables.of::<Network>().resolve(model)?;
     let network = (row.build)(&choice, tables, &DataShape { input, sequence: false, output })?;
     if !network.statistics().is_empty() {
-        let message = "a policy cannot keep the running statistics of this model: they follow data, and here data follow it";
-        return Err(OptionError::new("", message, "a model without batch normalisation, as `mlp`"));
+        let message = "reinforcement learning does not support models with running statistics";
+        return Err(OptionError::new("", message, "a model without batch normalisation, such as `mlp`"));
     }
     Ok(network)
 }
@@ -290,7 +290,7 @@ impl Learner for Ppo {
     fn look(&self) -> Look {
         let Space { agents, observation, actions, steps } = self.space;
         let line = format!(
-            "{agents} learning agent(s), each sees {observation} values and acts by {actions:?}; {steps} steps an episode"
+            "{agents} learning agent(s), each with {observation} observed values and actions {actions:?}; {steps} steps per episode"
         );
         Look { lines: vec![("environment".to_owned(), line)], doubts: Vec::new() }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {
     name: "constant",
-    summary: "the learning rate stays as it is",
+    summary: "constant learning rate",
     example: "{name: constant}",
     positional: &[],
     options: options::<Constant>,

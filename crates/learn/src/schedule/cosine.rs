@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {
     name: "cosine",
-    summary: "half a cosine, to `to` times the learning rate after `over` steps (or `epochs`); it stays there",
+    summary: "cosine annealing to `to` times the learning rate over `over` steps (or `epochs`), then constant",
     example: "{name: cosine, over: 1000, to: 0.0}",
     positional: &["over", "to"],
     options: options::<Descent>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {
     name: "linear",
-    summary: "straight to `to` times the learning rate at the last of `over` steps (or `epochs`); it stays there",
+    summary: "linear decay to `to` times the learning rate at the last of `over` steps (or `epochs`), then constant",
     example: "{name: linear, over: 1000, to: 0.0}",
     positional: &["over", "to"],
     options: options::<Descent>,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {
     name: "log",
-    summary: "by equal factors to `to` times the learning rate at the last of `over` steps (or `epochs`); it stays there",
+    summary: "exponential decay to `to` times the learning rate at the last of `over` steps (or `epochs`), then constant",
     example: "{name: log, over: 1000, to: 0.01}",
     positional: &["over", "to"],
     options: options::<Options>,
@@ -17,11 +17,11 @@ pub(super) const ROW: ScheduleRow = ScheduleRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// Steps that it takes.
+    /// Length of the schedule in steps.
     over: Option<u64>,
-    /// The same in passes over the node's shard.
+    /// The length in local epochs instead of steps.
     epochs: Option<u64>,
-    /// The last factor, above 0.
+    /// Final factor on the learning rate, above 0.
     to: f64,
 }
 

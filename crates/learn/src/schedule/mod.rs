@@ -46,11 +46,11 @@ type ScheduleRow = Row<BuildSchedule>;
 #[derive(Clone, Copy, Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Descent {
-    /// Steps that it takes.
+    /// Length of the schedule in steps.
     over: Option<u64>,
-    /// The same in passes over the node's shard.
+    /// The length in local epochs instead of steps.
     epochs: Option<u64>,
-    /// The last factor.
+    /// Final factor on the learning rate.
     to: f64,
 }
 

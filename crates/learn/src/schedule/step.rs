@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {
     name: "step",
-    summary: "times `factor` every so many steps (`every`) or epochs (`epochs`)",
+    summary: "multiplies the learning rate by `factor` at intervals of `every` steps (or `epochs`)",
     example: "{name: step, every: 1000, factor: 0.1}",
     positional: &["every", "factor"],
     options: options::<Stairs>,
@@ -19,9 +19,9 @@ pub(super) const ROW: ScheduleRow = ScheduleRow {
 struct Stairs {
     /// Steps between two changes.
     every: Option<u64>,
-    /// The same in passes over the node's shard.
+    /// The length in local epochs instead of steps.
     epochs: Option<u64>,
-    /// What each change multiplies.
+    /// Factor applied to the learning rate at each change.
     factor: f64,
 }
 

@@ -338,7 +338,7 @@ impl Account {
         let times = self.strange.entry(format!("{from} {}", what.counter())).or_insert(0);
         *times += 1;
         let times = *times;
-        let more = if times > 1 { format!(" ({times} of such by now)") } else { String::new() };
+        let more = if times > 1 { format!(" ({times} so far)") } else { String::new() };
         let whom = if from == to { String::new() } else { format!(" for {to}") };
         (10u64.pow(times.ilog10()) == times).then(|| format!("an update of {from}{whom} {what}{more}"))
     }

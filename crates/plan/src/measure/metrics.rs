@@ -56,14 +56,18 @@ pub fn table() -> Table<Metric> {
     let options = options::<NoOptions>;
     let row = |name, summary, build| Row { name, summary, example: name, positional: &[], options, build };
     Table::new::<Metric>(vec![
-        row("accuracy", "share of the test set that is classified right", Metric::Evaluated),
+        row("accuracy", "fraction of the test set classified correctly", Metric::Evaluated),
         row(
             "reward",
             "in an environment: rewards of all learning agents in an episode, mean over the test episodes",
             Metric::Evaluated,
         ),
         row("loss", "mean loss on the test set; in an environment that of the critic", Metric::Evaluated),
-        row("train_loss", "mean training loss of the updates committed last", Metric::Computed(&train_loss)),
+        row(
+            "train_loss",
+            "mean training loss of the most recently committed updates",
+            Metric::Computed(&train_loss),
+        ),
         row(
             "consensus_error",
             "mean distance between two peers' normalised models",
@@ -76,54 +80,54 @@ pub fn table() -> Table<Metric> {
         ),
         row(
             "disagreement",
-            "distance of each two peers' normalised models, and the least and greatest mean of a peer's (with that to itself, 0)",
+            "pairwise distances between the peers' normalised models, with the lowest and highest mean per peer (including its own 0)",
             Metric::Computed(&disagreement),
         ),
         row(
             "moving_loss",
-            "training loss of each node as a moving mean: a new job counts for a fifth",
+            "exponential moving average of each node's training loss, with weight 0.2 for the latest job",
             Metric::Computed(&moving_loss),
         ),
         row(
             "regret",
-            "mean loss so far of all nodes on what they trained on, each batch before they learned from it",
+            "online loss: the mean over all nodes and batches so far, each measured before training on it",
             Metric::Computed(&regret),
         ),
         row("forward_passes", "forward passes of single samples so far", Metric::OfAll(&forward_passes)),
         row("samples", "training samples seen so far", Metric::OfAll(&samples)),
         row("batches", "batches that each node has trained on", Metric::OfAll(&batches)),
-        row("epochs", "passes of each node over its own samples", Metric::OfAll(&epochs)),
+        row("epochs", "local epochs completed by each node", Metric::OfAll(&epochs)),
         row("staleness", "mean staleness of all updates committed so far", Metric::Computed(&staleness)),
-        row("bytes", "bytes sent so far, and for each point of accuracy", Metric::OfAll(&bytes)),
+        row("bytes", "bytes sent so far, in total and per point of accuracy", Metric::OfAll(&bytes)),
         row("energy", "joules of all hosts so far, idle included", Metric::OfAll(&energy)),
         row(
             "clients",
-            "accuracy and loss of each client's model on its own samples (what `partition.test_share` holds out, else those \
-             that it trains on), with mean, variance and worst tenth, and when it reached the target (simulated only)",
+            "per-client accuracy and loss on local data (held out by `partition.test_share`, otherwise \
+             training data), with mean, variance, worst 10 % and time to target (simulated only)",
             Metric::Clients,
         ),
         row(
             "participation",
-            "updates of each client that went into commits, and Jain's index of them: 1 if all are alike",
+            "committed updates per client, and their Jain's fairness index (1 if all are equal)",
             Metric::Computed(&participation),
         ),
         row(
             "epsilon",
-            "privacy spent so far: of samples (`training.privacy`), the node that spent most; of clients (fold `private`)",
+            "privacy budget spent: the maximum over nodes for `training.privacy`, or client-level for the aggregator `dp_fedavg`",
             Metric::Computed(&super::privacy::epsilon),
         ),
         row(
             "backdoor",
-            "share of the test pictures of other classes that are taken for a backdoor's target when they carry its mark",
+            "attack success rate: fraction of test images from other classes that the trigger turns into the backdoor's target",
             Metric::Computed(&backdoor),
         ),
         row(
             "wasted_work",
-            "share of the samples trained on that went into no commit: late, dropped or still on their way",
+            "fraction of the processed samples that reached no commit: late, dropped or still in flight",
             Metric::OfAll(&wasted_work),
         ),
-        row("goodput", "samples a second that went into commits", Metric::Computed(&goodput)),
-        row("utilisation", "share of their time in which clients computed", Metric::OfAll(&utilisation)),
+        row("goodput", "committed samples per second", Metric::Computed(&goodput)),
+        row("utilisation", "fraction of the time that clients spent computing", Metric::OfAll(&utilisation)),
     ])
 }
 

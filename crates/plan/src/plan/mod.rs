@@ -217,16 +217,16 @@ pub struct TierPlan {
     pub compress_down: Option<u16>,
 }
 
-/// Secure aggregation: a server learns the mean of its children's updates and no single one.
+/// Secure aggregation: the server learns the mean of its clients' updates, but no individual update.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Secure {
-    /// The part of the children that must answer for a sum to be unmasked, above 0.5 to 1. Fewer are needed where many get lost, more
-    /// where some may side with the server.
+    /// Fraction of the clients that must respond to unmask the sum, in (0.5, 1]. Lower values tolerate more dropouts; higher
+    /// values tolerate more collusion with the server.
     pub threshold: f64,
-    /// Values of an update beyond this are cut: sums are of whole numbers, whose steps are as fine as this allows.
+    /// Update values are clipped to this magnitude before quantisation. A smaller range gives finer precision.
     pub range: f32,
-    /// How the server gets rid of the masks: `pairwise` or `coded`.
+    /// The masking scheme: `pairwise` or `coded`.
     pub scheme: Scheme,
 }
 
@@ -284,7 +284,7 @@ pub struct EvaluationPlan {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BestBy {
-    /// The one with the least validation loss.
+    /// The one with the lowest validation loss.
     #[default]
     ValLoss,
     /// The one with the highest validation accuracy.
@@ -376,11 +376,11 @@ pub struct Expect {
     pub time_to_target_s_max: Option<f64>,
     /// The run ends within this virtual time, in seconds.
     pub virtual_time_s_max: Option<f64>,
-    /// At least so many commits.
+    /// The run makes at least this many commits.
     pub commits_min: Option<u64>,
     /// Mean staleness is at most this.
     pub staleness_mean_max: Option<f64>,
-    /// Every update that was sent is in exactly one commit, dropped by the policy, or on its way at the end.
+    /// Every update that was sent is in exactly one commit, dropped by the policy, or in flight at the end.
     pub no_lost_update: bool,
     /// The weight digest is this (32 hexadecimal digits).
     pub weight_digest: Option<String>,

@@ -20,8 +20,10 @@ pub fn nodes(text: &str) -> Result<Vec<Value>, Problem> {
         (sample @ Some(_), Some(node), 2) => (sample, node),
         (None, Some(node), 1) => (None, node),
         _ => {
-            let message =
-                format!("the columns `{}`; allowed: `sample,node`, or `node` alone", columns.join(","));
+            let message = format!(
+                "unexpected columns `{}`; allowed: `sample,node`, or `node` alone",
+                columns.join(",")
+            );
             return Err((place, message));
         }
     };
@@ -29,7 +31,7 @@ pub fn nodes(text: &str) -> Result<Vec<Value>, Problem> {
     for (line, fields) in lines.rows() {
         if fields.len() != columns.len() {
             let message = match lines.heading {
-                None => format!("{} values without a heading such as `sample,node`", fields.len()),
+                None => format!("{} values without a header such as `sample,node`", fields.len()),
                 Some(_) => format!("{} values for {} columns", fields.len(), columns.len()),
             };
             return Err((line, message));
@@ -42,12 +44,12 @@ pub fn nodes(text: &str) -> Result<Vec<Value>, Problem> {
         };
         let sample = sample.map_or(Ok(found.len() as i64), number)?;
         if found.insert(sample, number(node)?).is_some() {
-            return Err((line, format!("the sample {sample} a second time")));
+            return Err((line, format!("sample {sample} is listed twice")));
         }
     }
     match (0..).zip(found.keys()).find(|(expected, sample)| expected != *sample) {
         Some((expected, _)) if expected == 0 && found.keys().next().is_some_and(|first| *first < 0) => {
-            Err((place, "a sample below 0; samples are numbered from 0".to_owned()))
+            Err((place, "negative sample index; samples are numbered from 0".to_owned()))
         }
         Some((missing, _)) => {
             Err((place, format!("no node for the sample {missing}; samples are numbered from 0")))
@@ -73,11 +75,11 @@ mod tests {
             assert_eq!(nodes(text).unwrap(), [1, 0, -1], "{text:?}");
         }
         for (text, line, part) in [
-            ("0,1\n", 1, "2 values without a heading"),
+            ("0,1\n", 1, "2 values without a header"),
             ("a,b\n0,1\n", 1, "the columns `a,b`; allowed: `sample,node`"),
-            ("sample,node\n0,1\n0,2\n", 3, "the sample 0 a second time"),
+            ("sample,node\n0,1\n0,2\n", 3, "sample 0 is listed twice"),
             ("sample,node\n0,1\n2,2\n", 1, "no node for the sample 1"),
-            ("sample,node\n-1,1\n0,2\n", 1, "a sample below 0"),
+            ("sample,node\n-1,1\n0,2\n", 1, "negative sample index"),
             ("sample,node\n0\n", 2, "1 values for 2 columns"),
             ("node\n1.5\n", 2, "expected a whole number, found `1.5`"),
         ] {

@@ -36,7 +36,7 @@ const ALLOWED: &str = "`time_s`, `rate_mbit`, `up_mbit`, `down_mbit`, `latency_m
 pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
     let lines = Lines::of(text)?;
     let Some(heading) = &lines.heading else {
-        return Err((1, format!("expected a heading such as `time_s,rate_mbit`; columns: {ALLOWED}")));
+        return Err((1, format!("expected a header such as `time_s,rate_mbit`; columns: {ALLOWED}")));
     };
     let columns: Vec<Column<'_>> = heading
         .iter()
@@ -50,14 +50,14 @@ pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
         if let Some(before) = before.filter(|before| at <= *before) {
             return Err((
                 line,
-                format!("the time {at} does not follow {before} on the line before; times grow"),
+                format!("the time {at} does not follow {before} on the line before; times must increase"),
             ));
         }
         before = Some(at);
         records.push(record);
     }
     if records.is_empty() {
-        return Err((lines.heading_line, "a heading without records".to_owned()));
+        return Err((lines.heading_line, "the file has a header but no records".to_owned()));
     }
     Ok(records)
 }
@@ -105,12 +105,12 @@ fn check(columns: &[Column<'_>]) -> Result<(), String> {
     };
     for (i, column) in columns.iter().enumerate() {
         if let Some(other) = columns[..i].iter().find(|other| key(other.quantity) == key(column.quantity)) {
-            return Err(format!("the columns `{}` and `{}` say the same", other.name, column.name));
+            return Err(format!("the columns `{}` and `{}` set the same quantity", other.name, column.name));
         }
     }
     let has_time = columns.iter().any(|column| column.quantity == Quantity::Time);
     if !has_time || columns.len() < 2 {
-        return Err(format!("expected a column of times and one of what changes; allowed: {ALLOWED}"));
+        return Err(format!("expected a time column and a value column; allowed: {ALLOWED}"));
     }
     Ok(())
 }
@@ -192,14 +192,14 @@ mod tests {
     #[test]
     fn mistakes_have_their_lines() {
         for (text, line, part) in [
-            ("0,10\n", 1, "expected a heading"),
+            ("0,10\n", 1, "expected a header"),
             ("time_s,speed_mbit\n0,1\n", 1, "unknown column `speed_mbit`; allowed: `time_s`"),
             ("time_s,rate_parsec\n0,1\n", 1, "unknown unit `parsec` of the column `rate_parsec`"),
-            ("\ntime_s,rate_mbit,bw_mbit\n0,1,2\n", 2, "`rate_mbit` and `bw_mbit` say the same"),
-            ("time_s,latency_ms,rtt_ms\n0,1,2\n", 1, "say the same"),
-            ("time_s\n0\n", 1, "and one of what changes"),
-            ("rate_mbit\n0\n", 1, "expected a column of times"),
-            ("time_s,rate_mbit\n", 1, "a heading without records"),
+            ("\ntime_s,rate_mbit,bw_mbit\n0,1,2\n", 2, "`rate_mbit` and `bw_mbit` set the same quantity"),
+            ("time_s,latency_ms,rtt_ms\n0,1,2\n", 1, "set the same quantity"),
+            ("time_s\n0\n", 1, "and a value column"),
+            ("rate_mbit\n0\n", 1, "expected a time column"),
+            ("time_s,rate_mbit\n", 1, "the file has a header but no records"),
             ("time_s,rate_mbit\n0,1\n1,\n", 3, "no value for the column `rate_mbit`"),
             ("time_s,rate_mbit\n0,1\n1\n", 3, "no value for the column `rate_mbit`"),
             ("time_s,rate_mbit\n0,1\n1,2,3\n", 3, "3 values for 2 columns"),

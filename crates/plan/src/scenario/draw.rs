@@ -247,7 +247,7 @@ fn settings(plan: &Plan, node: &NodePlan) -> Vec<String> {
         parts.push(compose.join(", "));
     }
     if let Role::Part(_) = node.role {
-        parts.push("holds a part of the model".to_owned());
+        parts.push("holds a shard of the model".to_owned());
     }
     if node.slowdown > 1.0 {
         parts.push(format!("{:.2}x slower", node.slowdown));

@@ -80,7 +80,7 @@ fn matrix(text: &str) -> Result<Option<Graph>, Problem> {
                 let (a, b) = (&graph.names[i], &graph.names[j]);
                 return Err((
                     *line,
-                    format!("`{a}` is linked to `{b}`, but not the other way; links go both ways"),
+                    format!("`{a}` is linked to `{b}`, but not the other way; links must be symmetric"),
                 ));
             }
             if entry(i, j) == Some(1.0) {
@@ -112,7 +112,7 @@ fn list(text: &str) -> Result<Graph, Problem> {
         // networkx writes `{}` where a link has no data.
         if let Some(more) = rest.iter().find(|more| !["", "{}", "1", "1.0"].contains(more)) {
             let message = format!(
-                "`{}` behind a link; a link has no weight here: `peers.mixing` decides it",
+                "unexpected `{}` after a link; set link weights with `peers.mixing`",
                 more.escape_debug()
             );
             return Err((line, message));
@@ -180,7 +180,7 @@ fn graphml(text: &str) -> Result<Graph, Problem> {
                 if let Some(axis) = axis.take() {
                     let value = String::from_utf8_lossy(value).trim().to_owned();
                     let number =
-                        value.parse().map_err(|_| fail(format!("expected a place, found `{value}`")))?;
+                        value.parse().map_err(|_| fail(format!("expected a position, found `{value}`")))?;
                     if let Some(place) = places.last_mut() {
                         place[axis] = Some(number);
                     }
@@ -227,7 +227,7 @@ pub(super) fn tracks(text: &str, round_lasts: Option<f64>) -> Result<Tracks, Pro
         (Some(names), _) => names.iter().map(|name| name.to_ascii_lowercase()).collect(),
         (None, 2) => vec!["x".to_owned(), "y".to_owned()],
         (None, 3) => ["node", "x", "y"].map(str::to_owned).to_vec(),
-        (None, _) => return Err((1, format!("expected a heading with the columns {allowed}"))),
+        (None, _) => return Err((1, format!("expected a header with the columns {allowed}"))),
     };
     let column = |names: &[&str]| heading.iter().position(|name| names.contains(&name.as_str()));
     let (node, round) = (column(&["node", "name", "robot", "peer", "id"]), column(&["round", "step"]));
@@ -249,12 +249,12 @@ pub(super) fn tracks(text: &str, round_lasts: Option<f64>) -> Result<Tracks, Pro
         (None, Some(_), None) => {
             return Err((
                 lines.heading_line,
-                "times need `round_lasts`, the seconds that one round stands for".to_owned(),
+                "times need `round_lasts`, the number of seconds per round".to_owned(),
             ));
         }
         (None, Some(_), Some(lasts)) if lasts > 0.0 => lasts,
         (_, None, Some(_)) => {
-            return Err((lines.heading_line.max(1), "`round_lasts` belongs to a column `time`".to_owned()));
+            return Err((lines.heading_line.max(1), "`round_lasts` needs a column `time`".to_owned()));
         }
         _ => 1.0,
     };
@@ -325,8 +325,8 @@ mod tests {
     fn mistakes_have_their_line() {
         for (text, line, part) in [
             ("a,b\nb\n", 2, "two names"),
-            ("a b 0.5\n", 1, "a link has no weight"),
-            ("0,1,0\n0,0,1\n0,1,0\n", 2, "links go both ways"),
+            ("a b 0.5\n", 1, "set link weights with"),
+            ("0,1,0\n0,0,1\n0,1,0\n", 2, "links must be symmetric"),
             ("<graphml><edge source='a'/></graphml>", 1, "`edge` needs `target`"),
         ] {
             let (at, problem) = read(text).unwrap_err();

@@ -66,11 +66,11 @@ pub(super) fn read_topology(
             if let Some(key) =
                 ["peers", "links", "servers", "workers"].into_iter().find(|key| map.contains_key(*key))
             {
-                let message = format!("both a file and `{key}` here");
+                let message = format!("both a file and `{key}` are given");
                 return Err(source.error(&below("file"), message, "", "leave one of them out"));
             }
             let text = text(source, &below("file"), folder, &name, "graph")?;
-            let next = "a link a line as in `a,b`, an adjacency matrix of 0 and 1, or GraphML";
+            let next = "one link per line as in `a,b`, an adjacency matrix of 0 and 1, or GraphML";
             let graph = graphs::read(&text).map_err(|problem| wrong("file", &name, problem, next))?;
             map.shift_remove("file");
             map.insert("peers".to_owned(), graph.names.into());
@@ -84,7 +84,7 @@ pub(super) fn read_topology(
             let moves = kind == "moving";
             let key = if moves { "tracks" } else { "positions" };
             if map.contains_key(key) {
-                let message = format!("both a file and `{key}` here");
+                let message = format!("both a file and `{key}` are given");
                 return Err(source.error(&below("csv"), message, "", "leave one of them out"));
             }
             let text = text(source, &below("csv"), folder, &name, "places")?;
@@ -95,13 +95,13 @@ pub(super) fn read_topology(
             }
             let lasts = lasts.and_then(|lasts| lasts.as_f64());
             let next = if moves {
-                "a heading as in `node,round,x,y`"
+                "a header as in `node,round,x,y`"
             } else {
-                "a place a line, as in `x,y` or `node,x,y`"
+                "one position per line, as in `x,y` or `node,x,y`"
             };
             let read = graphs::tracks(&text, lasts).map_err(|problem| wrong("csv", &name, problem, next))?;
             if !moves && read.tracks.iter().any(|track| track.len() > 1) {
-                let problem = (1, "places over time".to_owned());
+                let problem = (1, "the positions change over time".to_owned());
                 return Err(wrong("csv", &name, problem, "use the topology `moving`"));
             }
             map.shift_remove("csv");
@@ -126,7 +126,7 @@ fn read_traces(source: &Source, value: &mut Value, folder: &Path) -> Result<(), 
         let Some(Value::String(name)) = map.get("csv") else { continue };
         let path = format!("traces.{i}.csv");
         if map.contains_key("records") {
-            let message = "both a file and records here";
+            let message = "both a file and records are given";
             return Err(source.error(&path, message, "`csv` or `records`", "leave one out"));
         }
         let text = text(source, &path, folder, name, "trace")?;
@@ -136,7 +136,7 @@ fn read_traces(source: &Source, value: &mut Value, folder: &Path) -> Result<(), 
                 &path,
                 message,
                 "",
-                "each line is a moment and what holds from then on, as in `1.5,20`",
+                "each line has a time and the value from then on, as in `1.5,20`",
             )
         })?;
         map.shift_remove("csv");
@@ -176,7 +176,7 @@ fn read_matrices(source: &Source, value: &mut Value, folder: &Path) -> Result<()
         let Some(Value::String(name)) = map.get("csv") else { continue };
         let path = format!("network.{key}.csv");
         if map.contains_key("rows") {
-            let message = "both a file and rows here";
+            let message = "both a file and rows are given";
             return Err(source.error(&path, message, "`csv` or `rows`", "leave one out"));
         }
         let text = text(source, &path, folder, name, "matrix")?;
@@ -188,7 +188,7 @@ fn read_matrices(source: &Source, value: &mut Value, folder: &Path) -> Result<()
         let read = matrix::read(&text, &told).map_err(|(line, problem)| {
             let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
             let allowed = "n lines of n values, or a line for each pair: `a b rtt_us`";
-            let next = "the corner of the heading may give the unit, as in `rtt_ms`, or the key `unit`";
+            let next = "give the unit in the first header cell, as in `rtt_ms`, or with the key `unit`";
             source.error(&path, message, allowed, next)
         })?;
         for key in ["csv", "unit"] {
@@ -212,7 +212,7 @@ fn read_platform(source: &Source, value: &mut Value, folder: &Path) -> Result<()
     let Some(Value::String(name)) = map.get("file") else { return Ok(()) };
     let path = "network.platform.file";
     if map.contains_key("xml") {
-        return Err(source.error(path, "both a file and XML here", "`file` or `xml`", "leave one out"));
+        return Err(source.error(path, "both a file and XML are given", "`file` or `xml`", "leave one out"));
     }
     let text = text(source, path, folder, name, "platform")?;
     Platform::read(&text).map_err(|(line, problem)| {
@@ -241,7 +241,7 @@ fn read_devices(source: &Source, value: &mut Value, folder: &Path) -> Result<(),
     if map.contains_key("devices") {
         return Err(source.error(
             path,
-            "both a file and devices here",
+            "both a file and devices are given",
             "`file` or `devices`",
             "leave one out",
         ));
@@ -249,7 +249,7 @@ fn read_devices(source: &Source, value: &mut Value, folder: &Path) -> Result<(),
     let text = text(source, path, folder, name, "devices")?;
     let read = devices::read(&text).map_err(|(line, problem)| {
         let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
-        let next = "a heading gives the units: `device_id,compute_ms,bandwidth_kbps`";
+        let next = "a header gives the units: `device_id,compute_ms,bandwidth_kbps`";
         source.error(path, message, "", next)
     })?;
     map.shift_remove("file");
@@ -290,7 +290,7 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
             let records = traces::records(&text).map_err(|(line, problem)| {
                 let message = format!("line {line} of `{}`: {problem}", file.display());
                 let allowed = "a time in seconds and a latency in milliseconds on each line, as in `1.5,20`";
-                source.error(&path, message, allowed, "a heading gives the units: `time_ms,latency_us`")
+                source.error(&path, message, allowed, "a header gives the units: `time_ms,latency_us`")
             })?;
             map.shift_remove("csv");
             map.insert("records".to_owned(), records.into());
@@ -341,7 +341,7 @@ fn read_assignment(source: &Source, value: &mut Value, folder: &Path) -> Result<
     let text = text(source, path, folder, &name, "nodes")?;
     let nodes = assignment::nodes(&text).map_err(|(line, problem)| {
         let message = format!("line {line} of `{}`: {problem}", file.display());
-        let allowed = "a node's number on each line, or `sample,node` as the heading of both";
+        let allowed = "one node index per line, or two columns with the header `sample,node`";
         source.error(path, message, allowed, "nodes that train are numbered from 0 in their order")
     })?;
     options.shift_remove("file");

@@ -23,8 +23,8 @@ fn shared(plan: &Plan, registry: &Registry, shards: &[Option<u32>]) -> Result<Ar
     holdings.shards[0].truncate(share);
     holdings.sizes[0] = share as u32;
     holdings.data.notes.push(format!(
-        "{samples} training samples cannot be dealt to {trainers} nodes: in this timing-only run each is taken to hold \
-         {share}"
+        "{samples} training samples cannot be partitioned across {trainers} nodes; this timing-only run \
+         assumes {share} per node"
     ));
     let zeros: Vec<Option<u32>> = shards.iter().map(|shard| shard.map(|_| 0)).collect();
     let engine = Engine::of(holdings, &learning, plan.seeds, &registry.learn, &zeros)?;
@@ -54,8 +54,7 @@ impl Written {
         };
         let learner = built.map_err(|error| self.learn_error(error))?;
         if learner.costs_only() && !plan.timing_only {
-            let message =
-                format!("`{}` is known by its cost alone and cannot be trained", plan.learning.model.name);
+            let message = format!("`{}` only simulates cost and cannot be trained", plan.learning.model.name);
             return Err(self.source.error(
                 "model",
                 message,
@@ -70,19 +69,19 @@ impl Written {
     /// Refuses what the rest of the scenario wants of the model and it does not have.
     fn check_model(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
         if plan.stop.target_accuracy.is_some() && learner.score().is_none() {
-            let message = "a model that predicts numbers has no accuracy";
+            let message = "a regression model has no accuracy";
             let next = "end the run by `rounds` or `max_time`";
             return Err(self.source.error("training.target_accuracy", message, "", next));
         }
         if plan.evaluation.best == BestBy::ValAccuracy && learner.score().is_none() {
-            let message = "a model that predicts numbers has no accuracy";
+            let message = "a regression model has no accuracy";
             return Err(self.source.error("evaluation.best", message, "val_loss", ""));
         }
         let is_private = |tier: &&TierPlan| tier.private.is_some() && !learner.statistics().is_empty();
         match plan.tiers.iter().find(is_private) {
             Some(tier) => {
                 let message =
-                    "running statistics, as those of batch normalisation, are averaged without noise";
+                    "running statistics, such as those of batch normalisation, are averaged without noise";
                 let allowed = "a model without them, as with group_norm";
                 Err(self.source.error(&format!("tiers.{}.fold", tier.name), message, allowed, ""))
             }
@@ -125,7 +124,7 @@ impl Written {
         {
             if there {
                 let message = format!("the nodes of this scenario learn from its `{key}` and hold no data");
-                return Err(self.source.error(key, message, "", "`hcddl check` tells what they train"));
+                return Err(self.source.error(key, message, "", "`hcddl check` shows what they train"));
             }
         }
         Holdings::new(&plan.learning, plan.seeds.data, &registry.learn)

@@ -124,15 +124,14 @@ impl<'a> Reader<'a> {
         if let (Some(here), Some(told)) = (trip, told.round_trip)
             && here != told
         {
-            let way = if here { "there and back" } else { "one way" };
+            let way = if here { "round trip" } else { "one way" };
             return Err((line, format!("the file says {way}, the scenario `round_trip: {told}`")));
         }
         let halve = match (told.of, told.round_trip.or(trip)) {
             (Of::Rate, _) => false,
             (Of::Latency, Some(trip)) => trip,
             (Of::Latency, None) => {
-                let message =
-                    "it is not said whether latencies are one way or there and back; set `round_trip`";
+                let message = "the latencies could be one-way or round-trip; set `round_trip`";
                 return Err((line, message.to_owned()));
             }
         };
@@ -146,7 +145,10 @@ impl<'a> Reader<'a> {
             Of::Rate => {
                 let rate: Rate = text.parse().map_err(at)?;
                 if rate.0 == 0.0 {
-                    return Err((line, format!("column {column}: a rate of 0; expected more")));
+                    return Err((
+                        line,
+                        format!("column {column}: the bandwidth is 0; expected a positive value"),
+                    ));
                 }
                 Ok(rate.to_string())
             }
@@ -184,7 +186,7 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
             "" | "-" | "nan" | "NaN" if i == j => Ok(None),
             // A place's rate to itself is nothing that anybody measures.
             _ if i == j && told.of == Of::Rate => Ok(None),
-            "" => Err((*line, format!("column {}: no value between two places", at + skipped + 1))),
+            "" => Err((*line, format!("column {}: no value between two sites", at + skipped + 1))),
             field => reader.value(*line, at + skipped + 1, field).map(Some),
         });
         matrix.rows.push(values.collect::<Result<_, _>>()?);
@@ -197,8 +199,7 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
     for (i, name) in matrix.names.iter_mut().enumerate() {
         match across.get(order[i]) {
             Some(other) if first_is_name && other != name => {
-                let message =
-                    format!("the place {i} is `{other}` in the heading and `{name}` in the first column");
+                let message = format!("site {i} is `{other}` in the header but `{name}` in the first column");
                 return Err((lines.heading_line, message));
             }
             Some(other) => (*other).clone_into(name),
@@ -227,10 +228,7 @@ fn pairs(
     for (line, fields) in lines.rows() {
         let needed = [from, to, value].into_iter().max().unwrap_or_default();
         if fields.len() <= needed || [from, to, value].iter().any(|at| fields[*at].is_empty()) {
-            return Err((
-                line,
-                format!("{} values; expected two places and what is between them", fields.len()),
-            ));
+            return Err((line, format!("{} values; expected two sites and a value", fields.len())));
         }
         let mut place = |name: &str| {
             *places.entry(name.to_owned()).or_insert_with(|| {
@@ -246,7 +244,7 @@ fn pairs(
         };
         let entry = found.entry(pair).or_insert((0.0, 0));
         if entry.1 > 0 && !repeated {
-            let message = format!("the pair `{} {}` a second time", fields[from], fields[to]);
+            let message = format!("the pair `{} {}` is listed twice", fields[from], fields[to]);
             return Err((line, message));
         }
         *entry = (entry.0 + number, entry.1 + 1);
@@ -269,7 +267,7 @@ fn unique(names: &[String]) -> Result<(), String> {
     let mut sorted: Vec<&String> = names.iter().collect();
     sorted.sort_unstable();
     match sorted.windows(2).find(|pair| pair[0] == pair[1]) {
-        Some(pair) => Err(format!("two places of the name `{}`", pair[0])),
+        Some(pair) => Err(format!("two sites are named `{}`", pair[0])),
         None => Ok(()),
     }
 }
@@ -336,13 +334,13 @@ mod tests {
             ("rtt_ms,a,b\na,0,4\nb,6\n", 3, "1 values where the matrix has 2 lines"),
             ("rtt_ms,a,b,c\na,0,4,1\nb,6,0,1\n", 2, "3 values where the matrix has 2 lines"),
             ("rtt_ms,a,b\na,0,-4\nb,6,0\n", 2, "column 3: the duration `-4ms` is negative"),
-            ("rtt_ms,a,b\na,0,\nb,6,0\n", 2, "column 3: no value between two places"),
-            ("rtt_ms,a,a\na,0,1\na,6,0\n", 1, "two places of the name `a`"),
-            ("rtt_ms,a,b\na,0,1\nc,6,0\n", 1, "`b` in the heading and `c` in the first column"),
+            ("rtt_ms,a,b\na,0,\nb,6,0\n", 2, "column 3: no value between two sites"),
+            ("rtt_ms,a,a\na,0,1\na,6,0\n", 1, "two sites are named `a`"),
+            ("rtt_ms,a,b\na,0,1\nc,6,0\n", 1, "`b` in the header but `c` in the first column"),
             ("rtt_parsec,a,b\na,0,1\nb,6,0\n", 2, "column 2: unknown unit `parsec`"),
             ("0,1\n2,0\n", 1, "set `round_trip`"),
-            ("a b rtt_us\nx y 4\nx y 5\n", 3, "the pair `x y` a second time"),
-            ("a b rtt_us\nx y\n", 2, "2 values; expected two places"),
+            ("a b rtt_us\nx y 4\nx y 5\n", 3, "the pair `x y` is listed twice"),
+            ("a b rtt_us\nx y\n", 2, "2 values; expected two sites"),
             ("source,destination,min\n1,2,3\n", 1, "no column `avg`"),
             ("", 1, "an empty file"),
         ] {
@@ -350,7 +348,7 @@ mod tests {
             assert!(at == line && problem.contains(part), "{text:?}: {at}: {problem}");
         }
         let told = Told { of: Of::Latency, unit: None, round_trip: Some(false) };
-        assert!(read("rtt_ms,a,b\na,0,4\nb,6,0\n", &told).unwrap_err().1.contains("there and back"));
+        assert!(read("rtt_ms,a,b\na,0,4\nb,6,0\n", &told).unwrap_err().1.contains("round trip"));
         let told = Told { of: Of::Latency, unit: Some("us"), round_trip: None };
         assert!(read("rtt_ms,a,b\na,0,4\nb,6,0\n", &told).unwrap_err().1.contains("unit: us"));
     }

@@ -23,16 +23,16 @@ pub(super) fn read(source: &Source, value: &mut Value, folder: &Path) -> Result<
     let is_lidar = |data: &Choice| data.name == "lidar";
     let data = value.get("data").map(Choice::from_value).and_then(Result::ok).filter(is_lidar);
     let (Some(data), Some("data")) = (data, value["topology"]["along"].as_str()) else {
-        let message = "only the robots of `data: lidar` have ways to go along";
+        let message = "only the robots of `dataset: lidar` have trajectories to follow";
         return Err(source.error(
             path,
             message,
-            "`data`, with `data: {name: lidar, ..}`",
+            "`data`, with `dataset: {name: lidar, ..}`",
             "or write `tracks`, or name a `csv`",
         ));
     };
     if let Some(key) = ["tracks", "csv"].into_iter().find(|key| value["topology"].get(*key).is_some()) {
-        let message = format!("both `along` and `{key}` here");
+        let message = format!("both `along` and `{key}` are given");
         return Err(source.error(path, message, "one of them", "leave one of them out"));
     }
     let number = |at: &str| value.pointer(at).and_then(Value::as_u64);

@@ -23,7 +23,7 @@ impl<'a> Lines<'a> {
 
     /// A first line of which `names` says so is a heading.
     pub fn with(text: &'a str, names: impl Fn(&[&str]) -> bool) -> Result<Self, Problem> {
-        let doubt = |_| (1, "the columns are parted in more than one way; use commas".to_owned());
+        let doubt = |_| (1, "the file mixes column separators; use commas".to_owned());
         let separator = separator(text).map_err(doubt)?;
         let mut lines = Self { text, separator, ends: false, heading: None, heading_line: 0 };
         lines.ends = lines.written().all(|(_, line)| line.ends_with(separator));

@@ -78,8 +78,8 @@ fn unknown(lines: &Lines<'_>, names: &[&str], expected: &str) -> Problem {
     let found = names.join(", ");
     let found = found.escape_debug();
     let message = format!(
-        "expected {expected}, found the heading `{found}`; allowed: {lists}, each with or without a unit behind `_`: \
-         `latency_ms`"
+        "expected {expected}, found the header `{found}`; allowed: {lists}, each with an optional unit \
+         suffix, as in `latency_ms`"
     );
     (lines.heading_line, message)
 }
@@ -157,7 +157,7 @@ mod tests {
             assert_eq!(records(text).unwrap(), expected, "{text}");
         }
         for text in ["a,b\n0,10\n", "latency_ms,rtt_ms\n1,2\n", "time_s,latency_parsec\n0,1\n"] {
-            assert!(records(text).unwrap_err().1.contains("found the heading"), "{text}");
+            assert!(records(text).unwrap_err().1.contains("found the header"), "{text}");
         }
         assert_eq!(records("0,10\nx,20\n").unwrap_err().0, 2);
     }

@@ -32,7 +32,7 @@ pub(super) fn hints(a: &Run, b: &Run, differences: &[((Part, Who), f64)], whole:
             (Part::Folding | Part::Coding, (node, _)) => arithmetic(real, model, node, *part),
             (Part::Sending | Part::Behind, (from, Some(to))) => sending(real, model, from, to),
             (Part::Waiting, (node, _)) => Some(format!(
-                "{node} waits for nothing that was recorded: timers, faults, or a process that had to wait for a core \
+                "{node} has unexplained waiting time, caused by timers, faults or a busy CPU \
                  (hosts/<host>/host.csv has the load); set faults or devices.slowdown.{node}"
             )),
             _ => None,
@@ -44,7 +44,7 @@ pub(super) fn hints(a: &Run, b: &Run, differences: &[((Part, Who), f64)], whole:
     }
     lines.truncate(HINTS);
     let dir = deployed.dir.display();
-    lines.push(format!("`hcddl profile {dir}` fits all of devices and network to the deployed run"));
+    lines.push(format!("`hcddl profile {dir}` fits all device and network settings to the deployed run"));
     let lines: String = lines.iter().map(|line| format!("  {line}\n")).collect();
     format!("hints:\n{lines}")
 }
@@ -95,8 +95,8 @@ fn computing(real: &Timeline, model: &Timeline, name: &str) -> Option<String> {
             Quantity::Seconds.text(mean(&others.iter().map(pick).collect::<Vec<_>>()))
         };
         return Some(format!(
-            "{group} compute {} than modelled, all alike ({} a job, modelled {}): set devices.workers, its step_time or \
-             gflops",
+            "{group} compute {} than modelled, uniformly ({} per job, modelled {}): set devices.workers, \
+             its step_time or gflops",
             times(usual),
             of(|other| other.0),
             of(|other| other.1)
@@ -104,23 +104,23 @@ fn computing(real: &Timeline, model: &Timeline, name: &str) -> Option<String> {
     }
     let (took, modelled) = (Quantity::Seconds.text(took), Quantity::Seconds.text(modelled));
     Some(format!(
-        "{name} computes {} than modelled ({took} a job, modelled {modelled}): set devices.slowdown.{name}: {all:.2}, or \
-         devices.nodes.{name}",
+        "{name} computes {} than modelled ({took} per job, modelled {modelled}): set \
+         devices.slowdown.{name}: {all:.2}, or devices.nodes.{name}",
         times(own)
     ))
 }
 
 fn arithmetic(real: &Timeline, model: &Timeline, name: &str, part: Part) -> Option<String> {
     let (took, modelled) = (jobs(real, name, part)?, jobs(model, name, part).unwrap_or(0.0));
-    let what = if part == Part::Folding { "folds" } else { "codes" };
+    let what = if part == Part::Folding { "aggregates" } else { "compresses" };
     let how = if modelled > 0.0 {
         format!("{} than modelled", times(ratio(took, modelled)?))
     } else {
-        "and the model has that take no time".to_owned()
+        "although this is modelled as instant".to_owned()
     };
     let (took, modelled) = (Quantity::Seconds.text(took), Quantity::Seconds.text(modelled));
     Some(format!(
-        "{name} {what} {how} ({took} a job, modelled {modelled}): set the overhead and memory of devices.nodes.{name}"
+        "{name} {what} {how} ({took} per job, modelled {modelled}): set the overhead and memory of devices.nodes.{name}"
     ))
 }
 
@@ -143,8 +143,9 @@ fn sending(real: &Timeline, model: &Timeline, from: &str, to: &str) -> Option<St
     let ratio = ratio(took, modelled)?;
     let (took, modelled) = (Quantity::Seconds.text(took), Quantity::Seconds.text(modelled));
     Some(format!(
-        "messages from {from} to {to} take {took}, modelled {modelled}, which is {}: set rate in network.links: \
-         [{{{between}, rate: ..}}], network.lan.rate, or network.contention, if others are on their way at the same time",
+        "messages from {from} to {to} take {took}, modelled {modelled}, which is {}: set bandwidth in \
+         network.links: [{{{between}, bandwidth: ..}}], network.lan.bandwidth, or network.contention if \
+         transfers overlap",
         times(ratio)
     ))
 }

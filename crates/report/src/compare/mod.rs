@@ -141,8 +141,7 @@ fn first_difference(a: &Run, b: &Run) -> String {
         );
     }
     let content = both().take_while(|(a, b)| a.has_content_of(b)).count();
-    let mut text =
-        format!("first commit that differs in anything, after {same} that do not:\n{}", tell(a, b, same));
+    let mut text = format!("first commit that differs, after {same} identical ones:\n{}", tell(a, b, same));
     if content == all {
         text += "all commits have the same contributors in the same order; only times differ\n";
     } else if content > same {
@@ -224,7 +223,7 @@ pub fn studies(a: &Study, b: &Study) -> Result<String, UserError> {
     let mut text = format!("A: {}\nB: {}\n", a.head.name, b.head.name);
     let (in_a, in_b, wins) = (format!("{what}, A"), format!("{what}, B"), format!("P(A {})", versus.wins()));
     text += &table(&["setting", "pairs", &in_a, &in_b, "B - A [95 %]", &wins], rows);
-    text += "pairs have the same seeds; intervals resample levels of seeds, not runs\n";
+    text += "runs are paired by seed; intervals resample seed levels, not runs\n";
     Ok(text)
 }
 

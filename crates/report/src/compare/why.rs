@@ -23,10 +23,10 @@ pub(super) enum Part {
 impl Part {
     const ALL: [(Self, &'static str); 7] = [
         (Self::Computing, "computing"),
-        (Self::Coding, "coding (encode, decode)"),
+        (Self::Coding, "compression (encode, decode)"),
         (Self::Sending, "sending"),
-        (Self::Behind, "sending, behind another message of the same link"),
-        (Self::Folding, "the servers' arithmetic"),
+        (Self::Behind, "queued behind another message on the same link"),
+        (Self::Folding, "server computation"),
         (Self::Waiting, "waiting (timers, faults, a busy processor)"),
         (Self::Starting, "the start, up to the first commit"),
     ];
@@ -162,12 +162,10 @@ pub(super) fn explain(a: &Run, b: &Run) -> String {
         }
         let lost = [(a, name_a), (b, name_b)].into_iter().filter(|(run, _)| run.timeline.is_none());
         let text: String = lost.map(|(run, name)| missing(run, name)).collect();
-        return format!("\nwhat the difference in time comes from needs the timelines of both runs:\n{text}");
+        return format!("\nexplaining the time difference needs the timelines of both runs:\n{text}");
     };
-    let nothing = || {
-        "\nwhat the difference in time comes from cannot be said: a run has no commit in its timeline\n"
-            .to_owned()
-    };
+    let nothing =
+        || "\nthe time difference cannot be explained: a run has no commit in its timeline\n".to_owned();
     let (Some((root_a, times_a)), Some((root_b, times_b))) = (commits(a, of_a), commits(b, of_b)) else {
         return nothing();
     };
@@ -220,7 +218,7 @@ fn parts_table(
     rows.push(row("all", end_a, end_b));
     let difference = format!("{name_a} - {name_b}");
     let share = format!("of all, {name_b}");
-    table(&["part", name_a, name_b, &difference, "for each commit", &share], rows)
+    table(&["part", name_a, name_b, &difference, "per commit", &share], rows)
 }
 
 /// By part and who, the largest difference first.
@@ -243,10 +241,10 @@ fn who_table(
     };
     let word = |part: Part| match part {
         Part::Computing => "computes",
-        Part::Coding => "codes",
+        Part::Coding => "compresses",
         Part::Sending => "sends",
-        Part::Behind => "sends, behind another",
-        Part::Folding => "folds",
+        Part::Behind => "queues to send",
+        Part::Folding => "aggregates",
         Part::Waiting => "waits",
         Part::Starting => "starts",
     };

@@ -33,7 +33,7 @@ pub fn page(report: &Report) -> String {
     }
     let _ = write!(
         html,
-        "</main>\n<footer>Written by hcddl {}. Figures as SVG and numbers as CSV and Parquet lie beside this \
+        "</main>\n<footer>Written by hcddl {}. Figures as SVG and numbers as CSV and Parquet are stored beside this \
          file.</footer>\n<script>{SCRIPT}</script>\n</body>\n</html>\n",
         env!("CARGO_PKG_VERSION"),
     );

@@ -50,14 +50,14 @@ fn clocks(csv: &Csv) -> String {
     let worst = known.iter().copied().fold(0.0, f64::max);
     let unknown = csv.len() - known.len();
     let mut text = format!(
-        "Moments of all nodes are on one clock, that of the root. Differences of clocks are read from messages there and \
-         back, the fastest of each few seconds: a moment of another node can be wrong by {} at most, half of the fastest \
-         round trip, if both ways are not alike.",
+        "All timestamps are aligned to the root's clock. Offsets are estimated from the fastest round trip \
+         every few seconds. With asymmetric latency, another node's timestamp can be off by at most {}, \
+         half of the fastest round trip.",
         Quantity::Seconds.text(worst)
     );
     if unknown > 0 {
         text += &format!(
-            " {unknown} clocks are known by the dates of their hosts alone, since no message went there and back."
+            " {unknown} clocks rely on their hosts' system time because no round trip was measured."
         );
     }
     text
@@ -82,8 +82,8 @@ fn nodes(csv: &Csv, clocks: &Csv, section: &mut Section) {
     let rows: Vec<Vec<String>> = (0..csv.len().min(ROWS)).map(row).collect();
     if !rows.is_empty() {
         section.table(
-            "Nodes: how long each was there, the share of it in which a job of its own ran, the share of one core that its \
-             process had (more than 100 % with several threads), and how well its clock is known.",
+            "Per node: uptime, the fraction of it spent running jobs, CPU usage (above 100 % with several \
+             threads) and clock uncertainty.",
             &["node", "host", "time", "with a job", "processor", "clock"],
             2,
             rows,
@@ -106,8 +106,8 @@ fn links(csv: &Csv, whole: f64, section: &mut Section) {
     let rows: Vec<Vec<String>> = (0..csv.len().min(ROWS)).map(row).collect();
     if !rows.is_empty() {
         section.table(
-            "Links: messages that were sent, heads included; the share of the run in which one was on its way; bytes for \
-             each second of that.",
+            "Per link: messages sent, including headers; the fraction of the run with a message in flight; \
+             and throughput during that time.",
             &["link", "messages", "bytes", "busy", "rate"],
             1,
             rows,

@@ -44,8 +44,8 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Result<Option<Section>, UserError> {
     let steps = bodies[0].places.len() - 1;
     let drawing = Paths { title: "an episode".to_owned(), bodies, keys, every: EVERY }.draw();
     let caption = format!(
-        "A test episode of {steps} steps, played by the final model (of peers: the first one's). Bodies stand where it \
-         ended; they are faint where they were every {EVERY} steps before."
+        "A test episode of {steps} steps, played by the final model (with peers, the first peer's). Solid \
+         shapes show final positions; faint ones show positions every {EVERY} steps."
     );
     let mut section = Section::new("An episode");
     section.figure(&cx.name("episode"), drawing, caption);

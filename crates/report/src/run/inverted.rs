@@ -22,17 +22,17 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     if inversions.is_empty() {
         return None;
     }
-    let mut section = Section::new("Samples found in updates");
+    let mut section = Section::new("Samples reconstructed from updates");
     section.text(
-        "Gradient inversion: samples were changed until their gradient pointed the way of an update that a worker had \
-         sent. Whoever reads that update, the server included, can do the same.",
+        "Gradient inversion optimises samples until their gradient aligns with an update that a worker \
+         sent. Anyone who can read that update, including the server, can do the same.",
     );
     for (name, found) in inversions {
         let mean = found.pairs.iter().map(|pair| pair.psnr).sum::<f64>() / found.pairs.len().max(1) as f64;
         let right = found.pairs.iter().filter(|pair| pair.class == pair.found_class).count();
         let caption = format!(
-            "{name} (worker, version): {} samples, {right} of their classes right, peak signal-to-noise ratio {mean:.1} dB in \
-             the mean; 1 less the cosine of the gradients is {:.2e}.",
+            "{name} (worker, version): {} samples, {right} labels recovered, mean peak signal-to-noise \
+             ratio {mean:.1} dB; the cosine distance of the gradients is {:.2e}.",
             found.pairs.len(),
             found.distance
         );

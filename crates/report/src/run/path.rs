@@ -141,8 +141,8 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let timeline = cx.run.timeline.as_ref()?;
     let mut section = Section::new("Critical path");
     section.text(format!(
-        "The chain of jobs and messages that the last commit at {} hangs on, walked backwards from it: at each moment to \
-         the job or message that ended last and so let the node act. {} pieces, which add up to that time.",
+        "The chain of jobs and messages that determined the time of the last commit ({}). It is traced \
+         backwards, always to the dependency that finished last. Its {} segments add up to that time.",
         Quantity::Seconds.text(time),
         path.len()
     ));
@@ -163,15 +163,14 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         keys.push(key(PALE, "waiting"));
     }
     let x = Axis::from_zero("time on the critical path", Quantity::Seconds);
-    let title = "who the critical path hangs on".to_owned();
+    let title = "critical path by device and link".to_owned();
     let drawing = Rows { title, x, rows: rows.collect(), keys, thickness: 14.0 }.draw();
     let more = if by_cause.len() > SHOWN {
         format!(" The first {SHOWN} of {}.", by_cause.len())
     } else {
         String::new()
     };
-    let caption =
-        format!("Blame: how much of the time to the last commit hangs on each device and link.{more}");
+    let caption = format!("Contribution of each device and link to the time of the last commit.{more}");
     section.figure(&cx.name("critical-path"), drawing, caption);
     let classes = blame(&path, |cause| class(timeline, cause));
     let rows = classes.iter().map(|(what, seconds)| {
@@ -183,8 +182,8 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         vec![what.clone(), Quantity::Seconds.text(*seconds), Quantity::Share.text(seconds / time), faster]
     });
     section.table(
-        "What if they were 10 % faster? A first-order estimate: a tenth of their part of the path. The true gain can be \
-         smaller, since another path takes over; run the scenario with the change to know.",
+        "Estimated saving if each were 10 % faster: a tenth of its time on the critical path. The real \
+         saving can be smaller because another path may become critical; simulate the change to confirm it.",
         &["devices and links", "on the path", "share", "10 % faster saves"],
         1,
         rows.collect(),

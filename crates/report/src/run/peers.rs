@@ -22,22 +22,22 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let mut section = Section::new("Peers");
     let peers = graph.names.clone();
     if let Some(drawing) = spread(cx.run) {
-        let caption = "Each peer's own model on the test set: the mean over peers, and from the least to the greatest. \
-                       Below, how far their models are apart: distances of parameter vectors scaled to length 1.";
+        let caption = "Test results of each peer's model: the mean and range over peers. Below: disagreement between \
+         peers, as distances between parameter vectors normalised to unit length.";
         section.figure(&cx.name("peers"), drawing, caption);
     }
     if let Some(drawing) = network(cx.run, graph) {
-        let caption = "The graph of the peers (of one that changes: its first round). A disc fills as its peer's own model \
-                       becomes accurate; the picture moves where SVG does.";
+        let caption = "The peer graph (its first round, if it changes). Each disc fills as that peer's accuracy rises. \
+         The figure is animated in viewers that support SVG animation.";
         section.figure(&cx.name("graph"), drawing, caption);
     }
     if let Some(drawing) = disagreement(cx.run, &peers) {
-        let caption = "How far the final models of each two peers are apart, the darker the further.";
+        let caption = "Pairwise distances between the peers' final models. Darker means further apart.";
         section.figure(&cx.name("disagreement"), drawing, caption);
     }
     if let Some(maps) = &cx.run.maps {
         let caption =
-            "The building, and what each robot's own model says of it at the end; its way is the line.";
+            "The floor plan and the map predicted by each robot's final model. The line is the robot's path.";
         section.figure(&cx.name("maps"), final_maps(maps), caption);
         if maps.learned.len() > 1 {
             let caption = "The mean of all robots' maps as they drive and learn; each dot is a robot.";
@@ -171,7 +171,7 @@ fn disagreement(run: &Run, peers: &[String]) -> Option<Drawing> {
     }
     canvas.text("m", edge, top + 52.0, "start", "0");
     canvas.text("m", edge + 176.0, top + 52.0, "end", &Quantity::Plain.text(most));
-    let title = "distances of the final models of each two peers".to_owned();
+    let title = "pairwise distances of the final models".to_owned();
     let height = (top + side * n as f64 + 10.0).max(110.0);
     Some(Drawing { width: plot::WIDTH, height: height.ceil(), title, body: canvas.into_body() })
 }

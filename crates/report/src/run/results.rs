@@ -34,7 +34,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
         let title = format!("{score} and loss against {time} and commits");
         let drawing = Plot { title, panels, columns, keys: Vec::new(), height: 210.0 }.draw();
         let caption = format!(
-            "Test {score} and loss of the root's model (peers: of their mean), against {time} and against commits."
+            "Test {score} and loss of the root's model (with peers, their mean model), against {time} and against commits."
         );
         section.figure(&cx.name("curves"), drawing, caption);
     }

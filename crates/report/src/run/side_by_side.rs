@@ -61,7 +61,7 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
     });
     let header = ["run", "accuracy", "loss", "virtual time", "commits", "traffic", "energy"];
     section.table(
-        "How the runs ended. Single runs: what differs may be luck; a study tells.",
+        "Final results. Differences between single runs may be due to chance; use a study to compare across seeds.",
         &header,
         1,
         rows.collect(),

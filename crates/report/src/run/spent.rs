@@ -34,7 +34,7 @@ pub(super) fn traffic(cx: &mut Cx<'_>) -> Option<Section> {
     let drawing = bars("bytes by tier of links", Axis::from_zero("bytes sent", Quantity::Bytes), &of).draw();
     let messages = Quantity::Count.text(cx.run.summary.messages as f64);
     let caption = format!(
-        "Bytes sent by tier of links (depth 1 ends at the root; up is towards it), in {messages} messages."
+        "Bytes sent per link tier (depth 1 ends at the root; up is towards it), in {messages} messages."
     );
     section.figure(&cx.name("traffic"), drawing, caption);
     let sheet = Sheet::new("traffic").text("tier", tiers.keys().cloned());
@@ -59,9 +59,9 @@ fn measured(measured: &Measured) -> String {
     let sentences = of.into_iter().map(|(source, hosts)| {
         let how = match source {
             "hwmon" => "measured by the sensors of their boards (hwmon)",
-            "battery" => "measured by what their batteries gave",
-            "rapl" => "measured by the counters of their processors (RAPL), which leave out all but the processor packages",
-            _ => "not measured but estimated: what the scenario's devices would have drawn for this time and these jobs",
+            "battery" => "measured from battery discharge",
+            "rapl" => "measured by CPU energy counters (RAPL), which cover only the processor packages",
+            _ => "estimated, not measured: the energy that the scenario's devices would use for this duration and these jobs",
         };
         let some: Vec<&str> = hosts.iter().take(NAMED).copied().collect();
         let more = hosts.len().saturating_sub(NAMED);
@@ -80,7 +80,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
     let mut section = Section::new("Energy and carbon");
     if cx.run.deployed {
         section.text(format!(
-            "{} in all: {} of CO2. {}",
+            "{} in total: {} of CO2. {}",
             Quantity::Joules.text(summary.energy_j),
             cx.carbon.text(summary.energy_j),
             cx.carbon.assumption()
@@ -88,7 +88,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
         section.text(measured(&cx.run.measured));
     } else {
         section.text(format!(
-            "{} in all, {} of it above idle: {} of CO2, {} above idle. {}",
+            "{} in total, {} of it above idle: {} of CO2, {} above idle. {}",
             Quantity::Joules.text(summary.energy_j),
             Quantity::Joules.text(summary.energy_marginal_j),
             cx.carbon.text(summary.energy_j),

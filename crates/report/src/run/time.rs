@@ -23,7 +23,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let timeline = cx.run.timeline.as_ref().filter(|timeline| !timeline.spans.is_empty())?;
     let mut section = Section::new("Where the time goes");
     if let Some(cut) = &timeline.cut {
-        section.text(format!("The timeline was cut off when the run was recorded: {cut}. What follows is about the part before."));
+        section.text(format!("The timeline was truncated during recording: {cut}. The figures below cover only the recorded part."));
     }
     // A node may wait for long after the last span.
     let run = if timeline.cut.is_some() { 0.0 } else { cx.run.summary.virtual_time_s };
@@ -87,7 +87,7 @@ fn length(mut spans: Vec<(f64, f64)>) -> f64 {
 }
 
 fn keys(with_down: bool, waiting: bool) -> Vec<Key> {
-    let mut keys = vec![(COMPUTING, "computing"), (SENDING, "sending (a message of its own is on its way)")];
+    let mut keys = vec![(COMPUTING, "computing"), (SENDING, "sending (a message is in flight)")];
     if with_down {
         keys.push((DOWN, "down"));
     }
@@ -156,7 +156,7 @@ fn gantt(cx: &Cx<'_>, timeline: &Timeline, section: &mut Section) {
     let with_down = timeline.spans.iter().any(|span| span.kind == Kind::Down);
     let rows: Vec<Row> = rows.collect();
     let x = Axis::from_zero(cx.run.time_label(), Quantity::Seconds).between(0.0, shown);
-    let title = "who did what when".to_owned();
+    let title = "activity of each node over time".to_owned();
     let drawing = Rows { title, x, rows, keys: keys(with_down, false), thickness: 14.0 }.draw();
     let part = if shown < whole {
         format!(" The first {} of {}.", Quantity::Seconds.text(shown), Quantity::Seconds.text(whole))
@@ -164,8 +164,8 @@ fn gantt(cx: &Cx<'_>, timeline: &Timeline, section: &mut Section) {
         String::new()
     };
     let caption = format!(
-        "Who did what when; where nothing is drawn a node waits. Spans closer than a pixel are joined; timeline.json has \
-         all of them (ui.perfetto.dev).{part}{}",
+        "Activity of each node over time; gaps are waiting time. Spans closer than a pixel are merged. Open \
+         timeline.json in ui.perfetto.dev to see all of them.{part}{}",
         more(timeline.nodes.len())
     );
     section.figure(&cx.name("gantt"), drawing, caption);

@@ -57,15 +57,15 @@ fn histogram(cx: &Cx<'_>, by_node: &[(String, Counts)], section: &mut Section) {
     let x = Axis::from_zero("staleness of an update, in versions", Quantity::Count).between(-0.5, last + 0.5);
     let y = Axis::from_zero("updates", Quantity::Share);
     let log =
-        Axis { log: true, max: Some(1.0), ..Axis::fitted("updates at least so stale", Quantity::Share) };
+        Axis { log: true, max: Some(1.0), ..Axis::fitted("updates at least this stale", Quantity::Share) };
     let panels = vec![
         Panel { title: "histogram".to_owned(), x: x.clone(), y, marks: vec![Mark::Bars(0, bars)] },
         Panel { title: "tail".to_owned(), x, y: log, marks: vec![Mark::Steps(0, tail)] },
     ];
     let title = "staleness of updates: histogram and tail".to_owned();
     let drawing = Plot { title, panels, columns: 2, keys: Vec::new(), height: 200.0 }.draw();
-    let caption = "Staleness of all updates in commits, of servers on every tier: how many versions the server had moved \
-                   on when it took an update in. Right: share that is at least so stale.";
+    let caption = "Staleness of committed updates on all tiers: the number of versions by which the server had advanced \
+     when it applied an update. Right: the fraction of updates that are at least this stale.";
     section.figure(&cx.name("staleness"), drawing, caption);
 }
 
@@ -92,8 +92,8 @@ fn workers(cx: &mut Cx<'_>, by_node: &[(String, Counts)], section: &mut Section)
         String::new()
     };
     let caption = format!(
-        "Staleness of each node's updates: 5th percentile, quartiles, median, 95th percentile; at the right the mean and how \
-         many of its updates went into commits.{more}"
+        "Staleness of each node's updates: 5th percentile, quartiles, median, 95th percentile; the mean and \
+         the number of committed updates are on the right.{more}"
     );
     section.figure(&cx.name("staleness-nodes"), drawing, caption);
     let sheet = Sheet::new("contributors")

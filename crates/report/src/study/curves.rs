@@ -41,8 +41,8 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     }
     let mut section = Section::new("Learning curves");
     section.text(format!(
-        "Lines are medians over the runs of a setting, bands reach from the 5th to the 95th percentile. A run counts \
-         with the last model that it had evaluated, and after its end with its final one.{}",
+        "Lines are medians over the runs of a setting; bands span the 5th to 95th percentile. Each run \
+         contributes its latest evaluation, which is carried forward after the run ends.{}",
         cx.left_out()
     ));
     let mut sheet = Columns::default();
@@ -106,7 +106,7 @@ fn caption(cx: &Cx<'_>, against: &Against, title: &str) -> String {
     best.filter(|_| cx.settings().len() > 1).map_or(format!("{title}."), |(setting, accuracy)| {
         let accuracy = Quantity::Share.text(accuracy);
         format!(
-            "{title}. The highest median of final accuracies, {accuracy}, is that of {}.",
+            "{title}. The highest median final accuracy, {accuracy}, is reached by {}.",
             cx.label(setting)
         )
     })

@@ -16,8 +16,8 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     }
     let mut section = Section::new("Divergence between interleavings");
     section.text(
-        "Runs of the same setting, data seed and init seed start from the same model on the same data. All that \
-         differs is when messages arrive.",
+        "Runs of the same setting, data seed and init seed start from the same model on the same data. Only \
+         the timing of messages differs.",
     );
     growth(cx, &mut section);
     table(cx, &mut section, &groups);
@@ -78,8 +78,8 @@ fn growth(cx: &mut Cx<'_>, section: &mut Section) {
     let title = "standard deviation between interleavings against commits".to_owned();
     let drawing = Plot { title, panels, columns: ys.len(), keys: cx.keys(), height: 220.0 }.draw();
     let caption = format!(
-        "How far runs that differ in the interleaving alone are apart after a number of commits: the standard \
-         deviation between them, averaged over data and init seeds.{}",
+        "Standard deviation between runs that differ only in the interleaving, by number of commits, \
+         averaged over data and init seeds.{}",
         cx.left_out()
     );
     section.figure(&cx.name("divergence"), drawing, caption);
@@ -161,5 +161,5 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize
     if with_predictions {
         header.push("test samples classified differently");
     }
-    section.table("Runs that differ in the interleaving alone.", &header, 1, rows);
+    section.table("Runs that differ only in the interleaving.", &header, 1, rows);
 }

@@ -177,7 +177,7 @@ impl Cx<'_> {
             .map(|(name, seeds)| format!("{} {name}", seeds.len()))
             .collect();
         match varied.len() {
-            0 => "There is one run for each setting, so nothing can be said about other seeds.".to_owned(),
+            0 => "Each setting has one run, so variation across seeds cannot be estimated.".to_owned(),
             1 => format!("Intervals: 95 %, over {} seeds.", varied[0]),
             _ => format!(
                 "Intervals: 95 %, by resampling levels of the crossed seeds ({}), never single runs.",

@@ -62,8 +62,8 @@ fn time(cx: &mut Cx<'_>, section: &mut Section) {
     let title = "how workers spend their time".to_owned();
     let drawing = Rows { title, x, rows, keys, thickness: 15.0 }.draw();
     let caption = format!(
-        "How training nodes spend virtual time, mean over nodes and runs. Sending: not computing, and a message of \
-         their own is on its way. Waiting: for an answer.{}",
+        "How training nodes spend virtual time, mean over nodes and runs. Sending: not computing, and a \
+         message from the node is in flight. Waiting: for a reply.{}",
         more(cx)
     );
     section.figure(&cx.name("time-split"), drawing, caption);
@@ -108,8 +108,8 @@ fn traffic(cx: &mut Cx<'_>, section: &mut Section) {
     let title = "traffic of each tier of links".to_owned();
     let drawing = Rows { title, x, rows: rows.collect(), keys, thickness: 15.0 }.draw();
     let caption = format!(
-        "Bytes sent in a run by tier of links (depth 1 ends at the root; up is towards it), mean over runs; the total is \
-         at the right.{}",
+        "Bytes sent in a run per link tier (depth 1 ends at the root; up is towards it), mean over runs; \
+         the total is at the right.{}",
         more(cx)
     );
     section.figure(&cx.name("traffic"), drawing, caption);
@@ -164,7 +164,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
     let x = Axis::from_zero("energy of a run", Quantity::Joules);
     let drawing = Rows { title: "energy of a run".to_owned(), x, rows, keys, thickness: 13.0 }.draw();
     let caption = format!(
-        "Energy of all hosts in a run, mean and interval; CO2 at the right is for all of it. {}{}",
+        "Energy of all hosts in a run, mean and interval; the CO2 on the right is for the total. {}{}",
         cx.carbon.assumption(),
         more(cx)
     );

@@ -86,15 +86,18 @@ fn histogram(cx: &mut Cx<'_>, section: &mut Section) {
         let x = Axis::from_zero("staleness of an update, in versions", Quantity::Count);
         let y = Axis::from_zero("updates", Quantity::Share);
         panels.push(Panel { title: title("histogram"), x: x.clone(), y, marks: shares });
-        let y =
-            Axis { log: true, max: Some(1.0), ..Axis::fitted("updates at least so stale", Quantity::Share) };
+        let y = Axis {
+            log: true,
+            max: Some(1.0),
+            ..Axis::fitted("updates at least this stale", Quantity::Share)
+        };
         panels.push(Panel { title: title("tail"), x, y, marks: tails });
     }
     let title = "staleness of updates: histogram and tail".to_owned();
     let drawing = Plot { title, panels, columns: 2, keys: cx.keys(), height: 220.0 }.draw();
     let caption = format!(
-        "Staleness: how many versions the server had moved on when it took an update in. Left: share of the updates; \
-         right: share that is at least so stale, where the tail can be seen.{}",
+        "Staleness: the number of versions by which the server had advanced when it applied an update. \
+         Left: the distribution. Right: the fraction of updates that are at least this stale.{}",
         cx.left_out()
     );
     section.figure(&cx.name("staleness"), drawing, caption);
@@ -217,7 +220,7 @@ fn participation(cx: &mut Cx<'_>, section: &mut Section) {
     section.figure(
         &cx.name("participation"),
         draw("contributions of each node", x, contributions),
-        format!("Who contributed: each node's share of the updates in commits; median and full range over the runs.{more}"),
+        format!("Each node's share of the committed updates; median and full range over the runs.{more}"),
     );
     let stale_at_all =
         |row: &Row| row.marks.iter().any(|mark| matches!(mark, RowMark::Diamond(_, mean, _) if *mean > 0.0));

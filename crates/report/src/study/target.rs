@@ -66,9 +66,10 @@ fn distribution(cx: &Cx<'_>, section: &mut Section) {
     let plot = Plot { title, panels, columns, keys: cx.keys(), height };
     let target = cx.study.head.target_accuracy.map_or(String::new(), |target| Quantity::Share.text(target));
     let caption = format!(
-        "Share of the runs that have reached an accuracy of {target} by a virtual time (Kaplan-Meier). A small stroke \
-         is a run that ended without it: it counts as one that takes longer, and is never dropped. A curve says nothing \
-         more where runs have ended without it and less than a fifth is still under way. Bands: 95 %, at each time.{}",
+        "Fraction of runs that have reached an accuracy of {target} over virtual time (Kaplan-Meier). A \
+         tick marks a censored run, which ended before the target; it counts as taking longer and is never \
+         dropped. A curve ends once runs are censored and fewer than a fifth remain. Bands: pointwise 95 % \
+         intervals.{}",
         cx.left_out()
     );
     section.figure(&cx.name("time-to-target"), plot.draw(), caption);
@@ -163,9 +164,17 @@ fn summary(cx: &mut Cx<'_>, section: &mut Section) {
         row
     };
     section.table(
-        "Time to the target accuracy. ≈: fewer runs than that really reached it; the estimate takes the runs that ended \
-         without it to go on like the others.",
-        &["setting", "reached", "median [95 %]", "first quartile", "third quartile", "5th percentile", "95th percentile"],
+        "Time to the target accuracy. ≈ marks a quantile that too few runs reached; its estimate assumes \
+         that censored runs would have continued like the others.",
+        &[
+            "setting",
+            "reached",
+            "median [95 %]",
+            "first quartile",
+            "third quartile",
+            "5th percentile",
+            "95th percentile",
+        ],
         1,
         all.iter().map(row).collect(),
     );
@@ -314,8 +323,9 @@ fn comparison(cx: &mut Cx<'_>, section: &mut Section) {
     let more =
         if all > COMPARED { format!(" The first {COMPARED} of {all} settings.") } else { String::new() };
     let caption = format!(
-        "Probability that the row's setting {what} than the column's, pair by pair with the same seeds; below it the \
-         interval. 0.5 is undecided; ties, and pairs of which censored times cannot tell, count half.{more}"
+        "Probability that the row's setting {what} than the column's, over runs paired by seed, with its \
+         interval below. 0.5 means no difference. Ties and pairs that censoring leaves undecided count \
+         half.{more}"
     );
     section.figure(&cx.name("a-beats-b"), drawing, caption);
     let sheet = Sheet::new("a-beats-b").text("a", pairs.0).text("b", pairs.1);

@@ -78,15 +78,14 @@ fn caption(cx: &Cx<'_>, what: &str, found: &[(usize, Decomposition)]) -> String 
     let strongest = found[0].1.indices.iter().max_by(|a, b| a.total.total_cmp(&b.total));
     let strongest = strongest.map_or(String::new(), |index| {
         format!(
-            " With {}, the {} seed has a part in most of it: {}.",
+            " With {}, the {} seed has the largest total effect: {}.",
             cx.label(found[0].0),
             SEEDS[index.factor],
             Quantity::Share.text(index.total)
         )
     });
     let clipped = if found.iter().any(|(_, split)| !split.clipped.is_empty()) {
-        " Some components of variance came out negative and count as zero, in the shares and in the \
-         variance that they are shares of (see the table)."
+        " Some components of variance were estimated as negative and count as zero, in both the shares and the total (see the table)."
     } else {
         ""
     };
@@ -96,9 +95,10 @@ fn caption(cx: &Cx<'_>, what: &str, found: &[(usize, Decomposition)]) -> String 
         String::new()
     };
     format!(
-        "Sobol indices of the {what} over crossed seeds: the share of the variance that a seed explains alone, and the \
-         share that it has a part in. At the right: both numbers.{strongest}{clipped}{more} Intervals: 95 %, by \
-         resampling levels; with few levels they are wide."
+        "Sobol indices of the {what} over crossed seeds: the share of the variance that a seed explains \
+         alone, and its share including interactions. Both are shown on the \
+         right.{strongest}{clipped}{more} Intervals: 95 %, by resampling levels; with few levels they are \
+         wide."
     )
 }
 

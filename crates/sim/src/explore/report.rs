@@ -73,7 +73,7 @@ impl Exploration {
 }
 
 fn source(tried: &Tried) -> String {
-    let strategy = tried.strategy.map_or("the scenario as it is", Strategy::name);
+    let strategy = tried.strategy.map_or("the unmodified scenario", Strategy::name);
     if tried.number == 0 { strategy.to_owned() } else { format!("{strategy}, schedule {}", tried.number) }
 }
 
@@ -100,7 +100,7 @@ pub fn table(plan: &Plan, options: &ExploreOptions, found: &Exploration) -> Stri
     );
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
-    table.set_header(["", "as it is", "random median", "random p99", "worst found", "by"]);
+    table.set_header(["", "unmodified", "random median", "random p99", "worst found", "by"]);
     let what = if plan.stop.target_accuracy.is_some() { "time to target" } else { "virtual time" };
     if let Some((number, _)) = &found.worst_time {
         let random = found.random_times(plan);
@@ -128,7 +128,7 @@ pub fn table(plan: &Plan, options: &ExploreOptions, found: &Exploration) -> Stri
         let _ = writeln!(text, "{table}");
     }
     if found.findings.is_empty() {
-        text.push_str("no law is broken\n");
+        text.push_str("no invariant is violated\n");
     }
     text
 }

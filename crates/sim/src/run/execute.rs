@@ -355,7 +355,7 @@ fn decode(data: Data, codec: &dyn Codec, len: usize) -> Params {
     match codec.decode(&payload, &mut values) {
         Ok(()) => Params::new(values),
         Err(why) => {
-            tracing::warn!("a tensor coded by {} cannot be decoded: {why}", coded.codec);
+            tracing::warn!("a tensor compressed with {} cannot be decoded: {why}", coded.codec);
             Params::absent(0)
         }
     }

@@ -124,8 +124,9 @@ impl<'a> Probe<'a> {
         let (version, at) = self.state.not_finite?;
         (self.plan.learning.rule.not_finite == NotFinite::Stop).then(|| {
             format!(
-                "the loss of version {} (at {at}) is not finite on the evaluated samples; try a smaller learning rate or \
-                 `training.clip_norm`, or `training.not_finite: skip` to let such runs end well",
+                "the loss of version {} (at {at}) is not finite on the evaluated samples; try a smaller \
+                 learning rate or `training.clip_norm`, or `training.not_finite: skip` to let such runs \
+                 finish",
                 version.0
             )
         })

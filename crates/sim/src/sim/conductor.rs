@@ -347,8 +347,8 @@ impl<R: Runner> Conductor<'_, R> {
             Event::Received { .. } => (1, "receives a message"),
             Event::Done { .. } => (2, "ends a job"),
             Event::Timer(_) => (3, "wakes"),
-            Event::Up(_) => (4, "hears that a node is there"),
-            Event::Down(_) => (5, "hears that a node is lost"),
+            Event::Up(_) => (4, "detects that a node is up"),
+            Event::Down(_) => (5, "detects that a node is lost"),
             Event::Stop(_) => (6, "stops"),
             Event::Reconnected(_) => (8, "is connected again"),
         };

@@ -305,7 +305,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         for (i, event) in self.plan.faults.events.iter().enumerate() {
             if event.at < self.now {
                 let (at, now) = (event.at, self.now);
-                tracing::warn!("`faults.events.{i}` at {at} does not happen: the run goes on from {now}");
+                tracing::warn!("`faults.events.{i}` at {at} is skipped: the run continues from {now}");
                 continue;
             }
             // Faults keep their order: who is there at each of them has been checked.

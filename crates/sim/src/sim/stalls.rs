@@ -26,7 +26,7 @@ impl<R: Runner> Conductor<'_, R> {
         if (in_vain.is_some() || only_time_ends) && account.are_too_many(still) {
             let or = if only_time_ends { ", or end the run by `training.rounds`" } else { "" };
             return Some(format!(
-                "virtual time stands still at {}: {still} events took none; give `devices` or `network` some time{or}",
+                "virtual time is stuck at {}: {still} events took no time; set a nonzero compute time in `devices` or latency in `network`{or}",
                 self.now
             ));
         }
@@ -56,13 +56,13 @@ impl<R: Runner> Conductor<'_, R> {
         let what = match in_vain {
             None => format!("nothing more can happen at {} after {} commits", self.now, self.commits()),
             Some(events) => format!(
-                "the root does not go on at {} after {} commits: {events} events since the last one",
+                "the root makes no progress at {} after {} commits: {events} events since the last one",
                 self.now,
                 self.commits()
             ),
         };
         format!(
-            "{what}: {why}; give the policy a way on (async, deadline, wait_for), or add `restart` events"
+            "{what}: {why}; use a policy that tolerates missing clients (async, deadline, wait_for), or add `restart` events"
         )
     }
 }

@@ -25,7 +25,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "constant",
-        summary: "the same every time; a plain `20ms` means this",
+        summary: "a fixed latency; `20ms` is shorthand for this",
         example: "{name: constant, value: 20ms}",
         positional: &["value"],
         options: options::<Options>,

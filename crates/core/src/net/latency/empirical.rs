@@ -16,10 +16,10 @@ pub struct Empirical {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// Measured latencies, each as likely as the others.
+    /// Measured latencies, sampled uniformly.
     #[serde(default)]
     samples: Vec<Duration>,
-    /// Reading files is not the business of the pure core: the scenario replaces this by `samples`.
+    /// A CSV file of measured latencies, relative to the scenario file, instead of `samples`.
     #[serde(default)]
     csv: Option<String>,
 }
@@ -28,7 +28,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "empirical",
-        summary: "one of the measured `samples`, or of those in the file `csv`",
+        summary: "draws from measured latencies, given as `samples` or in the file `csv`",
         example: "{name: empirical, samples: [10ms, 12ms, 30ms]}",
         positional: &[],
         options: options::<Options>,

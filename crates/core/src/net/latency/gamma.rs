@@ -22,7 +22,7 @@ pub struct Gamma {
 struct Options {
     /// The mean.
     mean: Duration,
-    /// The shape; 1 is an exponential distribution, more is narrower.
+    /// The shape; 1 is an exponential distribution, and larger values reduce the variance.
     shape: f64,
 }
 
@@ -30,7 +30,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "gamma",
-        summary: "mean `mean`; the larger `shape`, the steadier",
+        summary: "gamma distribution with the given `mean`; a larger `shape` means less jitter",
         example: "{name: gamma, mean: 5ms, shape: 4}",
         positional: &["mean", "shape"],
         options: options::<Options>,

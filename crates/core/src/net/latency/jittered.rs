@@ -23,15 +23,15 @@ pub struct Jittered {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// The least.
+    /// The minimum latency.
     base: Duration,
-    /// What is added every time. Default: nothing.
+    /// Delay added to every message. Default: none.
     #[serde(default)]
     jitter: Option<Pick<dyn Distribution>>,
-    /// What is added now and then. Default: nothing.
+    /// Delay added to occasional messages. Default: none.
     #[serde(default)]
     spike: Option<Pick<dyn Distribution>>,
-    /// How often that is, from 0 to 1.
+    /// Probability of a spike, from 0 to 1.
     #[serde(default = "default_probability")]
     spike_probability: f64,
 }
@@ -44,7 +44,7 @@ fn default_probability() -> f64 {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "jittered",
-        summary: "`base` plus `jitter`, plus a `spike` now and then",
+        summary: "`base` plus `jitter`, plus an occasional `spike`",
         example: "{name: jittered, base: 1.5ms, jitter: 'lognormal(1ms, 1)', spike: 'pareto(20ms, 1.5)', \
                   spike_probability: 0.01}",
         positional: &["base", "jitter", "spike", "spike_probability"],

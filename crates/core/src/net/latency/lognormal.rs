@@ -35,7 +35,7 @@ fn default_sigma() -> f64 {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "lognormal",
-        summary: "median `median`, its logarithm normal with deviation `sigma`",
+        summary: "log-normal distribution with the given `median` and log standard deviation `sigma`",
         example: "{name: lognormal, median: 2ms, sigma: 0.5}",
         positional: &["median", "sigma"],
         options: options::<Options>,

@@ -18,7 +18,7 @@ pub struct Mixture {
 struct Options {
     /// The distributions.
     of: Vec<Pick<dyn Distribution>>,
-    /// The probability of each; they need not add up to 1. Default: all alike.
+    /// Relative weight of each distribution. Default: equal weights.
     #[serde(default)]
     weights: Vec<f64>,
 }
@@ -27,7 +27,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "mixture",
-        summary: "each draw from one of several, chosen by weight (equal when left out)",
+        summary: "a weighted mixture of distributions (equal weights by default)",
         example: "{name: mixture, of: ['lognormal(2ms, 0.4)', 'lognormal(8ms, 0.3)'], weights: [0.7, 0.3]}",
         positional: &[],
         options: options::<Options>,

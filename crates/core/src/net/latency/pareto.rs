@@ -20,9 +20,9 @@ pub struct Pareto {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// The least.
+    /// The minimum latency.
     min: Duration,
-    /// The shape; the less, the longer the tail.
+    /// The shape; smaller values give a heavier tail.
     #[serde(default = "default_shape")]
     shape: f64,
 }

@@ -19,9 +19,9 @@ pub struct ShiftedExponential {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// The least.
+    /// The minimum latency.
     base: Duration,
-    /// Mean of what is added to it.
+    /// Mean of the exponential delay added to `base`.
     mean: Duration,
 }
 

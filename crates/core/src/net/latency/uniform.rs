@@ -19,9 +19,9 @@ pub struct Uniform {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// The least.
+    /// The minimum latency.
     min: Duration,
-    /// The most.
+    /// The maximum latency.
     max: Duration,
 }
 
@@ -29,7 +29,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildLatency> {
     Row {
         name: "uniform",
-        summary: "equally likely from `min` to `max`",
+        summary: "uniform distribution from `min` to `max`",
         example: "{name: uniform, min: 1ms, max: 3ms}",
         positional: &["min", "max"],
         options: options::<Options>,

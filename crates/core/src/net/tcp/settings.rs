@@ -3,36 +3,36 @@
 use crate::domain::Span;
 use serde::{Deserialize, Serialize};
 
-/// What decides how much may be on its way.
+/// The TCP congestion control algorithm.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Congestion {
-    /// CUBIC, the usual one of Linux, Windows and macOS: a window that grows until something gets lost.
+    /// CUBIC, the default of Linux, Windows and macOS: the window grows until a packet is lost.
     #[default]
     Cubic,
-    /// BBR, version 1 of Linux: the rate that arrives, whatever gets lost.
+    /// BBR version 1, as in Linux: follows the measured delivery rate regardless of loss.
     Bbr,
 }
 
-/// Where the lines are that messages wait for.
+/// Where the bottleneck is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Bottleneck {
-    /// At the machines' own network cards, in front of which Linux keeps the queue of each connection short.
+    /// At the host's NIC, where Linux keeps each connection's queue short.
     #[default]
     Card,
-    /// Behind them: routers, DSL, shapers. Whole windows wait there.
+    /// On the access link (router, DSL, shaper), where whole TCP windows queue.
     Line,
 }
 
-/// What is followed through the queues.
+/// Granularity of the TCP model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Resolution {
     /// Parts of windows: a few events for each round trip.
     #[default]
     Windows,
-    /// Each segment and each acknowledgement: fewer estimates, and slower.
+    /// Every segment and acknowledgement: fewer approximations, but slower.
     Packets,
 }
 

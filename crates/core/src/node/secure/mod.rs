@@ -73,16 +73,16 @@ pub fn shares_max(scheme: Scheme, threshold: f64, children: usize, len: usize) -
     (2..=children).map(|members| members as u64 * (EACH + piece(members))).max().unwrap_or(0)
 }
 
-/// How the server gets rid of the masks.
+/// The masking scheme of secure aggregation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Scheme {
-    /// Every two children have a common mask, which cancels; secrets of who is lost are put together again: few bytes, and much
-    /// work for the server when many are lost (Bonawitz et al. 2017).
+    /// Each pair of clients shares a mask that cancels in the sum. It sends few bytes, but the server must reconstruct the
+    /// secrets of every client that drops out (Bonawitz et al. 2017).
     #[default]
     Pairwise,
-    /// Each child's mask lies with the others in coded pieces, of which the server gets one sum from each: more bytes, and the
-    /// same work whoever is lost (LightSecAgg, So et al. 2022).
+    /// Each client distributes coded shares of its mask. It sends more bytes, but the server's work does not grow with dropouts
+    /// (LightSecAgg, So et al. 2022).
     Coded,
 }
 

@@ -192,7 +192,7 @@ impl Blind {
                 let (version, of) = (round.version, round.members.len());
                 self.state.round = None;
                 out.push(Effect::Finish(Reason::Failed(format!(
-                    "secure aggregation of version {version} needs {enough} children, and {left} of {of} are left"
+                    "secure aggregation of version {version} needs {enough} clients, and {left} of {of} are left"
                 ))));
                 return;
             }

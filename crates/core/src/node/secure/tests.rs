@@ -173,7 +173,7 @@ fn with_too_few_left_nothing_is_unmasked() {
         for (seed, scheme) in (0..40).map(|seed| (seed / 2, SCHEMES[seed as usize % 2])) {
             let Ended { heard, failed, .. } = run(scheme, 5, &lost, seed);
             let why = failed.unwrap_or_else(|| panic!("{scheme:?}, {lost:?}, seed {seed}: {heard:?}"));
-            assert!(heard.is_empty() && why.contains("needs 3 children, and 2 of"), "{why}");
+            assert!(heard.is_empty() && why.contains("needs 3 clients, and 2 of"), "{why}");
         }
     }
     assert!(run(Scheme::Pairwise, 2, &[], 0).failed.is_some(), "two know each other from their sum");

@@ -30,18 +30,18 @@ use std::ops::Range;
 use std::sync::Arc;
 use time::PolicyTime;
 
-/// How a new model reaches the children.
+/// How a new model reaches the clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Traffic {
     /// The server sends it when its policy says so.
     #[default]
     Broadcast,
-    /// The server says that it is ready, and each child pulls it.
+    /// The server announces it, and each client pulls it.
     Pull,
-    /// Who has it passes it on, along the ways that were fast before (TSEngine).
+    /// Nodes that have it forward it over the links that were fastest so far (TSEngine).
     Relay,
-    /// The same, and children add up their updates on the way to the server.
+    /// Like `relay`; clients also sum their updates on the way to the server.
     Overlay,
 }
 

@@ -191,7 +191,7 @@ impl Columns {
     fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Effects) {
         out.push(Effect::Noticed { from: client, what });
         self.state.finished = true;
-        let why = format!("{client} sends what cannot be used, and nobody else knows its features");
+        let why = format!("{client} sent unusable values, and no other worker holds its features");
         out.push(Effect::Finish(Reason::Failed(why)));
     }
 }

@@ -21,7 +21,7 @@ pub type BuildSplit = Build<Split>;
 
 impl Pluggable for Split {
     type Build = BuildSplit;
-    const KIND: &'static str = "way to split a network";
+    const KIND: &'static str = "split learning mode";
     const LIST: &'static str = "splits";
     const UNNAMED: Option<&'static str> = Some("turns");
 }
@@ -29,7 +29,7 @@ impl Pluggable for Split {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Layers {
-    /// How many of the first layers lie with the workers.
+    /// Number of initial layers that run on the workers.
     layers: usize,
 }
 
@@ -42,9 +42,9 @@ fn layers(choice: &Choice) -> Result<usize, OptionError> {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Ends {
-    /// How many of the first layers lie with the workers.
+    /// Number of initial layers that run on the workers.
     layers: usize,
-    /// How many of the last ones.
+    /// Number of final layers that run on the workers.
     last: usize,
 }
 
@@ -80,14 +80,14 @@ pub fn table() -> Table<BuildSplit> {
     Table::new::<Split>(vec![
         row(
             "turns",
-            "split learning: the first `layers` lie with the workers, who take turns; a number alone means this",
+            "split learning: workers run the first `layers` and take turns; a plain number is shorthand for this",
             "{name: turns, layers: 1}",
             |choice, _| layers(choice).map(Split::Turns),
         ),
         Row {
             name: "u_shaped",
-            summary: "split learning without sending labels: the first `layers` and the `last` ones lie with the workers, who take \
-                      turns",
+            summary: "split learning without sharing labels: workers run the first `layers` and the `last` layers \
+             and take turns",
             example: "{name: u_shaped, layers: 1, last: 1}",
             positional: &["layers", "last"],
             options: options::<Ends>,
@@ -95,14 +95,14 @@ pub fn table() -> Table<BuildSplit> {
         },
         row(
             "together",
-            "SplitFed: the first `layers` lie with the workers, who train at the same time",
+            "SplitFed: workers run the first `layers` and train in parallel",
             "{name: together, layers: 1}",
             |choice, _| layers(choice).map(Split::Together),
         ),
         Row {
             name: "columns",
-            summary: "vertical federated learning: each worker knows other features of all samples, the first one also the \
-                      classes",
+            summary: "vertical federated learning: each worker holds different features of all samples; the first \
+             also holds the labels",
             example: "{name: columns}",
             positional: &[],
             options: options::<NoOptions>,

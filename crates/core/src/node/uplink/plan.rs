@@ -35,14 +35,14 @@ pub type BuildPush = Build<Push>;
 
 impl Pluggable for Push {
     type Build = BuildPush;
-    const KIND: &'static str = "way to push";
+    const KIND: &'static str = "push trigger";
     const LIST: &'static str = "pushes";
 }
 
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Every {
-    /// Commits from one push to the next.
+    /// Number of commits between pushes.
     k: u64,
 }
 

@@ -36,8 +36,7 @@ impl Peer {
         match self.state.memory.take() {
             Some(memory) => self.remember(*memory, 0, out),
             None => {
-                let why =
-                    "all peers that are there were started again, and none has a model: start the run anew";
+                let why = "all remaining peers have restarted and none has a model; start the run again";
                 out.push(Effect::Finish(Reason::Failed(why.to_owned())));
             }
         }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "bucketing",
-    summary: "means of some updates at a time, drawn anew in each commit, are folded by another rule",
+    summary: "averages random buckets of updates, then applies another aggregator to the bucket means",
     example: "{name: bucketing, size: 2, then: median}",
     positional: &["size", "then"],
     options: options::<Options>,
@@ -24,9 +24,9 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// s: updates in a bucket. With it the rule must withstand as many times more liars.
+    /// Updates per bucket (s). The inner aggregator must tolerate an s times larger Byzantine fraction.
     size: usize,
-    /// What folds the buckets: a choice (`hcddl list folds`).
+    /// The aggregator applied to the bucket means: a choice (`hcddl list aggregators`).
     then: Pick<dyn FoldRule>,
 }
 
@@ -47,8 +47,12 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Arc<dyn FoldRule>, Opti
     OptionError::check(size > 0, "size", size, "1 or more")?;
     let inner = then.build(tables).map_err(|error| error.below("then"))?;
     if inner.needs_snapshots() || inner.knows_children() {
-        let message = format!("`{}` judges single updates", inner.name());
-        return Err(OptionError::new("then", message, "a rule about updates alone, such as median"));
+        let message = format!("`{}` needs individual updates, not their means", inner.name());
+        return Err(OptionError::new(
+            "then",
+            message,
+            "an aggregator that needs only the values, such as median",
+        ));
     }
     Ok(Arc::new(Bucketing { size, then: inner }))
 }

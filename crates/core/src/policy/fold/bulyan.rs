@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "bulyan",
-    summary: "of the updates that Krum chooses, the mean of those closest to the median, value by value",
+    summary: "Byzantine-robust: selects updates with Krum, then averages the values closest to each coordinate's median",
     example: "{name: bulyan, liars: 1}",
     positional: &["liars"],
     options: options::<Bulyan>,
@@ -22,7 +22,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Bulyan {
-    /// f: how many of the updates may lie. 4f + 3 or more are needed.
+    /// Number of Byzantine clients to tolerate (f). Needs at least 4f + 3 updates.
     liars: usize,
 }
 
@@ -34,7 +34,7 @@ impl Default for Bulyan {
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn FoldRule>, OptionError> {
     let rule: Bulyan = choice.options()?;
-    OptionError::check(rule.liars < 1 << 20, "liars", rule.liars, "fewer than a quarter of the children")?;
+    OptionError::check(rule.liars < 1 << 20, "liars", rule.liars, "fewer than a quarter of the clients")?;
     Ok(Arc::new(rule))
 }
 

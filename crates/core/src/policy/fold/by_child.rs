@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "by_child",
-    summary: "each child's updates go into one of a few buffers, whose means are folded by another rule (BASGD)",
+    summary: "assigns each client to a buffer, then applies another aggregator to the buffer means (BASGD)",
     example: "{name: by_child, buffers: 5, then: median}",
     positional: &["buffers", "then"],
     options: options::<Options>,
@@ -22,9 +22,9 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// B: the child at place i of its server's children goes into buffer i mod B; more than twice as many as there are liars.
+    /// Number of buffers (B); a server's client i uses buffer i mod B. Use more than twice the number of Byzantine clients.
     buffers: usize,
-    /// What folds the buffers: a choice (`hcddl list folds`).
+    /// The aggregator applied to the buffer means: a choice (`hcddl list aggregators`).
     then: Pick<dyn FoldRule>,
 }
 
@@ -45,8 +45,12 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Arc<dyn FoldRule>, Opti
     OptionError::check(buffers > 0, "buffers", buffers, "1 or more")?;
     let inner = then.build(tables).map_err(|error| error.below("then"))?;
     if inner.needs_snapshots() || inner.knows_children() {
-        let message = format!("`{}` judges single updates", inner.name());
-        return Err(OptionError::new("then", message, "a rule about updates alone, such as median"));
+        let message = format!("`{}` needs individual updates, not their means", inner.name());
+        return Err(OptionError::new(
+            "then",
+            message,
+            "an aggregator that needs only the values, such as median",
+        ));
     }
     Ok(Arc::new(ByChild { buffers, then: inner }))
 }

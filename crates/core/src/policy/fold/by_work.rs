@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "by_work",
-    summary: "an update counts by its samples, times its samples for each step",
+    summary: "mean weighted by samples times samples per step (Decoupled DiLoCo)",
     example: "{name: by_work}",
     positional: &[],
     options: options::<NoOptions>,

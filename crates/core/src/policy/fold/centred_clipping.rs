@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "centred_clipping",
-    summary: "from the last result on, each update pulls by `radius` at most",
+    summary: "Byzantine-robust: clips each update to `radius` around the previous aggregate, then averages",
     example: "{name: centred_clipping, radius: 10.0, iterations: 1}",
     positional: &["radius"],
     options: options::<CentredClipping>,
@@ -23,9 +23,9 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct CentredClipping {
-    /// tau: the distance beyond which an update is pulled in. It should be of the order by which honest updates differ.
+    /// Clipping radius (tau). Choose it near the typical distance between honest updates.
     radius: f64,
-    /// How often this is done in a commit.
+    /// Number of clipping iterations per commit.
     iterations: u32,
 }
 

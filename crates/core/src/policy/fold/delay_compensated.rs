@@ -23,14 +23,14 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct DelayCompensated {
-    /// Strength of the correction; 0 is plain asynchronous SGD. MXNet's default.
+    /// Strength of the correction; 0 is plain asynchronous SGD. The default is MXNet's.
     pub lambda: f32,
     /// Whether lambda is scaled by the running mean square of the gradient.
     adaptive: bool,
-    /// m of that running mean.
+    /// Decay of the running mean square (m).
     decay: f32,
-    /// What the distance is counted from: `own`, the model that this very worker computed on, or `shared`, the model
-    /// before the last update, as MXNet has it.
+    /// The reference model for the correction: `own`, the model that the worker trained on, or `shared`, the model before the
+    /// last update, as in MXNet.
     pub snapshot: Snapshot,
 }
 

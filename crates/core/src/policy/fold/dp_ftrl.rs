@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "dp_ftrl",
-    summary: "differential privacy for clients without sampling: short updates, and noise on partial sums of commits (DP-FTRL)",
+    summary: "client-level differential privacy without sampling: clips updates and adds noise by tree aggregation (DP-FTRL)",
     example: "{name: dp_ftrl, clip: 1.0, noise: 4.0}",
     positional: &["clip", "noise"],
     options: options::<DpFtrl>,
@@ -26,11 +26,11 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct DpFtrl {
-    /// Largest Euclidean norm of an update; a longer one is shortened.
+    /// Updates are clipped to this L2 norm.
     clip: f64,
-    /// Standard deviation of the noise on each partial sum, in units of `clip`.
+    /// Noise multiplier: the standard deviation of the noise on each partial sum, divided by `clip`.
     noise: f64,
-    /// delta: how often the promise may fail; well below one by the number of clients.
+    /// The delta of differential privacy. Choose it well below 1/N for N clients.
     delta: f64,
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "fools_gold",
-    summary: "updates that look alike count less: sybils follow one plan",
+    summary: "Sybil defence: gives less weight to clients whose updates are similar (FoolsGold)",
     example: "{name: fools_gold}",
     positional: &[],
     options: options::<NoOptions>,

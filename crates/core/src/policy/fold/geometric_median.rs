@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "geometric_median",
-    summary: "the point that lies closest to all updates together (RFA)",
+    summary: "Byzantine-robust: the point with the smallest total distance to all updates (RFA)",
     example: "{name: geometric_median, iterations: 3, smoothing: 1.0e-6}",
     positional: &["iterations"],
     options: options::<GeometricMedian>,
@@ -25,7 +25,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 struct GeometricMedian {
     /// Steps of Weiszfeld's algorithm.
     iterations: u32,
-    /// nu: no update counts as closer than this.
+    /// Lower bound on distances, for numerical stability (nu).
     smoothing: f64,
 }
 

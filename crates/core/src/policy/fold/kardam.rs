@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "kardam",
-    summary: "asynchronous: an update counts if its child has changed its mind no faster than most do (Kardam)",
+    summary: "Byzantine-robust, asynchronous: filters updates by their Lipschitz estimate and their sender's frequency (Kardam)",
     example: "{name: kardam, liars: 1}",
     positional: &["liars"],
     options: options::<Kardam>,
@@ -27,7 +27,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Kardam {
-    /// f: liars among the children; there must be more than three times as many children.
+    /// Number of Byzantine clients to tolerate (f). Needs more than 3f clients.
     liars: usize,
 }
 

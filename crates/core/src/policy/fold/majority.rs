@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "majority",
-    summary: "1, -1 or 0 at each value, as most updates point; with a learning rate of the size of a step (signSGD)",
+    summary: "majority vote on the sign of each coordinate; the learning rate sets the step size (signSGD)",
     example: "{name: majority}",
     positional: &[],
     options: options::<NoOptions>,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "mean",
-    summary: "every update counts the same",
+    summary: "unweighted mean of the updates",
     example: "{name: mean}",
     positional: &[],
     options: options::<NoOptions>,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "median",
-    summary: "the median of each value, whatever fewer than half of the updates say",
+    summary: "Byzantine-robust: coordinate-wise median, which tolerates a minority of malicious updates",
     example: "{name: median}",
     positional: &[],
     options: options::<NoOptions>,

@@ -281,7 +281,7 @@ pub type BuildFold = Build<Arc<dyn FoldRule>>;
 
 impl Pluggable for dyn FoldRule {
     type Build = BuildFold;
-    const KIND: &'static str = "fold";
+    const KIND: &'static str = "aggregator";
     const LIST: &'static str = "folds";
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "nova",
-    summary: "as weighted, but each update is first divided by how far its steps reach (FedNova)",
+    summary: "weighted mean of updates normalised by their effective number of local steps (FedNova)",
     example: "{name: nova, momentum: 0.0, mu: 0.0, lr: 0.1}",
     positional: &["momentum"],
     options: options::<Nova>,
@@ -20,11 +20,11 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Nova {
-    /// Momentum of the children's SGD: what `training.optimizer` says.
+    /// Momentum of the clients' SGD. It should match `training.optimizer`.
     pub momentum: f64,
-    /// Factor of the children's proximal term.
+    /// Coefficient of the clients' proximal term.
     pub mu: f64,
-    /// Learning rate of the children's SGD; it matters only with a proximal term.
+    /// Learning rate of the clients' SGD; it matters only with a proximal term.
     pub lr: f64,
 }
 

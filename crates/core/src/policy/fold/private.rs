@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "private",
-    summary: "differential privacy for clients: short updates, and noise on their mean (DP-FedAvg)",
+    summary: "client-level differential privacy: clips updates and adds Gaussian noise to their mean (DP-FedAvg)",
     example: "{name: private, clip: 1.0, noise: 1.0}",
     positional: &["clip", "noise"],
     options: options::<Private>,
@@ -33,15 +33,15 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Private {
-    /// S: largest Euclidean norm of an update; a longer one is shortened.
+    /// Updates are clipped to this L2 norm (S).
     clip: f64,
-    /// z: standard deviation of the noise on the sum, in units of `clip`.
+    /// Noise multiplier (z): the standard deviation of the noise on the sum, divided by `clip`.
     noise: f64,
-    /// The share of updates that shall not be shortened; `clip` then is where it begins. Default: `clip` stays as it is.
+    /// Adaptive clipping: the target fraction of unclipped updates, with `clip` as the initial norm. Default: a fixed norm.
     quantile: Option<f64>,
-    /// How fast `clip` follows.
+    /// Learning rate of the adaptive clipping norm.
     rate: f64,
-    /// delta: how often the promise may fail; well below one by the number of clients.
+    /// The delta of differential privacy. Choose it well below 1/N for N clients.
     delta: f64,
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "q_fair",
-    summary: "updates count by their clients' losses to the power q (of `q_fedavg`)",
+    summary: "weights each update by its client's loss to the power q (used by `q_fedavg`)",
     example: "{name: q_fair, q: 1.0, lr: 0.1}",
     positional: &["q"],
     options: options::<Fair>,
@@ -23,7 +23,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Fair {
-    /// q: 0 for the mean; the larger, the more alike clients fare.
+    /// Fairness exponent. 0 gives the mean; larger values even out performance across clients.
     q: f64,
     /// Learning rate of the clients' steps: 1/L.
     lr: f64,

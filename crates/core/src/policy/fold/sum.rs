@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "sum",
-    summary: "updates are added up with the policy's weights",
+    summary: "sum of the updates, with the policy's weights",
     example: "{name: sum}",
     positional: &[],
     options: options::<NoOptions>,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "three_sigma",
-    summary: "the mean without updates that lie unusually far from the median",
+    summary: "mean after discarding outliers that are far from the median",
     example: "{name: three_sigma, sigmas: 3}",
     positional: &["sigmas"],
     options: options::<ThreeSigma>,
@@ -22,7 +22,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct ThreeSigma {
-    /// Deviations above the usual distance from which on an update is left out.
+    /// Updates are discarded if their distance exceeds the typical one by this many standard deviations.
     sigmas: f64,
 }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "trimmed_mean",
-    summary: "the mean of each value without the share `trim` of its largest, and as many of its smallest",
+    summary: "Byzantine-robust: coordinate-wise mean without the fraction `trim` of values at each end",
     example: "{name: trimmed_mean, trim: 0.2}",
     positional: &["trim"],
     options: options::<TrimmedMean>,
@@ -20,7 +20,7 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct TrimmedMean {
-    /// The share of updates that may lie, below a half: so many are left out at either end.
+    /// Fraction of the values to discard at each end, below 0.5. This is the Byzantine fraction tolerated.
     trim: f64,
 }
 

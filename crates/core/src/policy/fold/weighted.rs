@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "weighted",
-    summary: "an update counts by the training samples that its sender holds; a gradient by those behind it",
+    summary: "mean weighted by each client's number of training samples, or for gradients by the samples used",
     example: "{name: weighted}",
     positional: &[],
     options: options::<NoOptions>,

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "zeno",
-    summary: "asynchronous: an update counts if it points where the last one of a trusted child does (Zeno++)",
+    summary: "Byzantine-robust, asynchronous: accepts updates that align with the latest update of a trusted client (Zeno++)",
     example: "{name: zeno, trusted: 1, least: 0.0}",
     positional: &["trusted", "least"],
     options: options::<Zeno>,
@@ -23,9 +23,9 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Zeno {
-    /// How many of the children are trusted: the first ones.
+    /// Number of trusted clients, counted from the first.
     trusted: usize,
-    /// Cosine of the angle to the trusted update from which on another one counts; -1 to 1.
+    /// Minimum cosine similarity to the trusted update, from -1 to 1.
     least: f64,
 }
 

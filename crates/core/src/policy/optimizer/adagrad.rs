@@ -21,7 +21,7 @@ struct Adagrad {
     lr: f32,
     /// Decay of the mean gradient; 0 for none.
     beta1: f32,
-    /// Added to the root, which keeps steps finite.
+    /// Added to the denominator for numerical stability.
     eps: f32,
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: OptimizerRow = OptimizerRow {
     name: "adam",
-    summary: "Adam; FedAdam with beta2 .99, eps 1e-3 and no bias correction",
+    summary: "Adam; FedAdam with beta2 0.99, eps 1e-3 and no bias correction",
     example: "{name: adam, lr: 0.001, beta1: 0.9, beta2: 0.999, eps: 1.0e-7, bias_correction: true}",
     positional: &["lr"],
     options: options::<Adam>,
@@ -24,9 +24,9 @@ struct Adam {
     beta1: f32,
     /// Decay of the mean square of gradients.
     beta2: f32,
-    /// Added to the root, which keeps steps finite.
+    /// Added to the denominator for numerical stability.
     eps: f32,
-    /// Whether the means are corrected for their start at 0.
+    /// Whether to apply bias correction to the moment estimates.
     bias_correction: bool,
 }
 

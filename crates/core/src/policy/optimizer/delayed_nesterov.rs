@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: OptimizerRow = OptimizerRow {
     name: "delayed_nesterov",
-    summary: "Nesterov momentum that moves only after every N updates, for asynchronous servers",
+    summary: "Nesterov momentum that is updated only every N updates, for asynchronous servers",
     example: "{name: delayed_nesterov, lr: 0.7, beta: 0.9, every: 4}",
     positional: &["lr", "beta"],
     options: options::<DelayedNesterov>,
@@ -23,9 +23,9 @@ pub(super) const ROW: OptimizerRow = OptimizerRow {
 struct DelayedNesterov {
     /// Learning rate.
     lr: f32,
-    /// Decay of the velocity.
+    /// Momentum coefficient.
     beta: f32,
-    /// N: updates between two moves of the velocity; the paper's is the number of children.
+    /// Number of updates between momentum steps (N). The paper uses the number of workers.
     every: u64,
 }
 

@@ -20,9 +20,9 @@ pub(super) const ROW: OptimizerRow = OptimizerRow {
 pub(super) struct Momentum {
     /// Learning rate.
     pub lr: f32,
-    /// Decay of the velocity.
+    /// Momentum coefficient.
     pub beta: f32,
-    /// Whether the step looks ahead (Nesterov).
+    /// Whether to use Nesterov momentum.
     pub nesterov: bool,
 }
 

@@ -21,7 +21,7 @@ pub(super) const ROW: OptimizerRow = OptimizerRow {
 struct Nesterov {
     /// Learning rate.
     lr: f32,
-    /// Decay of the velocity.
+    /// Momentum coefficient.
     beta: f32,
 }
 

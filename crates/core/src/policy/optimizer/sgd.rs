@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 pub(super) const ROW: OptimizerRow = OptimizerRow {
     name: "sgd",
-    summary: "x -= lr g; for deltas with lr 1 plain averaging",
+    summary: "plain SGD; with model deltas and learning rate 1 this is plain averaging",
     example: "{name: sgd, lr: 0.1}",
     positional: &["lr"],
     options: options::<Sgd>,

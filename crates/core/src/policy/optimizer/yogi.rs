@@ -22,9 +22,9 @@ struct Yogi {
     lr: f32,
     /// Decay of the mean gradient.
     beta1: f32,
-    /// How fast the mean square of gradients moves.
+    /// Decay of the second moment of the gradients.
     beta2: f32,
-    /// Added to the root, which keeps steps finite.
+    /// Added to the denominator for numerical stability.
     eps: f32,
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "by_samples",
-    summary: "at random, in proportion to the training samples of each child",
+    summary: "random sampling in proportion to each client's number of training samples",
     example: "{name: by_samples}",
     positional: &[],
     options: options::<NoOptions>,

@@ -73,7 +73,7 @@ pub type BuildSelector = Build<Box<dyn Selector>>;
 
 impl Pluggable for dyn Selector {
     type Build = BuildSelector;
-    const KIND: &'static str = "way to select";
+    const KIND: &'static str = "selector";
     const LIST: &'static str = "selectors";
 }
 

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "oort",
-    summary: "those with much to learn from and quick answers, and some that were never tried (Oort)",
+    summary: "prefers fast clients with high statistical utility, and explores untried ones (Oort)",
     example: "{name: oort, explore: 0.9, explore_decay: 0.98, explore_least: 0.2, penalty: 2, cutoff: 0.95, pace: 10s, window: 20}",
     positional: &[],
     options: options::<Options>,
@@ -26,19 +26,19 @@ pub(super) const ROW: SelectorRow = SelectorRow {
 #[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Share of a round that goes to children that were never tried, at first.
+    /// Initial fraction of each round reserved for untried clients.
     explore: f64,
-    /// What that share is multiplied by after each round.
+    /// Factor applied to the exploration fraction after each round.
     explore_decay: f64,
-    /// That share never falls below this.
+    /// Minimum exploration fraction.
     explore_least: f64,
-    /// alpha: how much a child is worth less that takes longer than wanted; 0 ignores speed.
+    /// Straggler penalty (alpha) for clients slower than the preferred duration; 0 ignores speed.
     penalty: f64,
-    /// Who has less than this share of the utility of the last one that would be chosen, is not.
+    /// Clients are excluded if their utility is below this fraction of that of the last client that would be selected.
     cutoff: f64,
-    /// The time that an answer may take, and by how much it is relaxed. Default: the mean time of the first answers.
+    /// Preferred round duration, and the step by which it is relaxed. Default: the mean duration of the first responses.
     pace: Option<Duration>,
-    /// Rounds whose utility is compared with that of as many before.
+    /// Number of rounds over which utility is compared with the preceding window.
     window: usize,
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "power_of_choice",
-    summary: "those with the highest loss among some drawn by samples",
+    summary: "samples candidates by data size and selects those with the highest loss (Power-of-Choice)",
     example: "{name: power_of_choice, candidates: 20}",
     positional: &["candidates"],
     options: options::<Options>,
@@ -22,14 +22,14 @@ pub(super) const ROW: SelectorRow = SelectorRow {
 #[derive(Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// d: children that are drawn, of which those with the highest loss are chosen. Default: twice as many as are wanted.
+    /// Number of candidates to sample (d). Default: twice the number of clients to select.
     candidates: Option<usize>,
 }
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionError> {
     let Options { candidates } = choice.options()?;
     if candidates == Some(0) {
-        return Err(OptionError::new("candidates", "nobody would be chosen", "1 or more"));
+        return Err(OptionError::new("candidates", "no client would be selected", "1 or more"));
     }
     Ok(Box::new(PowerOfChoice { candidates, samples: ByNode::default(), losses: BTreeMap::new() }))
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "round_robin",
-    summary: "one after the other, so that all take part equally often; a turn lasts so many rounds",
+    summary: "selects clients in turn, so that all participate equally often",
     example: "{name: round_robin, rounds: 1}",
     positional: &["rounds"],
     options: options::<Options>,
@@ -17,14 +17,14 @@ pub(super) const ROW: SelectorRow = SelectorRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// Rounds in a row that each child takes part in. Default: 1.
+    /// Number of consecutive rounds for which a client stays selected. Default: 1.
     rounds: Option<u64>,
 }
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionError> {
     let Options { rounds } = choice.options()?;
     if rounds == Some(0) {
-        return Err(OptionError::new("rounds", "a turn would last no round", "1 or more"));
+        return Err(OptionError::new("rounds", "a turn must last at least one round", "1 or more"));
     }
     Ok(Box::new(RoundRobin { next: NodeId(0), rounds }))
 }

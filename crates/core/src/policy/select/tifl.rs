@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "tifl",
-    summary: "all of one tier of children with similar speed, a tier at random in each round (TiFL)",
+    summary: "groups clients into tiers by speed and selects from one random tier per round (TiFL)",
     example: "{name: tifl, tiers: 5, chances: null}",
     positional: &["tiers"],
     options: options::<Options>,
@@ -22,9 +22,9 @@ pub(super) const ROW: SelectorRow = SelectorRow {
 #[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Tiers of equally many children, the fastest first.
+    /// Number of equally sized tiers, ordered from fastest to slowest.
     tiers: usize,
-    /// How likely each tier is, in any unit: `[1, 0, 0, 0, 0]` takes only the fastest. Default: all alike.
+    /// Relative probability of each tier: `[1, 0, 0, 0, 0]` selects only the fastest. Default: uniform.
     chances: Option<Vec<f64>>,
 }
 
@@ -39,7 +39,7 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionErr
     OptionError::check(options.tiers > 0, "tiers", options.tiers, "1 or more")?;
     if let Some(chances) = &options.chances {
         if chances.len() != options.tiers {
-            let message = format!("expected a chance for each tier, found {}", chances.len());
+            let message = format!("expected a probability for each tier, found {}", chances.len());
             return Err(OptionError::new("chances", message, format!("{} numbers", options.tiers)));
         }
         let fine = chances.iter().all(|c| *c >= 0.0 && c.is_finite()) && chances.iter().any(|c| *c > 0.0);

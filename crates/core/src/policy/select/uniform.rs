@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 pub(super) const ROW: SelectorRow = SelectorRow {
     name: "uniform",
-    summary: "at random, each child as likely as the others",
+    summary: "uniform random sampling",
     example: "{name: uniform}",
     positional: &[],
     options: options::<NoOptions>,

@@ -21,15 +21,15 @@ pub struct Diurnal {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// How long a day is, a duration.
+    /// Length of the daily cycle, a duration.
     #[serde(default = "day")]
     period: Duration,
-    /// For which share of it a node is there, above 0 and below 1.
+    /// Fraction of the period during which a node is available, above 0 and below 1.
     share: f64,
-    /// When in the period the first nodes come, a duration below it.
+    /// Offset at which the first nodes become available, a duration shorter than `period`.
     #[serde(default)]
     phase: Duration,
-    /// Over which share of the period nodes come, each at a moment drawn once: 0 (all at once) to 1 (at all hours).
+    /// Fraction of the period over which the nodes' start times are randomly spread, from 0 (all at once) to 1.
     #[serde(default = "default_spread")]
     spread: f64,
 }
@@ -46,7 +46,7 @@ fn default_spread() -> f64 {
 pub(super) fn row() -> Row<BuildAvailability> {
     Row {
         name: "diurnal",
-        summary: "there for a share of each day, each node from an hour of its own",
+        summary: "each node is available for a fraction of each day, starting at its own time",
         example: "{name: diurnal, period: 24h, share: 0.4, phase: 0ns, spread: 0.25}",
         positional: &["period", "share"],
         options: options::<Options>,

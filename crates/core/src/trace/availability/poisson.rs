@@ -17,9 +17,9 @@ pub struct Poisson {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// How long it is there in the mean, a duration.
+    /// Mean time online, a duration.
     on: Duration,
-    /// How long it is away in the mean, a duration.
+    /// Mean time offline, a duration.
     off: Duration,
 }
 
@@ -27,7 +27,7 @@ struct Options {
 pub(super) fn row() -> Row<BuildAvailability> {
     Row {
         name: "poisson",
-        summary: "leaves and comes back after times of exponential length",
+        summary: "exponentially distributed online and offline periods",
         example: "{name: poisson, on: 60s, off: 20s}",
         positional: &["on", "off"],
         options: options::<Options>,

@@ -21,12 +21,12 @@ pub struct Weibull {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// How long it is there in the mean, a duration.
+    /// Mean time online, a duration.
     on: Duration,
-    /// How long it is away in the mean, a duration.
+    /// Mean time offline, a duration.
     off: Duration,
-    /// The shape of both, from 0.2 to 10: 1 is exponential, below it some last very long. Machines and peers were found
-    /// between 0.6 and 0.8.
+    /// Shape of both distributions, from 0.2 to 10. 1 is exponential, and lower values give a heavier tail. Measured values are
+    /// 0.6 to 0.8.
     #[serde(default = "default_shape")]
     shape: f64,
 }
@@ -39,7 +39,7 @@ fn default_shape() -> f64 {
 pub(super) fn row() -> Row<BuildAvailability> {
     Row {
         name: "weibull",
-        summary: "leaves and comes back after times of Weibull length, few of them very long",
+        summary: "Weibull-distributed online and offline periods, which can be heavy-tailed",
         example: "{name: weibull, on: 60s, off: 20s, shape: 0.7}",
         positional: &["on", "off", "shape"],
         options: options::<Options>,

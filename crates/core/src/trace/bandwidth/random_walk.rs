@@ -23,11 +23,11 @@ pub struct RandomWalk {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// The lowest rate, as in `1mbit`.
+    /// The lowest bandwidth, as in `1Mbps`.
     min: Rate,
-    /// The highest rate.
+    /// The highest bandwidth.
     max: Rate,
-    /// The first rate. Default: drawn between the two.
+    /// The initial bandwidth. Default: random between `min` and `max`.
     #[serde(default)]
     start: Option<Rate>,
     /// The time from one step to the next, a duration.
@@ -50,7 +50,7 @@ fn default_sigma() -> f64 {
 pub(super) fn row() -> Row<BuildBandwidth> {
     Row {
         name: "random_walk",
-        summary: "wanders between two bounds, as cellular links do",
+        summary: "bandwidth follows a bounded random walk, as on cellular links",
         example: "{name: random_walk, min: 1mbit, max: 50mbit, step: 1s, sigma: 0.2}",
         positional: &["min", "max"],
         options: options::<Options>,
@@ -60,7 +60,7 @@ pub(super) fn row() -> Row<BuildBandwidth> {
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn Bandwidth>, OptionError> {
     let Options { min, max, start, step, sigma } = choice.options()?;
-    OptionError::check(min.0 > 0.0, "min", min, "above 0, as in `1mbit`")?;
+    OptionError::check(min.0 > 0.0, "min", min, "above 0, as in `1Mbps`")?;
     OptionError::check(max > min && max.0.is_finite(), "max", max, "more than `min`")?;
     let within = |rate: Rate| (min..=max).contains(&rate);
     OptionError::check(start.is_none_or(within), "start", start.unwrap_or(min), "from `min` to `max`")?;

@@ -40,7 +40,7 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(2);
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// Another run, or this one, is on this host.
-    #[error("the run `{0}` is on this host; stop it first: `hcddl deploy stop {0}`")]
+    #[error("the run `{0}` is active on this host; stop it first: `hcddl deploy stop {0}`")]
     Held(String),
     /// A file of the run is missing or damaged, or the system said no.
     #[error("{what}: {error}")]

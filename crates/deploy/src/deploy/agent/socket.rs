@@ -98,7 +98,7 @@ async fn client(stream: UnixStream, mut status: watch::Receiver<String>, orders:
                 Some(order) => {
                     let _ = orders.send(order).await;
                 }
-                None => return tracing::warn!("{FILE}: unknown order `{}`", plain(&line)),
+                None => return tracing::warn!("{FILE}: unknown command `{}`", plain(&line)),
             }
         }
     };
@@ -152,7 +152,7 @@ pub async fn say(order: &str) -> io::Result<String> {
 /// The next line of a supervisor, unless it hangs.
 async fn next(lines: &mut Lines<impl AsyncBufRead + Unpin>, silence: Duration) -> io::Result<Option<String>> {
     tokio::time::timeout(silence, lines.next_line()).await.unwrap_or_else(|_| {
-        let message = format!("it has said nothing for {} s", silence.as_secs());
+        let message = format!("it has not responded for {} s", silence.as_secs());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
     })
 }

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// [`RemoteError`]; also when a file cannot be written here, and when the host sends what is not its own.
 pub async fn fetch(remote: &Remote, host: &HostRecord, run: &str, into: &Path) -> Result<(), RemoteError> {
     let there = host.run_dir(run);
-    let mine = |error: io::Error| remote.failed("take what it sent", error.to_string());
+    let mine = |error: io::Error| remote.failed("unpack its results", error.to_string());
     let mut fetching = Fetching::begin(host, into).map_err(mine)?;
     while let Some(names) = fetching.wanted() {
         let sent = remote.pack(&there, names, fetching.archive(), BYTES_MAX).await;

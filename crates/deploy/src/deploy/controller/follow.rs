@@ -123,7 +123,7 @@ impl Link {
         loop {
             tokio::select! {
                 () = sleep(SILENT.saturating_sub(heard.elapsed())) => {
-                    let problem = format!("its supervisor has said nothing for {} s", SILENT.as_secs());
+                    let problem = format!("its supervisor has not responded for {} s", SILENT.as_secs());
                     self.tell(Update::Lost(problem)).await;
                     heard = Instant::now();
                 }

@@ -48,8 +48,8 @@ pub struct Holder {
 pub enum HoldError {
     /// Another controller is at work in it.
     #[error(
-        "another controller is at work in this run directory: process {} on `{}`, since {}: `{}`; wait for it, or end it \
-         and go on here with --take-over", .0.pid, .0.machine, .0.since, .0.command
+        "another controller is using this run directory: process {} on `{}`, since {}: `{}`; wait for it, \
+         or replace it with --take-over", .0.pid, .0.machine, .0.since, .0.command
     )]
     Held(Holder),
     /// It cannot be told to go.

@@ -50,7 +50,7 @@ impl Probe {
     /// # Errors
     /// [`RemoteError`].
     pub async fn of(remote: &Remote) -> Result<Self, RemoteError> {
-        let text = remote.must("look at it", SCRIPT, b"").await?;
+        let text = remote.must("inspect the host", SCRIPT, b"").await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         Ok(Self::read(&String::from_utf8_lossy(&text), now))
     }

@@ -117,7 +117,7 @@ fn stage(archive: &Path, expected: &Expected<'_>, staging: &Path) -> io::Result<
         let to = staging.join(&path);
         fs::create_dir_all(to.parent().unwrap_or(staging))?;
         if !taken.insert(path) {
-            return Err(refused(format!("`{shown}` comes twice")));
+            return Err(refused(format!("`{shown}` appears twice")));
         }
         let size = entry.size();
         let mut file = File::create_new(&to)?;
@@ -129,7 +129,7 @@ fn stage(archive: &Path, expected: &Expected<'_>, staging: &Path) -> io::Result<
 fn refused(why: String) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("what it sent is refused: {why}; nothing of it was taken"),
+        format!("its archive was rejected: {why}; nothing was extracted"),
     )
 }
 
@@ -242,7 +242,7 @@ mod tests {
             file(tar, "nodes/worker1/log.txt", b"1");
             file(tar, "nodes/worker1/log.txt", b"2");
         });
-        assert!(twice.result.unwrap_err().contains("comes twice"));
+        assert!(twice.result.unwrap_err().contains("appears twice"));
         let extra = send(|tar| {
             let bytes = vec![b'x'; EXTRA_MAX as usize + 1];
             let header = raw(header(EntryType::XHeader, bytes.len() as u64), "pax");

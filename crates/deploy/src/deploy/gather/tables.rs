@@ -106,7 +106,7 @@ fn merge<'a>(
             || !names.clone().all(is_column)
             || names.clone().count() > COLUMNS_MAX
         {
-            warnings.push(format!("`{}` has columns of its own and is left out", dir.join(name).display()));
+            warnings.push(format!("`{}` has different columns and is skipped", dir.join(name).display()));
             continue;
         }
         // A life with more columns has all that others have: columns are only ever added at the end.

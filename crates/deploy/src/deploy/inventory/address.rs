@@ -19,7 +19,7 @@ pub(super) fn address(text: &str) -> Result<String, String> {
         return match after {
             "" if is_ipv6(inside) => Ok(inside.to_owned()),
             _ if after.starts_with(':') && is_ipv6(inside) => {
-                refuse(" with a port, which belongs into `ansible_port`")
+                refuse(" with a port, which belongs in `ansible_port`")
             }
             _ => refuse(""),
         };

@@ -58,7 +58,7 @@ fn section_head(line: &str) -> Option<&str> {
 fn open(raw: &mut Raw, head: &str, place: &Place) -> Result<Section, UserError> {
     let (name, kind) = head.split_once(':').unwrap_or((head, "hosts"));
     if name.is_empty() || name.contains(char::is_whitespace) {
-        let message = format!("`[{head}]` has no name of a group");
+        let message = format!("`[{head}]` has no group name");
         return Err(place.error("", message, "[pool], [pool:children], [pool:vars]", ""));
     }
     let group = raw.group(name, place);

@@ -213,7 +213,7 @@ fn read_text(path: &Path) -> Result<String, String> {
 fn read(file: &str, text: &str, format: Format) -> Result<raw::Raw, UserError> {
     let place = raw::Place { file: file.to_owned(), line: Some(1) };
     if text.starts_with("#!") {
-        let message = "this is a script; hcddl runs no programs of an inventory";
+        let message = "this is a script; hcddl does not run dynamic inventories";
         return Err(place.error("", message, "", raw::list_step(file)));
     }
     if text.starts_with("$ANSIBLE_VAULT") {
@@ -258,8 +258,8 @@ pub fn doubtful_addresses(pool: &[Host]) -> Vec<String> {
     let to_itself = remote.iter().find(|host| address::is_loopback(&reached(host)));
     if let Some(host) = to_itself.filter(|_| pool.len() > 1) {
         warnings.push(format!(
-            "`{}` is reached at `{}`, which every device takes for itself: other devices will not find it there; \
-             write `hcddl_address=ADDRESS` with one that they can reach",
+            "`{}` has the loopback address `{}`, which other devices cannot reach; set \
+             `hcddl_address=ADDRESS` to a reachable address",
             host.name,
             reached(host)
         ));

@@ -15,12 +15,12 @@ const PATTERN_MAX: (usize, usize) = (512, 8);
 pub(super) fn hosts(pattern: &str) -> Result<(Vec<String>, Option<u16>), String> {
     let (bytes, ranges) = PATTERN_MAX;
     if pattern.len() > bytes {
-        return Err(format!("a name of {} bytes, allowed are {bytes}", pattern.len()));
+        return Err(format!("a name of {} bytes, the maximum is {bytes}", pattern.len()));
     }
     let (name, port) = split_port(pattern)?;
     let written = name.matches('[').count();
     if written > ranges {
-        return Err(format!("a name with {written} ranges, allowed are {ranges}"));
+        return Err(format!("a name with {written} ranges, the maximum is {ranges}"));
     }
     let mut hosts = Vec::new();
     expand(String::new(), name, &mut hosts)?;
@@ -44,7 +44,9 @@ fn split_port(pattern: &str) -> Result<(&str, Option<u16>), String> {
     let (name, port) = match bracketed.filter(|(inside, _)| is_ipv6(inside)) {
         Some((address, "")) => (address, None),
         Some((address, after)) => {
-            let port = after.strip_prefix(':').ok_or(format!("`{after}` behind an address in brackets"))?;
+            let port = after
+                .strip_prefix(':')
+                .ok_or(format!("unexpected `{after}` after an address in brackets"))?;
             (address, Some(port))
         }
         None => {
@@ -72,7 +74,7 @@ fn expand(head: String, tail: &str, hosts: &mut Vec<String>) -> Result<(), Strin
         if !super::address::is_host_name(&name) {
             let name = name.escape_debug();
             return Err(format!(
-                "expected a name of a host, found `{name}`; allowed: letters, digits, `.`, `_`, `-`"
+                "expected a host name, found `{name}`; allowed: letters, digits, `.`, `_`, `-`"
             ));
         }
         hosts.push(name);
@@ -174,8 +176,8 @@ mod tests {
             ("[0:999][0:999]", "more than 100000"),
             ("pi1:ssh", "expected a port, found `ssh`"),
             ("pi1:0", "expected a port"),
-            ("$(reboot)", "expected a name of a host"),
-            ("a/b", "expected a name of a host"),
+            ("$(reboot)", "expected a host name"),
+            ("a/b", "expected a host name"),
             (&"[0:0]".repeat(100), "100 ranges"),
             (&"[0:0]".repeat(100_000), "500000 bytes"),
         ] {

@@ -127,7 +127,7 @@ impl Raw {
         if self.meant <= MEANT_MAX {
             return Ok(());
         }
-        let message = format!("up to here more than {MEANT_MAX} hosts and variables of hosts are meant");
+        let message = format!("the inventory expands to more than {MEANT_MAX} hosts and host variables");
         Err(place.error("", message, "", "shorten the ranges; put variables that all share in [all:vars]"))
     }
 }

@@ -58,11 +58,11 @@ pub(super) fn inventory(file: &str, mut raw: Raw, layers: &Layers) -> Result<Inv
     let mut warnings = std::mem::take(&mut raw.warnings);
     for (index, entry) in raw.hosts.iter().enumerate() {
         if !is_host_name(&entry.name) {
-            let message = format!("expected a name of a host, found `{}`", entry.name.escape_debug());
+            let message = format!("expected a host name, found `{}`", entry.name.escape_debug());
             return Err(UserError::in_file(
                 file,
                 message,
-                "use letters, digits, `.`, `_` and `-`, the first no dash",
+                "use letters, digits, `.`, `_` and `-`, and do not start with a dash",
             ));
         }
         let mine = &groups_of[index];
@@ -222,7 +222,7 @@ fn host(name: &str, vars: &BTreeMap<&str, &Var>, warnings: &mut Vec<String>) -> 
     if let Some(user) = user.as_ref().filter(|user| user.starts_with('-') || user.contains(char::is_control))
     {
         let (_, var) = get(&["ansible_user", "ansible_ssh_user"])?.expect("just read");
-        let message = format!("expected a name of a user, found `{}`", user.escape_debug());
+        let message = format!("expected a user name, found `{}`", user.escape_debug());
         return Err(var.place.error("ansible_user", message, "a name that does not begin with a dash", ""));
     }
     let program = text(&["hcddl_program"])?;
@@ -231,7 +231,7 @@ fn host(name: &str, vars: &BTreeMap<&str, &Var>, warnings: &mut Vec<String>) -> 
     {
         let (_, var) = get(&["hcddl_program"])?.expect("just read");
         let message = format!("expected the path of a program on the host, found `{}`", path.escape_debug());
-        return Err(var.place.error("hcddl_program", message, "a path from `/` on", ""));
+        return Err(var.place.error("hcddl_program", message, "an absolute path", ""));
     }
     Ok(Host {
         name: name.to_owned(),

@@ -252,8 +252,8 @@ fn what_means_too_much_is_refused() {
         (0..5000).map(|i| format!("[g{i}]\nh{i}\n[g{i}:children]\ng{}\n", i + 1)).collect::<String>()
             + "[g5000]\n";
     for (text, says) in [
-        (many_variables.as_str(), "more than 2000000 hosts and variables"),
-        (&many_ranges, "more than 2000000 hosts and variables"),
+        (many_variables.as_str(), "more than 2000000 hosts and host variables"),
+        (&many_ranges, "more than 2000000 hosts and host variables"),
         (&chain, "contain each other too often"),
     ] {
         let error = Inventory::parse("x", text, Format::Ini).unwrap_err().to_string();

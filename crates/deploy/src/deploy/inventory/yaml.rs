@@ -72,7 +72,7 @@ impl Reader<'_> {
     fn group(&mut self, name: &str, body: &Value, path: &str, depth: usize) -> Result<usize, UserError> {
         let place = self.place(path);
         if depth > DEPTH_MAX {
-            let message = format!("groups below groups, more than {DEPTH_MAX} deep");
+            let message = format!("groups are nested more than {DEPTH_MAX} deep");
             return Err(place.error(path, message, "", "flatten them"));
         }
         refuse_templates(name, path, &place)?;

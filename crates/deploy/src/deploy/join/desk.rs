@@ -97,7 +97,7 @@ impl Desk {
                             && let Err((kind, why)) = welcome(&devices, connection, address).await
                             && let Some(more) = door.line(address, kind)
                         {
-                            tracing::warn!("the device at {address} was sent away: {why}{more}");
+                            tracing::warn!("the device at {address} was rejected: {why}{more}");
                         }
                     });
                 }
@@ -162,7 +162,7 @@ async fn welcome(
 ) -> Result<(), (&'static str, String)> {
     let name = match tokio::time::timeout(RETURN, hear(&mut connection)).await {
         Ok(Ok(Frame::Hello(name))) if is_name(&name) => name,
-        _ => return Err(("no name", "it gave no name of letters, digits, dots and dashes".to_owned())),
+        _ => return Err(("no name", "its name must consist of letters, digits, dots and dashes".to_owned())),
     };
     {
         let mut known = devices.known();
@@ -214,7 +214,7 @@ impl Joined {
                 }
                 None => {
                     if tokio::time::timeout_at(deadline, changed).await.is_err() {
-                        return Err(format!("the device has not come back for {RETURN:?}"));
+                        return Err(format!("the device has not reconnected for {RETURN:?}"));
                     }
                 }
             }

@@ -45,7 +45,7 @@ pub async fn serve(address: &str, identity: &Identity, name: &str, interrupt: Ar
                     [io::ErrorKind::ConnectionRefused, io::ErrorKind::TimedOut, GONE].contains(&error.kind());
                 let is_refused = !is_usual && told.insert(error.kind());
                 match is_refused {
-                    true => tracing::warn!("{address} does not take this device: {error}"),
+                    true => tracing::warn!("{address} rejected this device: {error}"),
                     false => tracing::info!("no controller at {address}: {error}"),
                 }
                 tokio::time::sleep(pause).await;
@@ -64,7 +64,7 @@ async fn wait_for_script(
 ) -> io::Result<Option<(String, Box<dyn Connection>)>> {
     let mut connection = door::call(address, identity).await?;
     say(&mut connection, &Frame::Hello(name.to_owned())).await?;
-    tracing::info!("at the disposal of {address} as `{name}`");
+    tracing::info!("registered with {address} as `{name}`");
     loop {
         match next(&mut connection, interrupt).await.map_err(|error| io::Error::new(GONE, error))? {
             Some(Frame::Run(script)) => return Ok(Some((script, connection))),

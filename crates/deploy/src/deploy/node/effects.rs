@@ -23,7 +23,7 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
             match self.books.allows(train.steps, &self.core.account) {
                 Ok(true) => {}
                 Ok(false) => return self.spent(),
-                Err(error) => return self.fail(format!("cannot write down what privacy is spent: {error}")),
+                Err(error) => return self.fail(format!("cannot record the spent privacy budget: {error}")),
             }
         }
         let modelled = match &mut self.pace {

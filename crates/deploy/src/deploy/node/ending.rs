@@ -90,7 +90,10 @@ impl<W: World> Stage<'_, W> {
     pub(super) fn noticed(&mut self, from: NodeId, notice: Notice) {
         match notice {
             Notice::Over(_) if self.plan.nodes[from.index()].parent == Some(self.place.me) => {
-                tracing::warn!("{} says that the run is over, which a child cannot know", self.name(from));
+                tracing::warn!(
+                    "{} announced the end of the run, which a client is not allowed to do",
+                    self.name(from)
+                );
             }
             Notice::Over(reason) if self.plan.peers.is_some() => self.end_all(reason),
             Notice::Over(reason) => {

@@ -79,7 +79,7 @@ async fn answer(mut stream: TcpStream, page: &Mutex<String>) -> std::io::Result<
     let (status, body) = if head.starts_with(b"GET /metrics ") || head.starts_with(b"GET /metrics?") {
         ("200 OK", page.lock().expect("nobody panics with it").clone())
     } else {
-        ("404 Not Found", "the figures are at /metrics\n".to_owned())
+        ("404 Not Found", "metrics are at /metrics\n".to_owned())
     };
     let kind = "text/plain; version=0.0.4; charset=utf-8";
     let length = body.len();
@@ -101,7 +101,7 @@ fn page(run: &str, node: &str, progress: &NodeProgress) -> String {
             "Commits of the server, or rounds of the peer.",
             Some(progress.commits as f64),
         ),
-        ("restarts_total", "counter", "Starts of the node after the first.", Some(f64::from(progress.life))),
+        ("restarts_total", "counter", "Number of restarts of the node.", Some(f64::from(progress.life))),
         ("sent_bytes_total", "counter", "Bytes sent to neighbours.", Some(progress.bytes_sent as f64)),
         (
             "received_bytes_total",
@@ -109,7 +109,12 @@ fn page(run: &str, node: &str, progress: &NodeProgress) -> String {
             "Bytes received from neighbours.",
             Some(progress.bytes_received as f64),
         ),
-        ("lost_neighbours", "gauge", "Neighbours that are lost now.", Some(progress.lost.len() as f64)),
+        (
+            "lost_neighbours",
+            "gauge",
+            "Neighbours that are currently unreachable.",
+            Some(progress.lost.len() as f64),
+        ),
         ("staleness_mean", "gauge", "Mean staleness of committed updates, in versions.", progress.staleness),
         ("accuracy", "gauge", "Test accuracy of the last evaluation, from 0 to 1.", progress.accuracy),
         ("loss", "gauge", "Test loss of the last evaluation.", progress.loss),

@@ -242,7 +242,7 @@ impl<'a, W: World> Stage<'a, W> {
             Input::Notice { from, bytes } => {
                 match Notice::decode(&bytes) {
                     Some(notice) => self.noticed(from, notice),
-                    None => tracing::warn!("{} sent a notice that means nothing", self.name(from)),
+                    None => tracing::warn!("{} sent an invalid notice", self.name(from)),
                 }
                 Ok(())
             }
@@ -267,7 +267,7 @@ impl<'a, W: World> Stage<'a, W> {
                 self.lost.remove(&node);
                 self.understood.remove(&node);
                 self.orphan_since = self.orphan_since.filter(|_| self.parent() != Some(node));
-                tracing::warn!("{} is there again", self.name(node));
+                tracing::warn!("{} is reachable again", self.name(node));
                 self.dispatch(What::Up(node), Event::Up(node)).await?;
                 self.say_again(node);
                 Ok(())

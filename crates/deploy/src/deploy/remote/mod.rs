@@ -152,7 +152,7 @@ impl Remote {
             Ok(())
         };
         let bounded = |count: usize| match count > OUTPUT_MAX {
-            true => Err(std::io::Error::other(format!("it said more than {OUTPUT_MAX} bytes"))),
+            true => Err(std::io::Error::other(format!("its output exceeded {OUTPUT_MAX} bytes"))),
             false => Ok(()),
         };
         let max = OUTPUT_MAX as u64 + 1;

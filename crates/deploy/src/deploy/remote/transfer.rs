@@ -148,7 +148,7 @@ impl Remote {
             loop {
                 let read = tokio::time::timeout(SILENCE_MAX, process.stdout.read(&mut chunk)).await;
                 let read = read.map_err(|_| {
-                    io::Error::other(format!("nothing came for {} s", SILENCE_MAX.as_secs()))
+                    io::Error::other(format!("no data arrived for {} s", SILENCE_MAX.as_secs()))
                 })??;
                 if read == 0 {
                     return file.sync_data();

@@ -43,7 +43,7 @@ pub fn write(run: &Path, plan: &Plan, observed: &Observed) -> anyhow::Result<Vec
     }
     if observed.strange > 0 {
         let text =
-            format!("{} rows of the nodes' {} mean nothing and are left out", observed.strange, super::FILE);
+            format!("{} rows of the nodes' {} are invalid and were skipped", observed.strange, super::FILE);
         warnings.push(text);
     }
     let mut timeline = Timeline::create(run.join(file::TIMELINE), plan, SPANS_MAX)?;
@@ -66,8 +66,8 @@ pub fn write(run: &Path, plan: &Plan, observed: &Observed) -> anyhow::Result<Vec
     let unknown = observed.clocks.values().filter(|clock| clock.uncertainty.is_none()).count();
     if unknown > 0 {
         warnings.push(format!(
-            "the clocks of {unknown} nodes are placed in the timeline by their hosts' dates: no message went there and \
-             back ({CLOCKS})"
+            "the timeline aligns {unknown} nodes by their hosts' system time because no round trip was \
+             measured ({CLOCKS})"
         ));
     }
     Ok(warnings)

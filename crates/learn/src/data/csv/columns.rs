@@ -119,8 +119,8 @@ impl Columns {
                 let message = format!("has no column `{}`", own[*at]);
                 let mut error = wrong(path, &message, listed(own));
                 error.hint =
-                    "name its columns as the training file's, or write `header: false` if neither file \
-                              names them"
+                    "use the column names of the training file, or write `header: false` if neither file \
+                     names them"
                         .to_owned();
                 error
             })
@@ -170,7 +170,7 @@ fn names(header: &::csv::StringRecord, fields: usize, path: &Path) -> Result<Vec
     let columns = header.len();
     if fields != columns && fields != columns + 1 {
         let message = format!("names {columns} columns, but its rows have {fields} values");
-        return Err(wrong(path, &message, "as many of each, or one more for the names of rows"));
+        return Err(wrong(path, &message, "one value per column, plus an optional row name"));
     }
     let unlisted = (fields > columns).then(String::new);
     let names: Vec<String> = unlisted.into_iter().chain(header.iter().map(str::to_owned)).collect();

@@ -15,7 +15,7 @@ use table::{Form, Test};
 pub fn row() -> Row<BuildData> {
     Row {
         name: "csv",
-        summary: "a table of numbers in CSV with a column of classes (`label`) or of numbers (`target`); files named by options",
+        summary: "your own numeric CSV table, for classification (`label`) or regression (`target`)",
         example: "{name: csv, train: train.csv, test: test.csv, test_rows: null, label: class, target: null, \
                   owner: null, skip: [id], header: true, separator: null, standardise: false}",
         positional: &["train", "test"],
@@ -53,26 +53,26 @@ pub fn susy() -> Row<BuildData> {
 struct Options {
     /// The file to train on.
     train: PathBuf,
-    /// Rows to test on, of another file.
+    /// A separate file of test rows.
     test: Option<PathBuf>,
-    /// Or so many last rows of the training file.
+    /// Number of rows at the end of the training file to use as the test set, instead of `test`.
     test_rows: Option<usize>,
-    /// The column of classes.
+    /// The column of class labels.
     label: Option<Column>,
-    /// Or the columns of numbers that are to be predicted.
+    /// The columns of regression targets, instead of `label`.
     target: Option<Targets>,
-    /// The column of who a row comes from, for `partition: natural`.
+    /// The column that identifies each row's owner, for `partition: natural`.
     owner: Option<Column>,
-    /// What parts columns; told from the first lines when left out.
+    /// The column separator. Default: detected from the first lines.
     separator: Option<char>,
     /// Columns that are not features.
     #[serde(default)]
     skip: Vec<Column>,
-    /// Whether the first line names the columns. Rows may have one value more than that: a name, which comes first
-    /// and is skipped, as R writes it.
+    /// Whether the first line names the columns. If rows have one extra value, the first is skipped as a row name, as written
+    /// by R.
     #[serde(default = "yes")]
     header: bool,
-    /// Features get mean 0 and deviation 1 over the training rows.
+    /// Whether to scale features to mean 0 and standard deviation 1 over the training rows.
     #[serde(default)]
     standardise: bool,
 }
@@ -96,8 +96,8 @@ fn any(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSet
         (None, Some(Targets::One(target))) => ("target", vec![target]),
         (None, Some(Targets::Several(targets))) if !targets.is_empty() => ("target", targets),
         _ => {
-            let message = "it is not told what is to be learned";
-            let allowed = "either label, a column of classes, or target, columns of numbers";
+            let message = "exactly one of `label` and `target` must be set";
+            let allowed = "`label` for classification, or `target` for regression";
             return Err(OptionError::new("label", message, allowed));
         }
     };
@@ -111,8 +111,8 @@ fn any(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSet
         }
         (None, Some(rows)) => form.load(&train, &Test::Rows(rows), options.standardise),
         _ => {
-            let message = "nothing says which rows are the test set";
-            Err(OptionError::new("test", message, "either test, a file, or test_rows, a number of rows"))
+            let message = "exactly one of `test` and `test_rows` must be set";
+            Err(OptionError::new("test", message, "`test` (a file) or `test_rows` (a number of rows)"))
         }
     }
 }
@@ -122,7 +122,7 @@ fn any(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSet
 struct Occupancy {
     /// `datatest` (the door mostly closed), `datatest2` (mostly open) or `both`.
     test: String,
-    /// Features get mean 0 and deviation 1 over the training rows.
+    /// Whether to scale features to mean 0 and standard deviation 1 over the training rows.
     standardise: bool,
 }
 
@@ -150,9 +150,9 @@ fn load_occupancy(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Res
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Susy {
-    /// So many last rows are for the test.
+    /// Number of rows at the end of the file to use as the test set.
     test_rows: usize,
-    /// Features get mean 0 and deviation 1 over the training rows.
+    /// Whether to scale features to mean 0 and standard deviation 1 over the training rows.
     standardise: bool,
 }
 

@@ -142,7 +142,7 @@ impl Form {
                     if read.features.len() != width {
                         let message =
                             format!("{width} features to train on, {} to test on", read.features.len());
-                        return Err(file_error(message, "files of the same set"));
+                        return Err(file_error(message, "files of the same dataset"));
                     }
                 }
             }
@@ -255,8 +255,7 @@ impl Form {
                 let Some(class) = classes.number(label).filter(|class| *class < 1 << 16) else {
                     let message = format!("has the class `{}` in row {number}", label.escape_debug());
                     let mut error = wrong(path, &message, "a whole number or a name, at most 65536 of them");
-                    error.hint =
-                        "numbers to be predicted go into `target: COLUMN` instead of `label`".to_owned();
+                    error.hint = "for regression, use `target: COLUMN` instead of `label`".to_owned();
                     return Err(error);
                 };
                 to.labels.push(class);
@@ -279,7 +278,7 @@ impl Form {
         let whole = text.rfind(['\n', '\r']).map_or(&*text, |end| &text[..end]);
         text::separator(&text::unified(whole.to_owned())).map_err(|candidates| {
             let found: Vec<String> = candidates.iter().map(|c| format!("`{}`", c.escape_debug())).collect();
-            let message = format!("may have its columns parted by {}", found.join(" or "));
+            let message = format!("has an ambiguous column separator: {}", found.join(" or "));
             OptionError { key: "separator".to_owned(), ..wrong(path, &message, allowed) }
         })
     }
@@ -311,17 +310,19 @@ fn doubts(columns: &Columns, table: &Table, path: &Path) -> Vec<String> {
         ));
     }
     if columns.index {
-        notes
-            .push(format!("the first column of `{file}` has no name: it is taken for the names of the rows"));
+        notes.push(format!("the first column of `{file}` has no name: it is treated as row names"));
     }
     let column = |feature: usize| table.values.iter().skip(feature).step_by(width);
     for feature in 0..width {
         let name = || columns.feature(feature);
         let mut pairs = column(feature).zip(column(feature).skip(1));
         if table.rows >= COUNTED && pairs.clone().all(|(a, b)| *b == a + 1.0) {
-            notes.push(format!("the column {} of `{file}` numbers its rows; `skip` leaves it out", name()));
+            notes.push(format!(
+                "the column {} of `{file}` looks like a row index; exclude it with `skip`",
+                name()
+            ));
         } else if table.rows > 1 && pairs.all(|(a, b)| a == b) {
-            notes.push(format!("the column {} of `{file}` has one value only", name()));
+            notes.push(format!("the column {} of `{file}` is constant", name()));
         }
     }
     /// Notes that are shown of one file.
@@ -329,7 +330,7 @@ fn doubts(columns: &Columns, table: &Table, path: &Path) -> Vec<String> {
     if notes.len() > SHOWN {
         let more = notes.len() - SHOWN;
         notes.truncate(SHOWN);
-        notes.push(format!("and {more} more columns of `{file}` are unlikely"));
+        notes.push(format!("and {more} more columns of `{file}` are probably not features"));
     }
     notes
 }

@@ -173,7 +173,7 @@ fn a_column_without_a_name_names_the_rows() {
     let named = table(rows("id"), rows("id"), json!({"label": "class"})).unwrap();
     assert_eq!(named.shape, DataShape::features(2, 2));
     assert!(
-        named.notes[0].contains("`id`") && named.notes[0].contains("numbers its rows"),
+        named.notes[0].contains("`id`") && named.notes[0].contains("looks like a row index"),
         "{:?}",
         named.notes
     );

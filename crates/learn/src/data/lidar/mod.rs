@@ -27,7 +27,7 @@ const SAMPLES_MAX: usize = 200_000_000;
 pub fn row() -> Row<BuildData> {
     Row {
         name: "lidar",
-        summary: "lidar scans of robots that drive through a floor plan: place to density; PNG, and waypoints (.npy) or planned ways",
+        summary: "lidar scans from robots in a floor plan, to predict density from position; a PNG with waypoints (.npy) or planned paths",
         example: "{name: lidar, image: floor_img_32.png, paths: tight_paths, online: true, window: 800, \
                   beams: 20, beam_samples: 25, beam_length: 0.2, collision_samples: 50, fine_samples: 3, \
                   sample_power: 1.0, border: 30, spline_resolution: 30, round_density: true, \
@@ -48,7 +48,7 @@ struct Options {
     paths: PathBuf,
     /// Robots see the scans of a window of their trajectory, which moves on by one scan each epoch.
     online: bool,
-    /// Scans in that window.
+    /// Number of scans in the window of `online`.
     window: usize,
     /// Beams of a scan.
     beams: usize,
@@ -56,9 +56,9 @@ struct Options {
     beam_samples: usize,
     /// Length of a beam, as a share of the plan's longer side.
     beam_length: f64,
-    /// Points along a beam that are looked at for a wall.
+    /// Points along a beam that are tested for a wall.
     collision_samples: usize,
-    /// Points then looked at between the last free one and the wall.
+    /// Additional points tested between the last free point and the wall.
     fine_samples: usize,
     /// Samples lie at t^power of the way to the wall.
     sample_power: f64,
@@ -70,15 +70,15 @@ struct Options {
     round_density: bool,
     /// Scans at random free places that make the test set.
     validation_scans: usize,
-    /// Robots whose ways are planned through the free space instead of read from `paths`; 0 for none.
+    /// Number of robots whose paths are planned instead of read from `paths`; 0 for none.
     robots: usize,
-    /// Random stops on a planned way.
+    /// Random stops on a planned path.
     stops: usize,
     /// Instead of random stops: for each robot its stops, `[x, y]` from -1 to 1.
     waypoints: Vec<Vec<Place>>,
-    /// Scans along a planned way, at equal distances.
+    /// Scans along a planned path, at equal distances.
     scans: usize,
-    /// How far planned ways keep from walls, as a share of the plan's longer side.
+    /// Minimum distance of planned paths from walls, as a fraction of the floor plan's longer side.
     clearance: f64,
 }
 
@@ -195,7 +195,7 @@ fn site(options: &Options, context: &DataContext) -> Result<(Lidar, Vec<Way>), O
         return Err(wrong(
             &paths,
             "holds no waypoints",
-            "a .npy file for each robot, or `robots` for planned ways",
+            "a .npy file for each robot, or `robots` for planned paths",
         ));
     }
     let way = |path: PathBuf| {
@@ -227,7 +227,7 @@ fn planned(
     let written = options.waypoints.len();
     let count = if written > 0 { written } else { options.robots };
     let fits = options.robots == 0 || options.robots == count;
-    OptionError::check(fits, "robots", options.robots, &format!("{written}, as many as lists of waypoints"))?;
+    OptionError::check(fits, "robots", options.robots, &format!("{written}, the number of waypoint lists"))?;
     let mut ways = Vec::new();
     for robot in 0..count {
         let stops: Vec<usize> = match options.waypoints.get(robot) {
@@ -242,14 +242,19 @@ fn planned(
                         OptionError::new(
                             &format!("waypoints.{robot}.{i}"),
                             message,
-                            "free places, [x, y] from -1 to 1",
+                            "free positions, [x, y] from -1 to 1",
                         )
                     })
                 };
                 places.iter().enumerate().map(stop).collect::<Result<_, _>>()?
             }
         };
-        OptionError::check(stops.len() >= 2, &format!("waypoints.{robot}"), stops.len(), "2 places or more")?;
+        OptionError::check(
+            stops.len() >= 2,
+            &format!("waypoints.{robot}"),
+            stops.len(),
+            "2 positions or more",
+        )?;
         let places = ground.route(&stops, options.scans, lidar).expect("halls are connected");
         ways.push(Way { name: (robot + 1).to_string(), path: image.to_owned(), places });
     }

@@ -99,7 +99,7 @@ pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Arr
     from.by_ref().take(length as u64).read_to_end(&mut bytes).map_err(broken)?;
     if bytes.len() < length {
         return Err(bad(
-            format!("cannot be read: {} of its {length} bytes are there", bytes.len()),
+            format!("cannot be read: {} of its {length} bytes are present", bytes.len()),
             "a whole file",
         ));
     }
@@ -123,7 +123,7 @@ pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Arr
     Ok(Array { numbers, shape })
 }
 
-const KINDS: &str = "numbers: bool, i1 to i8, u1 to u8, f2, f4 or f8; `array.astype('float32')` makes them";
+const KINDS: &str = "numbers: bool, i1 to i8, u1 to u8, f2, f4 or f8; convert with `array.astype('float32')`";
 
 /// From little-endian bytes, of which the first ones count.
 type Decode = fn([u8; 8]) -> f64;

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 pub fn row() -> Row<BuildData> {
     Row {
         name: "npz",
-        summary: "arrays of NumPy: features of any kind of number, labels whole numbers or one-hot; an .npz file named by an option",
+        summary: "your own NumPy arrays in an .npz file: numeric features with integer or one-hot labels",
         example: "{name: npz, file: set.npz, x_train: x_train, y_train: y_train, x_test: x_test, \
                   y_test: y_test, owner: null, channels_last: null, classes: null, normalise: unit}",
         positional: &["file"],
@@ -34,19 +34,19 @@ struct Options {
     file: PathBuf,
     /// Name of the array of features to train on.
     x_train: String,
-    /// Name of the array of their labels.
+    /// Name of the array of the corresponding labels.
     y_train: String,
     /// Name of the array of features to test on.
     x_test: String,
-    /// Name of the array of their labels.
+    /// Name of the array of the corresponding labels.
     y_test: String,
     /// Name of an array with the number of the owner of each training sample, for `partition: natural`.
     owner: Option<String>,
-    /// Images are `[n, height, width, channels]`, not `[n, channels, height, width]`; told from the shape when left out.
+    /// Images are `[n, height, width, channels]`, not `[n, channels, height, width]`; inferred from the shape by default.
     channels_last: Option<bool>,
     /// Number of classes; one more than the largest training label when left out.
     classes: Option<usize>,
-    /// How bytes become numbers: `unit` (from 0 to 1), a mean and a deviation as in `[0.13, 0.31]`, `per_pixel`.
+    /// Normalisation of byte features: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     normalise: Normalise,
 }
 
@@ -116,7 +116,7 @@ fn load(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSe
         && let Some(most) = one.iter().chain(other).max().filter(|most| **most < BRIGHT)
     {
         notes.push(format!(
-            "the bytes of `{}` go up to {most}: they are taken for numbers; with `normalise: unit` they are pixels, from 0 to 1",
+            "the bytes of `{}` go up to {most} and are used unscaled; set `normalise: unit` to treat them as pixels",
             path.display()
         ));
         (train.values, test.values) = (train.values.into_numbers(), test.values.into_numbers());
@@ -128,13 +128,13 @@ fn load(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSe
     }
     if matches!(train.values, Values::Bytes(_)) != matches!(test.values, Values::Bytes(_)) {
         let message =
-            "has bytes in one of the two parts, which are brought to 0 to 1, and other numbers in the other";
-        return Err(wrong(&path, message, "the same type of numbers in both"));
+            "stores only one of the training and test sets as bytes, so they would be scaled differently";
+        return Err(wrong(&path, message, "the same dtype in both"));
     }
     let trained = match &train.values {
         Values::Bytes(pixels) => &pixels[..],
         Values::Floats(_) if options.normalise != Normalise::Unit => {
-            let message = "normalisation is for bytes, these are other numbers";
+            let message = "normalisation applies only to bytes, and these features have another dtype";
             return Err(OptionError::new("normalise", message, "leave it out"));
         }
         Values::Floats(_) => &[],

@@ -208,7 +208,7 @@ fn says_what_is_wrong_with_a_file() {
     let mut arrays = images();
     (arrays[0].1, arrays[2].1) = (c(&[2, 2, 1, 3], &[200u8; 12]), c(&[1, 2, 1, 3], &[9i16; 6]));
     let error = build(&arrays, json!({})).unwrap_err().to_string();
-    assert!(error.contains("has bytes in one of the two parts"), "{error}");
+    assert!(error.contains("only one of the training and test sets as bytes"), "{error}");
     let error = build(&images()[1..], json!({})).unwrap_err().to_string();
     assert!(error.contains("no array `x_train`") && error.contains("y_train, x_test, y_test"), "{error}");
     let error = build_from(b"no archive", json!({})).unwrap_err().to_string();

@@ -11,23 +11,23 @@ use std::borrow::Cow;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Conv2d {
-    /// Channels that come out.
+    /// Number of output channels.
     filters: usize,
-    /// Side of the kernel.
+    /// Kernel size.
     kernel: usize,
-    /// Pixels from one place of the kernel to the next.
+    /// Stride in pixels.
     #[serde(default = "one")]
     stride: usize,
-    /// Pixels of 0 on each side; `same` keeps the size.
+    /// Zero padding on each side; `same` keeps the size.
     #[serde(default)]
     padding: Padding,
-    /// Groups of channels that do not mix.
+    /// Number of groups in a grouped convolution.
     #[serde(default = "one")]
     groups: usize,
     /// Whether each filter has a bias.
     #[serde(default = "yes")]
     bias: bool,
-    /// What follows.
+    /// Activation function.
     #[serde(default = "identity")]
     activation: Activation,
 }
@@ -35,18 +35,18 @@ struct Conv2d {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Depthwise {
-    /// Side of the kernel.
+    /// Kernel size.
     kernel: usize,
-    /// Pixels from one place of the kernel to the next.
+    /// Stride in pixels.
     #[serde(default = "one")]
     stride: usize,
-    /// Pixels of 0 on each side; `same` keeps the size.
+    /// Zero padding on each side; `same` keeps the size.
     #[serde(default)]
     padding: Padding,
     /// Whether each channel has a bias.
     #[serde(default = "yes")]
     bias: bool,
-    /// What follows.
+    /// Activation function.
     #[serde(default = "identity")]
     activation: Activation,
 }
@@ -127,7 +127,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "depthwise",
-            summary: "convolution of each channel on its own",
+            summary: "depthwise convolution, which filters each channel separately",
             example: "{name: depthwise, kernel: 3, stride: 1, padding: 0, bias: true, activation: identity}",
             positional: &["kernel", "stride", "padding"],
             options: options::<Depthwise>,

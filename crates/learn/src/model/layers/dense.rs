@@ -10,9 +10,9 @@ use std::borrow::Cow;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Linear {
-    /// Values that come out; `classes` for as many as the data wants.
+    /// Number of outputs, or `classes` to match the dataset.
     outputs: Outputs,
-    /// What follows.
+    /// Activation function.
     #[serde(default = "identity")]
     activation: Activation,
 }
@@ -42,9 +42,9 @@ impl<'de> Deserialize<'de> for Outputs {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Embedding {
-    /// Values for each token.
+    /// Embedding size.
     width: usize,
-    /// The token whose values stay 0; null for none.
+    /// The padding token, whose embedding stays 0; null for none.
     #[serde(default = "zero")]
     padding: Option<usize>,
 }
@@ -57,7 +57,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
     vec![
         Row {
             name: "linear",
-            summary: "fully connected; outputs is a number, or `classes` for as many as the data wants",
+            summary: "fully connected; outputs is a number, or `classes` to match the dataset",
             example: "{name: linear, outputs: 64, activation: identity}",
             positional: &["outputs", "activation"],
             options: options::<Linear>,
@@ -72,7 +72,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "flatten",
-            summary: "makes one row of an image; linear layers do so by themselves",
+            summary: "flattens an image into a vector; linear layers do this automatically",
             example: "{name: flatten}",
             positional: &[],
             options: options::<NoOptions>,
@@ -83,7 +83,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "embedding",
-            summary: "a row of weights for each token; that of the padding token stays 0 (padding: null for none)",
+            summary: "a learned vector per token; the padding token's stays 0 (padding: null for none)",
             example: "{name: embedding, width: 8, padding: 0}",
             positional: &["width"],
             options: options::<Embedding>,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct SineOptions {
-    /// What values are multiplied by first.
+    /// Factor applied to the input.
     #[serde(default = "one")]
     scale: f32,
 }
@@ -84,7 +84,7 @@ fn others() -> [Row<BuildLayer>; 3] {
         },
         Row {
             name: "log_softmax",
-            summary: "logarithms of the classes' probabilities; the loss is then nll",
+            summary: "log-probabilities of the classes; use it with the nll loss",
             example: "{name: log_softmax}",
             positional: &[],
             options: options::<NoOptions>,

@@ -15,7 +15,7 @@ struct GroupNorm {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct BatchNorm {
-    /// What evaluations are normalised with.
+    /// The statistics used during evaluation.
     #[serde(default)]
     statistics: Statistics,
 }
@@ -35,8 +35,8 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "batch_norm",
-            summary: "normalises each channel over the batch; statistics: aggregated are running ones that servers \
-                      aggregate, batch are those of the batch in evaluations too",
+            summary: "batch normalisation; evaluation uses running statistics aggregated by servers (statistics: \
+             aggregated) or those of the batch (batch)",
             example: "{name: batch_norm, statistics: aggregated}",
             positional: &["statistics"],
             options: options::<BatchNorm>,
@@ -47,7 +47,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "layer_norm",
-            summary: "normalises all values of each row",
+            summary: "layer normalisation over all features",
             example: "{name: layer_norm}",
             positional: &[],
             options: options::<NoOptions>,

@@ -9,12 +9,12 @@ use serde::Deserialize;
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Options {
-    /// Values of the state.
+    /// Hidden size.
     hidden: usize,
-    /// Layers one above the other.
+    /// Number of stacked layers.
     #[serde(default = "one")]
     layers: usize,
-    /// Probability that a value between layers is set to 0 while training.
+    /// Dropout probability between layers.
     #[serde(default)]
     dropout: f32,
 }

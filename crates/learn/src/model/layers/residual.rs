@@ -11,10 +11,10 @@ use serde::Deserialize;
 struct Options {
     /// The layers of its body.
     layers: Vec<Pick<NetworkBuilder>>,
-    /// The layers beside it; none for the input itself.
+    /// Layers of the shortcut branch; none for the identity.
     #[serde(default)]
     shortcut: Vec<Pick<NetworkBuilder>>,
-    /// What follows the sum.
+    /// Activation applied after the sum.
     #[serde(default)]
     activation: Activation,
     /// Whether the last scale of the body starts at 0.

@@ -41,9 +41,9 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
 fn experiment(reading: &mut Reading) -> Result<Experiment, UserError> {
     for (key, why) in [
         ("name", "each problem has its own name"),
-        ("output_metadir", "`hcddl sim --out` says where results go"),
-        ("writeout", "`hcddl sim --out` says where results go"),
-        ("use_cuda", "`devices` says what computes"),
+        ("output_metadir", "set the output directory with `hcddl sim --out`"),
+        ("writeout", "set the output directory with `hcddl sim --out`"),
+        ("use_cuda", "hardware is set by `devices`"),
     ] {
         reading.drop(&format!("experiment.{key}"), why);
     }
@@ -107,7 +107,7 @@ fn density(reading: &mut Reading) -> Result<Parts, UserError> {
     let key = "experiment.data.split_type";
     let split: Option<String> = reading.keep(key, "partition")?;
     if let Some(other) = split.filter(|split| split != "trajectory") {
-        let next = "each robot has what it sees on its way";
+        let next = "each robot trains on the scans along its own path";
         return Err(reading.error(key, format!("unknown split `{other}`"), "trajectory", next));
     }
     let key = "experiment.model.shape";
@@ -135,7 +135,7 @@ fn graph(reading: &mut Reading) -> Result<Option<Value>, UserError> {
         ));
     }
     for key in [chance, attempts] {
-        reading.drop(key, "only random graphs have it");
+        reading.drop(key, "it applies only to random graphs");
     }
     match name.as_str() {
         "cycle" => Ok(Some(json!({"name": "ring", "peers": peers}))),
@@ -161,7 +161,7 @@ fn solo(reading: &mut Reading, experiment: &Experiment) -> Result<(), UserError>
     let epochs: Option<u64> = reading.keep(&format!("{section}.epochs"), "training.rounds")?;
     let batch: Option<u64> = reading.keep(&format!("{section}.train_batch_size"), "training.batch")?;
     drop_evaluation(reading, section);
-    reading.drop(&format!("{section}.verbose"), "`-v` tells more");
+    reading.drop(&format!("{section}.verbose"), "use `-v` for verbose output");
     let training = json!({
         "rounds": epochs.unwrap_or(1),
         "batch": batch,
@@ -185,14 +185,14 @@ fn problem(reading: &mut Reading, experiment: &Experiment, section: &str) -> Res
     reading.replace(&key("problem_name"), "the scenario's name");
     let batch: Option<u64> = reading.keep(&key("train_batch_size"), "training.batch")?;
     drop_evaluation(reading, section);
-    reading.drop(&key("verbose_evals"), "`-v` tells more");
+    reading.drop(&key("verbose_evals"), "use `-v` for verbose output");
     let topology = match &experiment.topology {
         Some(topology) => topology.clone(),
         None => {
             let radius: f64 = reading.need(&key("comm_radius"), "topology.radius")?;
             if reading.keep(&key("dynamic_graph"), "topology")? == Some(false) {
                 let next = "set it to true, or name a graph in `experiment.graph`";
-                let message = "robots that drive and keep their first neighbours";
+                let message = "moving robots with a fixed graph are not supported";
                 return Err(reading.error(&key("dynamic_graph"), message, "true", next));
             }
             moving(Some(radius))
@@ -259,7 +259,7 @@ fn evaluation(reading: &mut Reading, section: &str) -> Result<Value, UserError> 
     let older: Option<u64> = reading.keep(&format!("{section}.evaluate_frequency"), to)?;
     let newer: Option<u64> = reading.keep(&format!("{section}.metrics_config.evaluate_frequency"), to)?;
     for (key, why) in [
-        ("tloss_decay", "a new job always counts for a fifth"),
+        ("tloss_decay", "the latest job always has weight 0.2"),
         ("mesh_only_at_end", "`hcddl report` draws the maps from the models that are kept"),
     ] {
         reading.drop(&format!("{section}.metrics_config.{key}"), why);
@@ -289,7 +289,7 @@ fn optimizer_name(reading: &mut Reading, key: &str) -> Result<String, UserError>
 fn algorithm(reading: &mut Reading, section: &str) -> Result<(Value, Value), UserError> {
     let key = |name: &str| format!("{section}.{name}");
     let rounds: u64 = reading.need(&key("outer_iterations"), "training.rounds")?;
-    reading.drop(&key("profile"), "the timeline of a run is always there");
+    reading.drop(&key("profile"), "the timeline is always recorded");
     let training = json!({ "rounds": rounds });
     match reading.need::<String>(&key("alg_name"), "peers.algorithm.name")?.as_str() {
         // Its older name.

@@ -31,43 +31,43 @@ const MNIST_USERS: u64 = 1000;
 /// What says nothing here, and why.
 const WITHOUT_MEANING: &[(&str, &str)] = &[
     ("training_type", "`hcddl sim` simulates, `hcddl deploy` deploys"),
-    ("data_cache_dir", "`data_dir` and HCDDL_DATA say where data are"),
-    ("data_dir", "`data_dir` and HCDDL_DATA say where data are"),
+    ("data_cache_dir", "`data_dir` and HCDDL_DATA set the data directory"),
+    ("data_dir", "`data_dir` and HCDDL_DATA set the data directory"),
     ("client_id_list", "nodes have names"),
-    ("group_method", "workers are alike, so any grouping is random"),
+    ("group_method", "workers are identical, so any grouping is random"),
     ("ci", "a switch of FedML's own tests"),
-    ("is_mobile", "`devices` says what computes"),
+    ("is_mobile", "hardware is set by `devices`"),
     ("worker_num", "every client is a worker of its own"),
-    ("using_gpu", "`devices` says what computes"),
-    ("gpu", "`devices` says what computes"),
-    ("gpu_id", "`devices` says what computes"),
-    ("gpu_server_num", "`devices` says what computes"),
-    ("gpu_num_per_server", "`devices` says what computes"),
-    ("gpu_mapping_file", "`devices` says what computes"),
-    ("gpu_mapping_key", "`devices` says what computes"),
-    ("gpu_util_parse", "`devices` says what computes"),
-    ("backend", "one transport for all"),
-    ("comm_args", "one transport for all"),
-    ("grpc_ipconfig_path", "an inventory says where nodes are"),
-    ("CUDA_VISIBLE_DEVICES", "`devices` says what computes"),
-    ("PYTHONPATH", "there is no Python"),
-    ("run_name", "`name` says it"),
-    ("run_tag", "`name` says it"),
-    ("log_file_dir", "`hcddl sim --out` says where results go"),
-    ("using_mlops", "results lie in the run directory"),
-    ("enable_wandb", "results lie in the run directory"),
-    ("wandb_key", "results lie in the run directory"),
-    ("wandb_entity", "results lie in the run directory"),
-    ("wandb_project", "results lie in the run directory"),
-    ("wandb_name", "results lie in the run directory"),
-    ("enable_tracking", "results lie in the run directory"),
-    ("scenario", "`topology` and `tiers` say who trains"),
+    ("using_gpu", "hardware is set by `devices`"),
+    ("gpu", "hardware is set by `devices`"),
+    ("gpu_id", "hardware is set by `devices`"),
+    ("gpu_server_num", "hardware is set by `devices`"),
+    ("gpu_num_per_server", "hardware is set by `devices`"),
+    ("gpu_mapping_file", "hardware is set by `devices`"),
+    ("gpu_mapping_key", "hardware is set by `devices`"),
+    ("gpu_util_parse", "hardware is set by `devices`"),
+    ("backend", "hcddl has a single transport"),
+    ("comm_args", "hcddl has a single transport"),
+    ("grpc_ipconfig_path", "host addresses come from an inventory"),
+    ("CUDA_VISIBLE_DEVICES", "hardware is set by `devices`"),
+    ("PYTHONPATH", "nodes do not need Python"),
+    ("run_name", "set by `name`"),
+    ("run_tag", "set by `name`"),
+    ("log_file_dir", "set the output directory with `hcddl sim --out`"),
+    ("using_mlops", "results are stored in the run directory"),
+    ("enable_wandb", "results are stored in the run directory"),
+    ("wandb_key", "results are stored in the run directory"),
+    ("wandb_entity", "results are stored in the run directory"),
+    ("wandb_project", "results are stored in the run directory"),
+    ("wandb_name", "results are stored in the run directory"),
+    ("enable_tracking", "results are stored in the run directory"),
+    ("scenario", "`topology` and `tiers` determine which nodes train"),
     ("config_version", "there is one version"),
-    ("bootstrap", "devices need nothing but the program"),
-    ("mqtt_config_path", "one transport for all"),
-    ("s3_config_path", "one transport for all"),
-    ("model_file_cache_folder", "results lie in the run directory"),
-    ("global_model_file_path", "results lie in the run directory"),
+    ("bootstrap", "devices need only the hcddl binary"),
+    ("mqtt_config_path", "hcddl has a single transport"),
+    ("s3_config_path", "hcddl has a single transport"),
+    ("model_file_cache_folder", "results are stored in the run directory"),
+    ("global_model_file_path", "results are stored in the run directory"),
 ];
 
 /// What differs between versions of the older programs, and what is taken where it is left out.
@@ -92,12 +92,12 @@ fn program(reading: &mut Reading) -> Result<Option<&'static str>, UserError> {
         }
     }
     if calls.len() > 1 {
-        let message = format!("{} calls, each of which is a run of its own", calls.len());
+        let message = format!("found {} commands, each of which is a separate run", calls.len());
         return Err(reading.error(
             calls[1],
             message,
             "one",
-            "import them one by one, from files of their own",
+            "put each in its own file and import them separately",
         ));
     }
     Ok(calls.first().copied())
@@ -114,9 +114,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
             .collect();
         if !left_out.is_empty() {
             let all = left_out.join(", ");
-            notes.push(format!(
-                "what the call leaves out differs between versions of FedML; here it is {all}"
-            ));
+            notes.push(format!("defaults for omitted arguments differ between FedML versions; using {all}"));
         }
     }
     let rounds: u64 = keep(reading, "comm_round", "training.rounds")?.unwrap_or(10);
@@ -131,7 +129,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     if let (Some(users), Some(path)) =
         (users.filter(|users| *users != total), reading.find("client_num_in_total"))
     {
-        reading.replace(&path, format!("the {users} users of FedML's MNIST, as there"));
+        reading.replace(&path, format!("the {users} users of FedML's MNIST, as in FedML"));
     }
     let clients = users.unwrap_or(total);
     let model = model(reading)?;
@@ -202,7 +200,7 @@ fn client(reading: &mut Reading) -> Result<Value, UserError> {
         keep(reading, "lr", "training.optimizer.lr")?,
     );
     if let (Some(_), Some(path)) = (newer, reading.find("lr")) {
-        reading.drop(&path, "`learning_rate` says it");
+        reading.drop(&path, "set by `learning_rate`");
     }
     let lr = newer.or(older).unwrap_or(0.03);
     let (newer, older): (Option<f64>, Option<f64>) = (
@@ -214,7 +212,7 @@ fn client(reading: &mut Reading) -> Result<Value, UserError> {
         "sgd" => {
             for name in ["weight_decay", "wd"] {
                 if let Some(path) = reading.find(name) {
-                    reading.drop(&path, "FedML's clients have none with SGD");
+                    reading.drop(&path, "FedML's clients do not use it with SGD");
                 }
             }
             Ok(json!({"name": "sgd", "lr": lr}))
@@ -310,13 +308,14 @@ fn servers(
             if groups == 0 || groups > clients || rounds == 0 {
                 return Err(refuse(reading, "group_num", &groups.to_string(), "1 to the number of clients"));
             }
-            notes
-                .push("FedML draws clients anew from all groups; here each group draws its share".to_owned());
+            notes.push(
+                "FedML samples clients across all groups; hcddl samples a share from each group".to_owned(),
+            );
             if let (Some(sampled), Some(path)) = (sampled, reading.find("client_num_per_round")) {
                 reading.replace(&path, "each group's share of it: `tiers.local.policy.clients`");
                 if sampled < groups {
                     notes.push(format!(
-                        "{sampled} clients a round are fewer than groups: each group draws one"
+                        "{sampled} clients per round are fewer than the groups, so each group samples one"
                     ));
                 }
             }

@@ -30,12 +30,12 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
         .filter(|fraction| *fraction < 1.0)
         .map(|fraction| ((nodes as f64 * fraction) as u64).max(least.unwrap_or(2)).min(nodes));
     for key in ["fraction-evaluate", "min-available-clients", "min-evaluate-clients"] {
-        reading.drop(&format!("{CONFIG}.{key}"), "the root evaluates, and every worker is there");
+        reading.drop(&format!("{CONFIG}.{key}"), "the root server evaluates, and all workers are available");
     }
     for section in
         ["build-system", "project", "tool.hatch", "tool.flwr.app.publisher", "tool.flwr.app.components"]
     {
-        reading.drop(section, "about the Python package");
+        reading.drop(section, "Python package metadata");
     }
     let scenario = json!({
         "description": "from a pyproject.toml of Flower",
@@ -53,7 +53,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
         "tiers": {"global": {"policy": {"name": "fedavg", "clients": clients}}},
         "evaluation": {"every": 1},
     });
-    let note = "model and data are in the app's Python code: set `model` and `data` (`hcddl list models`, `hcddl list data`)";
+    let note = "model and data are in the app's Python code: set `model` and `dataset` (`hcddl list models`, `hcddl list datasets`)";
     reading.mean(scenario, vec![note.to_owned()]);
     Ok(())
 }
@@ -75,7 +75,7 @@ fn config<T: DeserializeOwned>(
 fn nodes(reading: &mut Reading) -> Result<u64, UserError> {
     let default: Option<String> = reading.get(&format!("{FEDERATIONS}.default"))?;
     let name = default.or_else(|| reading.keys(FEDERATIONS).into_iter().next());
-    reading.replace(FEDERATIONS, "`topology`, by the nodes of the default one");
+    reading.replace(FEDERATIONS, "`topology`, sized from the default federation");
     let Some(name) = name else { return Ok(10) };
     if !reading.has(&format!("{FEDERATIONS}.{name}")) {
         let message = format!("there is no federation `{name}`");

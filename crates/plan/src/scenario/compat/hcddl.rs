@@ -48,8 +48,9 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let every = wave.map_or(10, |wave| if wave % 5 == 0 { wave } else { 5 * wave });
     let whole = wave.map_or(rounds, |wave| rounds.div_ceil(wave) * wave);
     if whole != rounds {
-        notes
-            .push(format!("{whole} updates instead of {rounds}: it ended after whole waves of all children"));
+        notes.push(format!(
+            "{whole} updates instead of {rounds}: the older HCDDL always completed a wave of all workers"
+        ));
     }
     let scenario = json!({
         "description": "from a config.yml of the older HCDDL",

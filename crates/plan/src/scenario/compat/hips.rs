@@ -51,26 +51,26 @@ const TWO_BIT: Names = Names(["gc", "use_2bit_compression"], "USE_2BIT_COMPRESSI
 
 /// What says nothing here, and why.
 const WITHOUT_MEANING: &[(&str, &str)] = &[
-    ("DATA_DIR", "`data_dir` and HCDDL_DATA say where data are"),
-    ("LOG_DIR", "`hcddl sim --out` says where results go"),
-    ("USE_CPU", "`devices` says what computes"),
-    ("DEFAULT_GPU_ID", "`devices` says what computes"),
+    ("DATA_DIR", "`data_dir` and HCDDL_DATA set the data directory"),
+    ("LOG_DIR", "set the output directory with `hcddl sim --out`"),
+    ("USE_CPU", "hardware is set by `devices`"),
+    ("DEFAULT_GPU_ID", "hardware is set by `devices`"),
     ("DMLC_ROLE", "nodes know their roles"),
     ("DMLC_ROLE_GLOBAL", "nodes know their roles"),
     ("DMLC_ROLE_MASTER_WORKER", "models start from a seed"),
-    ("DMLC_ENABLE_CENTRAL_WORKER", "workers stand below local servers"),
+    ("DMLC_ENABLE_CENTRAL_WORKER", "workers connect to local servers"),
     ("DMLC_NUM_SERVER", "one server holds the model of a party"),
-    ("DMLC_PS_ROOT_URI", "an inventory says where nodes are"),
-    ("DMLC_PS_ROOT_PORT", "`deploy.port` says it"),
-    ("DMLC_PS_GLOBAL_ROOT_URI", "an inventory says where nodes are"),
-    ("DMLC_PS_GLOBAL_ROOT_PORT", "`deploy.port` says it"),
-    ("DMLC_INTERFACE", "an inventory says where nodes are"),
-    ("PS_VERBOSE", "`-v` says it"),
-    ("PORT", "`deploy.port` says it"),
-    ("NVIDIA_VISIBLE_DEVICES", "`devices` says what computes"),
-    ("LD_LIBRARY_PATH", "there are no libraries to find"),
-    ("PYTHONPATH", "there is no Python"),
-    ("MXNET_CUDNN_AUTOTUNE_DEFAULT", "there is no MXNet"),
+    ("DMLC_PS_ROOT_URI", "host addresses come from an inventory"),
+    ("DMLC_PS_ROOT_PORT", "set by `deploy.port`"),
+    ("DMLC_PS_GLOBAL_ROOT_URI", "host addresses come from an inventory"),
+    ("DMLC_PS_GLOBAL_ROOT_PORT", "set by `deploy.port`"),
+    ("DMLC_INTERFACE", "host addresses come from an inventory"),
+    ("PS_VERBOSE", "set by `-v`"),
+    ("PORT", "set by `deploy.port`"),
+    ("NVIDIA_VISIBLE_DEVICES", "hardware is set by `devices`"),
+    ("LD_LIBRARY_PATH", "hcddl needs no library paths"),
+    ("PYTHONPATH", "nodes do not need Python"),
+    ("MXNET_CUDNN_AUTOTUNE_DEFAULT", "hcddl does not use MXNet"),
     ("test_acc", "a result"),
     ("begin_time", "a result"),
 ];
@@ -93,12 +93,12 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     }
     for path in calls(reading) {
         for (name, why) in
-            [("ds", "each worker has the slice of its number"), ("c", "`devices` says what computes")]
+            [("ds", "each worker gets the data slice with its index"), ("c", "hardware is set by `devices`")]
         {
             reading.drop(&format!("{path}.{name}"), why);
         }
         for name in ["data_slice_idx", "cpu", "g", "gpu", "dd", "data_dir", "ld", "log_dir"] {
-            reading.drop(&format!("{path}.{name}"), "a scenario has its own place for it");
+            reading.drop(&format!("{path}.{name}"), "scenarios configure this separately");
         }
     }
     if mode != "async" {
@@ -137,13 +137,13 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let mut notes = vec!["HiPS trains until it is stopped: set `training.rounds`, or a target".to_owned()];
     if written(reading, &MODE).is_none() && written(reading, &NETWORK).is_none() {
         notes.push(
-            "neither mode nor network is given: these are the defaults of HiPS' config.py; for GeoMX' examples set `model: geomx_cnn`, \
-             `data: mnist` and `tiers.global.policy: fsa`"
+            "neither mode nor network is given: these are the defaults of HiPS' config.py; for GeoMX' \
+             examples set `model: geomx_cnn`, `dataset: mnist` and `tiers.global.policy: fsa`"
                 .to_owned(),
         );
     }
     notes.extend(
-        resumed.as_ref().map(|(_, rounds)| format!("goes on after {rounds} rounds of the former run")),
+        resumed.as_ref().map(|(_, rounds)| format!("continues after {rounds} rounds of the previous run")),
     );
     let scenario = json!({
         "description": "from a configuration of HiPS",
@@ -208,7 +208,7 @@ fn option<T: DeserializeOwned>(
         }
     }
     match &first {
-        Some(path) if path != names.1 => reading.drop(names.1, "an option of main.py says it"),
+        Some(path) if path != names.1 => reading.drop(names.1, "set by an option of main.py"),
         _ => {
             reading.keep::<Value>(names.1, to)?;
         }
@@ -310,9 +310,9 @@ fn resumed(reading: &mut Reading) -> Result<Option<(String, u64)>, UserError> {
     let Some(rounds) = reading.get::<u64>("global_iters")? else { return Ok(None) };
     let meta = std::path::Path::new(reading.file_of("global_iters"));
     let model = meta.with_file_name("net.params").to_string_lossy().into_owned();
-    reading.replace("global_iters", "training.init_from: net.params, which lies beside");
+    reading.replace("global_iters", "training.init_from: net.params, in the same directory");
     for key in ["learning_rate", "batch_size"] {
-        reading.drop(key, "of the former run; options say it of this one");
+        reading.drop(key, "it describes the previous run; options configure this one");
     }
     Ok(Some((model, rounds)))
 }

@@ -76,7 +76,7 @@ pub fn import(files: Vec<Given>) -> Result<Import, UserError> {
         let all: Vec<String> = SYSTEMS.iter().map(|s| format!("{} ({})", s.name, s.files)).collect();
         return Err(UserError {
             allowed: all.join("; "),
-            ..UserError::in_file(file, "is no configuration that is known by its keys", "")
+            ..UserError::in_file(file, "is not in a recognised configuration format", "")
         });
     };
     let mut reading = Reading::new(files, false);
@@ -97,7 +97,7 @@ pub fn convert(
     let mut import = all(system, source, value)?;
     if import.meant.len() > 1 {
         let names: Vec<&str> = import.meant.iter().map(|meant| meant.name.as_str()).collect();
-        let message = format!("means {} scenarios: {}", names.len(), names.join(", "));
+        let message = format!("defines {} scenarios: {}", names.len(), names.join(", "));
         let next_step = format!(
             "run all with `hcddl sim {0}`, or write them with `hcddl import {0} --out DIR`",
             source.file

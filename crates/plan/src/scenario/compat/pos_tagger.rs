@@ -63,7 +63,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
             return Err(reading.error("RAY_PARAMETER_SERVER_STRATEGY", message, "sync, async", ""));
         }
     };
-    reading.replace("SUSML_NUM_EPOCHS", format!("training.rounds: {an_epoch} to an epoch"));
+    reading.replace("SUSML_NUM_EPOCHS", format!("training.rounds: {an_epoch} per epoch"));
     reading.replace("SUSML_LR", "the learning rate of Adam, at the server or at every peer");
     reading.replace("RAY_PARAMETER_SERVER_STRATEGY", "tiers.global.policy");
     let evaluated = if between { every } else { an_epoch };

@@ -187,7 +187,7 @@ impl Reading {
         let near = nearest(last(path), known.iter().copied());
         let next_step = match near {
             Some(near) => format!("did you mean `{near}`?"),
-            None => "leave it out; `hcddl import` says what becomes of every setting".to_owned(),
+            None => "remove it; `hcddl import` shows how each setting is converted".to_owned(),
         };
         self.error(path, format!("unknown key `{}`", last(path)), known.join(", "), next_step)
     }
@@ -245,7 +245,7 @@ impl Reading {
                 if let Became::Kept(to) = &became
                     && !self.meant.iter().any(|meant| has(&meant.scenario, to))
                 {
-                    let why = "the scenario that the other settings make does not depend on it";
+                    let why = "it has no effect given the other settings";
                     became = Became::WithoutMeaning(why.to_owned());
                 }
                 if became == Became::Unknown && value.is_null() {

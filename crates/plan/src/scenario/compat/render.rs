@@ -14,7 +14,7 @@ impl Import {
         for note in &meant.notes {
             text.push_str(&format!("# Note: {}\n", plain(note)));
         }
-        text.push_str("#\n# What became of its settings:\n");
+        text.push_str("#\n# How its settings were converted:\n");
         for setting in &settings {
             text.push_str(&format!("#   {}\n", plain(&setting.to_string())));
         }
@@ -65,7 +65,7 @@ impl std::fmt::Display for Setting {
         match &self.became {
             Became::Kept(at) => write!(f, "kept as {at}"),
             Became::Replaced(by) => write!(f, "replaced by {by}"),
-            Became::WithoutMeaning(why) => write!(f, "without meaning here: {why}"),
+            Became::WithoutMeaning(why) => write!(f, "not applicable: {why}"),
             Became::Unknown => write!(f, "UNKNOWN, left out"),
         }
     }

@@ -201,7 +201,7 @@ fn mistakes_name_their_place() {
         (sim("run.sh", "python main.py -m semi -ds 0"), "run.sh:1: main.m: unknown mode `semi`"),
         (
             sim("run.sh", "python main_fedavg.py --lr 0.1\npython main_fedavg.py --lr 0.2\n"),
-            "run.sh: main_fedavg: 2 calls, each of which is a run of its own",
+            "run.sh: main_fedavg: found 2 commands, each of which is a separate run",
         ),
         (
             sim("run.sh", "python main.py -m sync -n resnet50-v1"),
@@ -250,7 +250,8 @@ fn mistakes_name_their_place() {
 fn what_nobody_knows_is_told_so() {
     let error = import(vec![given("x.yml", "colour: red")]).unwrap_err();
     assert!(
-        error.message.starts_with("is no configuration") && error.allowed.contains("config.yml"),
+        error.message.starts_with("is not in a recognised configuration format")
+            && error.allowed.contains("config.yml"),
         "{error}"
     );
 }

@@ -63,7 +63,7 @@ fn what_is_not_supported_is_told_with_its_line() {
         (" direction=\"UP\"", "", 11, "add `direction`"),
         ("<link_ctn id=\"line\"/>", "<link_ctn id=\"lin\"/>", 11, "the unknown link `lin`"),
         ("dst=\"b\"", "dst=\"c\"", 10, "the unknown host `c`"),
-        ("id=\"b\" speed", "id=\"a\" speed", 6, "two hosts of the name `a`"),
+        ("id=\"b\" speed", "id=\"a\" speed", 6, "two hosts are named `a`"),
         ("\"Full\"", "\"Floyd\"", 4, "the routing `Floyd` is not supported"),
         ("4.1", "3", 3, "version 3 of the format"),
         ("</zone>", "", 14, "is not XML"),

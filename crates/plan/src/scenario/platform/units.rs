@@ -54,7 +54,8 @@ fn quantity(text: &str, what: &str, units: &[(&str, f64)]) -> Result<f64, String
     }
     let (number, unit) = (&text[..end], text[end..].trim());
     let value = number.parse::<f64>().ok().filter(|value| value.is_finite());
-    let value = value.ok_or_else(|| format!("`{text}` is no {what}; expected a number and a unit"))?;
+    let value =
+        value.ok_or_else(|| format!("`{text}` is not a valid {what}; expected a number and a unit"))?;
     if value < 0.0 {
         return Err(format!("the {what} `{text}` is negative"));
     }

@@ -200,7 +200,7 @@ impl Building {
 
     fn add_host(&mut self, host: Host) -> Result<(), String> {
         if self.hosts.insert(host.name.clone(), self.platform.hosts.len()).is_some() {
-            return Err(format!("two hosts of the name `{}`", host.name.escape_debug()));
+            return Err(format!("two hosts are named `{}`", host.name.escape_debug()));
         }
         self.platform.hosts.push(host);
         Ok(())
@@ -209,7 +209,7 @@ impl Building {
     fn add_link(&mut self, link: Link) -> Result<usize, String> {
         let index = self.platform.links.len();
         if self.links.insert(link.name.clone(), index).is_some() {
-            return Err(format!("two links of the name `{}`", link.name.escape_debug()));
+            return Err(format!("two links are named `{}`", link.name.escape_debug()));
         }
         self.platform.links.push(link);
         Ok(index)

@@ -18,7 +18,7 @@ pub(super) fn resolve(
     seeds: Seeds,
 ) -> Result<Vec<Lie>, UserError> {
     if cx.file.timing_only {
-        cx.without_effect("attacks", "a timing-only run has no updates to lie about");
+        cx.without_effect("attacks", "a timing-only run has no updates to attack");
         return Ok(Vec::new());
     }
     let mut named = BTreeSet::new();
@@ -27,7 +27,7 @@ pub(super) fn resolve(
         && let Some(tier) = tiers.iter().find(|tier| tier.traffic == Traffic::Overlay)
     {
         let message = format!(
-            "the children of `{}` trust each other with their updates (`traffic: overlay`)",
+            "attacks cannot be combined with `traffic: overlay`, in which the clients of `{}` sum each other's updates",
             tier.name
         );
         return Err(cx.source.error("attacks", message, "traffic: broadcast, pull, relay", ""));
@@ -48,12 +48,18 @@ pub(super) fn resolve(
             let message =
                 format!("`{}` changes samples, and the nodes of this scenario hold none", choice.name);
             let next = "use an attack on updates, such as `sign_flip`";
-            return Err(cx.source.error(&format!("{path}.attack"), message, "a scenario with `data`", next));
+            return Err(cx.source.error(
+                &format!("{path}.attack"),
+                message,
+                "a scenario with `dataset`",
+                next,
+            ));
         }
         if attack::agrees(attack.as_ref()) {
             compare(cx, &format!("{path}.attack"), &choice.name, &liars, nodes, tiers)?;
             if attack.measures_updates() && nodes.iter().any(|node| matches!(node.role, Role::Part(_))) {
-                let message = format!("`{}` measures whole updates, and each server has a part", choice.name);
+                let message =
+                    format!("`{}` needs whole updates, but the model is sharded across servers", choice.name);
                 let allowed = "one global server, or another attack";
                 return Err(cx.source.error(&format!("{path}.attack"), message, allowed, ""));
             }
@@ -84,7 +90,7 @@ fn liars(
         if trains(node) {
             return Ok(node);
         }
-        let message = format!("`{name}` is a server, which has nothing of its own to lie about");
+        let message = format!("`{name}` is a server and cannot be an attacker");
         Err(cx.source.error(&path, message, "workers, peers", "name the workers below it"))
     };
     let mut liars: Vec<NodeId> = match &written.by {
@@ -96,15 +102,21 @@ fn liars(
             let count = (all.clone().count() as f64 * share).round() as usize;
             if count == 0 && *share > 0.0 {
                 let message = format!(
-                    "expected a share that makes at least one node, found {share} of {}",
+                    "expected a fraction that selects at least one node, found {share} of {}",
                     all.count()
                 );
-                return Err(cx.source.error(&path, message, "0, or enough for one node", "name the liars"));
+                return Err(cx.source.error(
+                    &path,
+                    message,
+                    "0, or enough for one node",
+                    "list the attackers by name",
+                ));
             }
             let mut left: Vec<NodeId> = all.filter(|node| !named.contains(node)).collect();
             if count > left.len() {
-                let message = format!("{count} liars are asked for, and {} nodes are left", left.len());
-                return Err(cx.source.error(&path, message, "parts that are 1 or less together", ""));
+                let message =
+                    format!("{count} attackers are requested, but only {} nodes are left", left.len());
+                return Err(cx.source.error(&path, message, "fractions that add up to at most 1", ""));
             }
             Stream::new(world.seeds.data, "liars", index as u64, 0).shuffle(&mut left);
             left.truncate(count);
@@ -126,8 +138,9 @@ fn compare(
     tiers: &[TierPlan],
 ) -> Result<(), UserError> {
     if liars.iter().any(|liar| nodes[liar.index()].role == Role::Peer) {
-        let message =
-            format!("`{attack}` needs to know what the others send to a server, and peers have none");
+        let message = format!(
+            "`{attack}` needs the updates that other clients send to a server, and this topology has no server"
+        );
         let next = "use an attack that knows only its own update, such as `sign_flip`";
         return Err(cx.source.error(path, message, "a topology with servers", next));
     }
@@ -141,8 +154,7 @@ fn compare(
     for tier in above {
         let TierPlan { policy, secure, .. } = &tiers[usize::from(tier)];
         if secure.is_some() {
-            let message =
-                format!("liars of `{attack}` compare single updates, which `secure` hides from everybody");
+            let message = format!("`{attack}` needs other clients' individual updates, which `secure` hides");
             return Err(cx.source.error(path, message, "an attack that knows only its own update", ""));
         }
         let fail = |error| cx.source.option_error(path, error);
@@ -150,8 +162,8 @@ fn compare(
         if !(row.build)(&choice, cx.registry).map_err(fail)?.commits_several() {
             let policy = &policy.name;
             cx.warnings.push(format!(
-                "`{path}`: liars of `{attack}` know what the others send in the same commit, and `{policy}` commits as updates \
-                 come: in a commit of theirs alone they know only their own"
+                "`{path}`: `{attack}` uses the other updates of the same commit, but `{policy}` commits \
+                 updates on arrival, so attackers may see only their own"
             ));
         }
     }
@@ -180,13 +192,13 @@ pub(super) fn drawn(cx: &Resolver<'_>, lies: &[Lie], nodes: &[NodePlan]) -> Resu
                 return Err(cx.source.error(
                     &format!("attacks.{i}.samples"),
                     message,
-                    "a scenario with `data`",
+                    "a scenario with `dataset`",
                     "leave it out",
                 ));
             }
             drawn.extend(shards(lie));
             if nodes.iter().filter_map(|node| node.shard).all(|shard| drawn.contains(&shard)) {
-                let message = "nobody is left to deal the data to: all draw their samples";
+                let message = "no node is left to partition the data across: all have `samples: drawn`";
                 return Err(cx.source.error(&format!("attacks.{i}.samples"), message, "dealt", ""));
             }
         }

@@ -39,15 +39,16 @@ pub(super) fn resolve(
     {
         let of = |end: Option<NodeId>| end.map_or("any node", |node| nodes[node.index()].name.as_str());
         cx.warnings.push(format!(
-            "`faults.messages.{i}.loss`: from {} on, every message of {} to {} is lost for good; they count as lost after \
-             `faults.detection`, and a run that needs them ends; set `until` if the network shall heal",
+            "`faults.messages.{i}.loss`: from {} on, every message from {} to {} is lost; the nodes count \
+             as failed after `faults.detection`, which ends a run that needs them; set `until` to let the \
+             network recover",
             rule.from,
             of(rule.sender),
             of(rule.receiver),
         ));
     }
     if nobody_is_lost && rules.iter().all(|rule| rule.loss == 0.0) {
-        cx.without_effect("faults.detection", "no node is lost or comes back");
+        cx.without_effect("faults.detection", "no node fails or rejoins");
     }
     let events = events.into_iter().map(|(_, event)| event).collect();
     Ok(FaultsPlan { events, rules, detection: file.detection.0 })
@@ -77,7 +78,12 @@ fn fault(
     if let Some(slow) = &event.slow_down {
         let node = names.find(cx.source, &key("slow_down.node"), &slow.node)?;
         let factor = slow.factor;
-        cx.check(factor > 0.0 && factor.is_finite(), &key("slow_down.factor"), factor, "above 0; 1 heals")?;
+        cx.check(
+            factor > 0.0 && factor.is_finite(),
+            &key("slow_down.factor"),
+            factor,
+            "above 0; 1 restores normal speed",
+        )?;
         found.push(Fault::SlowDown(node, factor));
     }
     if let Some(pair) = &event.link_down {
@@ -101,7 +107,7 @@ fn fault(
         (Some(_), _) => {
             Err(cx.source.error(path, "more than one fault in one event", ONE_OF, "write one event for each"))
         }
-        (None, _) => Err(cx.source.error(path, "an event without a fault", ONE_OF, "add one of them")),
+        (None, _) => Err(cx.source.error(path, "this event has no fault", ONE_OF, "add one of them")),
     }
 }
 
@@ -125,7 +131,7 @@ fn partition(
             if group_of.insert(id, g).is_some() {
                 return Err(cx.source.error(
                     &path,
-                    format!("`{name}` twice in one partition"),
+                    format!("`{name}` appears twice in one partition"),
                     "each once",
                     "",
                 ));
@@ -168,7 +174,7 @@ fn presence(
             Role::Worker | Role::Peer => false,
         };
         if is_root && matches!(key, "leave" | "join") {
-            let message = format!("`{}` cannot {key}: the run's model lies there", plan.name);
+            let message = format!("`{}` cannot {key}: it holds the global model", plan.name);
             return Err(cx.source.error(&format!("{path}.{key}"), message, "crash, restart", ""));
         }
         if first && key == "join" {
@@ -215,7 +221,7 @@ fn message_rule(
     }
     if mean == 0.0 && duplicate == 0.0 && rule.delay.0.0 == 0 {
         let next = "add one of `loss`, `duplicate`, `delay`";
-        return Err(cx.source.error(path, "a rule that does nothing", "", next));
+        return Err(cx.source.error(path, "this rule has no effect", "", next));
     }
     let find = |key: &str, name: &Option<String>| match name {
         Some(name) => names.find(cx.source, &format!("{path}.{key}"), name).map(Some),

@@ -74,7 +74,7 @@ fn change(cx: &Resolver<'_>, written: &InjectionFile, path: &str) -> Result<Chan
     };
     let drawn = matches!(&change, Change::Add(Amount::Drawn { .. }) | Change::Replace(Amount::Drawn { .. }));
     if written.correlation != 0.0 && !drawn {
-        let message = "this injection draws nothing that could be correlated";
+        let message = "this injection has no random delay to correlate";
         return Err(cx.source.error(&key("correlation"), message, "with `add` or `replace`", "leave it out"));
     }
     Ok(change)
@@ -122,20 +122,25 @@ fn place(
         }
         PlaceFile::Link(_) => {
             let allowed = "all, random(n), or the name of a node";
-            return Err(cx.source.error(&path, "a link does not compute", allowed, "name a node"));
+            return Err(cx.source.error(
+                &path,
+                "a link has no compute time to slow down",
+                allowed,
+                "name a node",
+            ));
         }
         PlaceFile::Name(name) => name.trim(),
     };
     match name {
         "all" => return Ok(Place::All),
         "lan" | "wan" if slows => {
-            let message = format!("`{name}` are links, which do not compute");
+            let message = format!("`{name}` selects links, which have no compute time to slow down");
             return Err(cx.source.error(&path, message, "all, random(n), or the name of a node", ""));
         }
         "lan" => return Ok(Place::Lan),
         "wan" => {
             if !nodes.iter().any(|node| node.parent.is_some() && matches!(node.role, Role::Server(_))) {
-                let message = "`wan` are links between servers, and there are none";
+                let message = "`wan` selects links between servers, and there are none";
                 return Err(cx.source.error(&path, message, "all, lan, a node, a link", ""));
             }
             return Ok(Place::Wan);
@@ -164,7 +169,7 @@ fn random(
         let allowed = format!("`random(n)` with n from 1 to {}", training.len());
         return Err(cx.source.error(
             path,
-            format!("expected a number of the nodes that train, found `{name}`"),
+            format!("expected a number of training nodes, found `{name}`"),
             allowed,
             "",
         ));
@@ -190,7 +195,7 @@ fn direction(
     }
     let peers = nodes.iter().any(|node| node.role == Role::Peer);
     if peers && !matches!(place, Place::Link(..)) {
-        return fail("among peers there is neither up nor down", "name a link: `where: [a, b]`");
+        return fail("links between peers have no up or down direction", "name a link: `where: [a, b]`");
     }
     Ok(Some(direction))
 }

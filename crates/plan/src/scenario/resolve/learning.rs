@@ -33,7 +33,7 @@ pub(super) fn resolve(
         false => None,
     };
     if own_steps.is_some() {
-        let why = "`every` of `peers.algorithm` says how many steps peers make";
+        let why = "`peers.algorithm.every` sets the number of local steps";
         cx.without_effect("training.local", why);
         for (name, key) in cx.file.training.nodes.keys().flat_map(|name| [(name, "steps"), (name, "epochs")])
         {
@@ -41,8 +41,8 @@ pub(super) fn resolve(
         }
     } else if gradients {
         let why = match topology.is_peer_graph() {
-            true => "the formula of `peers.algorithm`, with its own step size, is about plain gradients",
-            false => "workers send plain gradients, the server's optimiser makes the step",
+            true => "`peers.algorithm` uses plain gradients and its own step size",
+            false => "workers send plain gradients, and the server's optimiser takes the step",
         };
         for path in ["training.optimizer", "training.schedule", "training.proximal"] {
             cx.without_effect(path, why);
@@ -51,7 +51,7 @@ pub(super) fn resolve(
         if let Some(epochs) = training.local.epochs.filter(|epochs| *epochs > 1) {
             let next = match topology.is_peer_graph() {
                 true => "",
-                false => "; with `tiers.global.policy: fedavg` they train",
+                false => "; with `tiers.global.policy: fedavg` they train locally",
             };
             cx.warnings.push(format!(
                 "`training.local.epochs`: {why}, so that {epochs} epochs compute the same mean gradient {epochs} times{next}"
@@ -59,7 +59,7 @@ pub(super) fn resolve(
         }
     }
     if topology.is_peer_graph() {
-        cx.without_effect("training.update", "peers exchange what their algorithm says");
+        cx.without_effect("training.update", "the peer algorithm determines what is exchanged");
     }
     if file.timing_only {
         let why = "a timing-only run computes no gradients";
@@ -89,8 +89,8 @@ pub(super) fn resolve(
         && own.values().all(|own| own.local.is_none())
         && tiers.plans.iter().all(|tier| tier.steps.is_none());
     if has_momentum && !is_kept && !gradients && is_one_step && !file.timing_only && split.is_none() {
-        let text = "`training.optimizer.momentum` begins anew with each job, and a job is one step here: it has no effect \
-                    without `persistent: true`";
+        let text = "`training.optimizer.momentum` is reset for each job, and a job is one step here: it has no effect \
+         without `persistent: true`";
         cx.warnings.push(text.to_owned());
     }
     let overlap = super::overlap::resolve(cx, topology, (tiers, peers), local, &own)?;
@@ -163,7 +163,7 @@ const NOT_IN_LEARNERS: [&str; 9] = [
 fn learner(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
     let Some(pick) = &cx.file.learner else { return Ok(None) };
     for path in NOT_IN_LEARNERS {
-        cx.without_effect(path, "the `learner` takes the place of a model and data");
+        cx.without_effect(path, "the `learner` replaces the model and data");
     }
     cx.named(pick, "learner").map(Some)
 }
@@ -231,7 +231,7 @@ fn work(
     match (steps, epochs) {
         (Some(_), Some(_)) => {
             let next = "`steps: 1` or `epochs: 1`";
-            Err(cx.source.error(path, "both `steps` and `epochs`", "one of them", next))
+            Err(cx.source.error(path, "both `steps` and `epochs` are set", "one of them", next))
         }
         (Some(0), _) => Err(cx.source.error(&format!("{path}.steps"), "0 steps", "1 or more", "")),
         (_, Some(0)) => Err(cx.source.error(&format!("{path}.epochs"), "0 epochs", "1 or more", "")),
@@ -260,7 +260,7 @@ fn own(
         let at = format!("{path}.batch");
         cx.check(written.batch != Some(0), &at, 0, "1 or more samples")?;
         if cx.file.environment.is_some() && written.batch.is_some() {
-            let message = "in an environment all nodes play batches of the same size";
+            let message = "in an environment all nodes use the same batch size";
             return Err(cx.source.error(&at, message, "`training.batch`", "leave it out"));
         }
         let at = format!("{path}.optimizer");
@@ -299,30 +299,25 @@ fn check_split(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Option<Spli
     let servers = topology.nodes.iter().filter(|node| !node.kind.trains()).count();
     let other = ["environment", "learner"].into_iter().find(|key| cx.source.has(key));
     let problem = match other {
-        _ if topology.is_peer_graph() || servers != 1 => {
-            Some("the network is split between one server and its workers")
-        }
-        Some(_) => Some("only a `model` that learns from `data` has layers to split"),
-        None if cx.source.has("attacks") => Some("attacks are those of workers that train a whole network"),
+        _ if topology.is_peer_graph() || servers != 1 => Some("split learning needs one server with workers"),
+        Some(_) => Some("only a `model` that learns from `dataset` has layers to split"),
+        None if cx.source.has("attacks") => Some("split learning does not support attacks"),
         None => None,
     };
     if let Some(message) = problem {
-        let allowed = "a topology such as flat(4), with `model` and `data`, without `attacks`";
+        let allowed = "a topology such as flat(4), with `model` and `dataset`, without `attacks`";
         return Err(cx.source.error("training.split", message, allowed, ""));
     }
-    let why = "workers of a network that is split do as `training.split` says";
+    let why = "in split learning, `training.split` determines how workers train";
     cx.without_effect("tiers", why);
     cx.without_effect("training.update", why);
-    cx.without_effect(
-        "training.not_finite",
-        "a step of a network that is split cannot be left out by one side",
-    );
+    cx.without_effect("training.not_finite", "in split learning, one side cannot skip a step");
     cx.without_effect(
         "training.optimizer.persistent",
-        "optimisers of a network that is split begin anew in each round",
+        "in split learning, optimisers are reset in each round",
     );
     if split == Split::Columns {
-        let why = "workers that know other features of the same samples take the same batches of all of them";
+        let why = "in vertical federated learning, all workers use the same batches of the whole dataset";
         cx.without_effect("partition", why);
         cx.without_effect("training.nodes", why);
     }
@@ -335,7 +330,7 @@ fn privacy(cx: &Resolver<'_>) -> Result<(), UserError> {
     if let Some(other) = ["environment", "learner"].into_iter().find(|key| cx.source.has(key)) {
         let message =
             format!("nodes that learn from the scenario's `{other}` hold no samples to keep private");
-        return Err(cx.source.error("training.privacy", message, "with `data`", "leave it out"));
+        return Err(cx.source.error("training.privacy", message, "with `dataset`", "leave it out"));
     }
     let positive = |x: f64| x.is_finite() && x > 0.0;
     cx.check(positive(clip), &key("clip"), clip, "above 0")?;
@@ -343,7 +338,7 @@ fn privacy(cx: &Resolver<'_>) -> Result<(), UserError> {
     cx.check(delta > 0.0 && delta < 1.0, &key("delta"), delta, "between 0 and 1")?;
     cx.check(epsilon.is_none_or(positive), &key("epsilon"), epsilon.unwrap_or_default(), "above 0")?;
     if epsilon.is_some() && noise == 0.0 {
-        let message = "without noise nothing is private, so that no budget is kept";
+        let message = "a privacy budget cannot be met without noise";
         return Err(cx.source.error(&key("noise"), message, "above 0", ""));
     }
     Ok(())

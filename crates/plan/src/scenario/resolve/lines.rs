@@ -22,23 +22,17 @@ pub(super) fn apply(
         let host = &hosts[id.index()];
         if let Some(other) = named.insert(id, name) {
             let message = format!("`{name}` and `{other}` are both on the machine `{}`", host.name);
-            return Err(cx.source.error(&path, message, "one line for each machine", "leave one out"));
+            return Err(cx.source.error(&path, message, "one access link per machine", "leave one out"));
         }
         if host.airtime > 0.0 {
-            let message =
-                format!("the machine of `{name}` is a station of WiFi, which has no line of its own");
-            return Err(cx.source.error(
-                &path,
-                message,
-                "machines with a cable",
-                "give its device another `nic`",
-            ));
+            let message = format!("the machine of `{name}` is on WiFi and has no access link of its own");
+            return Err(cx.source.error(&path, message, "wired machines", "give its device another `nic`"));
         }
         if line.rate.or(line.up).or(line.down).is_none() {
             return Err(cx.source.error(
                 &path,
-                "expected a rate",
-                "`rate`, `up` and `down`, as in `{rate: 1gbit}`",
+                "expected a bandwidth",
+                "`bandwidth`, `up` and `down`, as in `{bandwidth: 1Gbps}`",
                 "",
             ));
         }

@@ -28,7 +28,7 @@ impl<'a> Listed<'a> {
         if devices.is_empty() {
             let message = match &file.file {
                 Some(name) => format!("the devices in `{name}` have not been read"),
-                None => "a list without devices".to_owned(),
+                None => "the list has no devices".to_owned(),
             };
             return Err(cx.source.error(path, message, "`file` in a scenario file, or `devices`", ""));
         }
@@ -81,11 +81,11 @@ impl<'a> Listed<'a> {
             (Some(up), Some(down)) => Ok(Some((up, down))),
             _ => {
                 let id = listed.id.as_deref().unwrap_or("a device of the list");
-                let message = format!("`{id}` has a rate in one direction only");
+                let message = format!("`{id}` has a bandwidth in one direction only");
                 Err(cx.source.error(
                     "devices.list",
                     message,
-                    "`rate`, or both `up` and `down`",
+                    "`bandwidth`, or both `up` and `down`",
                     "add the other",
                 ))
             }
@@ -100,10 +100,10 @@ fn check(cx: &Resolver<'_>, device: &ListedDeviceFile, path: &str) -> Result<(),
     }
     for (key, rate) in [("rate", device.rate), ("up", device.up), ("down", device.down)] {
         let rate = rate.unwrap_or(Rate(1.0));
-        cx.check(rate.0 > 0.0, &format!("{path}.{key}"), rate, "above 0, as in `5mbit`")?;
+        cx.check(rate.0 > 0.0, &format!("{path}.{key}"), rate, "above 0, as in `5Mbps`")?;
     }
     if device.compute_ms.is_some() && device.gflops.is_some() {
-        let message = "both `compute_ms` and `gflops` say how fast this device is";
+        let message = "both `compute_ms` and `gflops` set this device's speed";
         return Err(cx.source.error(path, message, "one of the two", "leave one out"));
     }
     Ok(())

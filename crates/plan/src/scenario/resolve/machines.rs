@@ -79,9 +79,9 @@ fn first_nodes<'a>(
         for (i, name) in written.nodes.iter().enumerate() {
             let path = format!("devices.nodes.{name}");
             if written.device.is_some() {
-                cx.without_effect(&path, &format!("`hosts.{host}.device` says what that machine is"));
+                cx.without_effect(&path, &format!("`hosts.{host}.device` sets that machine's device"));
             } else if i > 0 {
-                cx.without_effect(&path, &format!("the machine `{host}` is that of {}", written.nodes[0]));
+                cx.without_effect(&path, &format!("the machine `{host}` belongs to {}", written.nodes[0]));
             }
         }
         if let Some(name) = written.nodes.first() {
@@ -99,7 +99,7 @@ fn shared_hosts<'a>(cx: &Resolver<'a>, names: &Names<'_>) -> Result<BTreeMap<usi
         if file.nodes.is_empty() {
             return Err(cx.source.error(
                 &format!("hosts.{host}.nodes"),
-                "a host without nodes",
+                "this host has no nodes",
                 "1 or more",
                 "",
             ));

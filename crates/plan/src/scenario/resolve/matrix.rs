@@ -112,7 +112,7 @@ impl Made<'_> {
         link.rate_max = rate.unwrap_or(link.rate_max);
         let index = u16::try_from(self.links.len()).map_err(|_| {
             let message = "more than 65,535 kinds of link";
-            cx.source.error("network", message, "", "use a matrix with fewer places")
+            cx.source.error("network", message, "", "use a matrix with fewer sites")
         })?;
         self.links.push(link);
         self.indices.insert(key, index);
@@ -156,10 +156,10 @@ impl<T: Copy> Matrix<T> {
         if found.is_none() && a != b {
             let (a, b) = (&self.names[a], &self.names[b]);
             let message = format!(
-                "nothing is known from `{a}` to `{b}`, between which `{}` and `{}` are linked",
+                "the matrix has no value from `{a}` to `{b}`, which the link between `{}` and `{}` needs",
                 nodes[from].name, nodes[to].name
             );
-            let next = "add this pair, or give the nodes other places with `assign`";
+            let next = "add this pair, or give the nodes other sites with `assign`";
             return Err(cx.source.error(&self.path, message, "", next));
         }
         Ok(found)
@@ -181,19 +181,19 @@ fn matrix<T>(
     }
     let n = file.rows.len();
     if n == 0 {
-        return Err(cx.source.error(&path, "a matrix without values", "", "add `csv` or `rows`"));
+        return Err(cx.source.error(&path, "the matrix has no values", "", "add `csv` or `rows`"));
     }
     let is_latency = key == "latencies";
     if is_latency && file.round_trip.is_none() {
-        let message = "it is not said whether latencies are one way or there and back";
+        let message = "the latencies could be one-way or round-trip";
         return Err(cx.source.error(&path, message, "`round_trip: true` or `false`", "set it"));
     }
     if !is_latency && file.round_trip.is_some() {
-        let message = "a rate has no way back";
+        let message = "`round_trip` does not apply to bandwidth";
         return Err(cx.source.error(&at("round_trip"), message, "in `latencies`", "leave it out"));
     }
     if !file.names.is_empty() && file.names.len() != n {
-        let message = format!("{} names for {n} places", file.names.len());
+        let message = format!("{} names for {n} sites", file.names.len());
         return Err(cx.source.error(&at("names"), message, "one for each row", ""));
     }
     let names: Vec<String> = match file.names.is_empty() {
@@ -242,7 +242,7 @@ pub(super) fn places(
         let all = names.iter().map(String::as_str);
         let next =
             nearest(name, all.clone()).map_or_else(String::new, |near| format!("did you mean `{near}`?"));
-        cx.source.error(path, format!("the {what} has no place `{name}`"), some_of(all), next)
+        cx.source.error(path, format!("the {what} has no site `{name}`"), some_of(all), next)
     };
     let mut assigned: BTreeMap<usize, usize> = BTreeMap::new();
     for (node, value) in assign {
@@ -257,9 +257,9 @@ pub(super) fn places(
     let left = nodes.len() - assigned.len();
     let by = by.unwrap_or(MatrixByFile::Order);
     if by == MatrixByFile::Order && left > 0 && nodes.len() > n {
-        let message = format!("a {what} of {n} places for {} nodes", nodes.len());
-        let allowed = format!("{n} nodes at most in order");
-        let next = "write `by: random`, or give every node a place with `assign`";
+        let message = format!("a {what} of {n} sites for {} nodes", nodes.len());
+        let allowed = format!("at most {n} nodes when they are assigned in order");
+        let next = "write `by: random`, or give every node a site with `assign`";
         return Err(cx.source.error(&path_of_by(cx, path), message, allowed, next));
     }
     let drawn = if by == MatrixByFile::Random { random(seeds, n, nodes.len()) } else { Vec::new() };

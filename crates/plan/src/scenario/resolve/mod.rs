@@ -134,7 +134,7 @@ impl Resolver<'_> {
         let Some((pick, path)) = pick else { return Ok(None) };
         let (codec, choice) = self.build(pick, &path)?;
         if whole && !codec.suits_models() {
-            let message = format!("`{}` leaves too much out for models; it suits updates", choice.name);
+            let message = format!("`{}` is too lossy for models; it is meant for updates", choice.name);
             return Err(self.source.error(
                 &path,
                 message,
@@ -232,8 +232,11 @@ fn acquaint(cx: &Resolver<'_>, tiers: &tiers::Tiers, nodes: &mut [NodePlan]) -> 
             continue;
         }
         if children.len() > RELAYING_MAX {
-            let message =
-                format!("{} children of `{}` would all know each other", children.len(), nodes[i].name);
+            let message = format!(
+                "{} clients of `{}` would all need links to each other",
+                children.len(),
+                nodes[i].name
+            );
             let path = format!("tiers.{}.traffic", tiers.plans[usize::from(tier)].name);
             return Err(cx.source.error(
                 &path,

@@ -41,7 +41,7 @@ pub(super) fn resolve(
     if is_air(&hosts) {
         cx.without_effect(
             "network.lan.down",
-            "WiFi is one medium for both directions: `rate` or `up` says how fast it is",
+            "WiFi shares one medium between both directions; set `bandwidth` or `up`",
         );
     }
     if !net.wan_used {
@@ -80,8 +80,8 @@ fn warn_of_host_delay(cx: &mut Resolver<'_>, plan: &NetworkPlan) {
     let shortest = plan.links.iter().filter_map(|link| link.latency.mean()).min();
     if let Some(latency) = shortest.filter(|latency| *latency < tcp.host_delay) {
         cx.warnings.push(format!(
-            "`network.contention.host_delay` is {}, more than a link's mean latency of {latency}, of which it is a part: \
-             round trips of TCP take no time there; include it in `latency`",
+            "`network.contention.host_delay` is {}, more than a link's mean latency of {latency}, so TCP \
+             round trips take no time on that link; include the delay in `latency`",
             tcp.host_delay
         ));
     }
@@ -117,7 +117,7 @@ fn check(cx: &Resolver<'_>, link: &LinkFile, path: &str) -> Result<(), UserError
 }
 
 pub(super) fn check_rate(cx: &Resolver<'_>, path: &str, rate: Rate) -> Result<(), UserError> {
-    cx.check(rate.0 > 0.0, path, rate, "above 0, as in `50mbit`")
+    cx.check(rate.0 > 0.0, path, rate, "above 0, as in `50Mbps`")
 }
 
 fn check_loss(cx: &Resolver<'_>, path: &str, loss: Option<f64>) -> Result<(), UserError> {
@@ -196,8 +196,8 @@ impl Builder {
             let named = cells.get(&HostId(i as u32));
             if rates.is_some() && card.shared_medium {
                 let message =
-                    format!("the list gives `{name}` a line of its own, but it is a station of WiFi");
-                let next = "set `network.lan.profile` to a card with a cable, or leave rates out of the list";
+                    format!("the device list gives `{name}` its own access link, but it is on WiFi");
+                let next = "set `network.lan.profile` to a wired profile, or remove bandwidths from the list";
                 return Err(cx.source.error("devices.list", message, "", next));
             }
             let rates = rates.unwrap_or((card.up_bytes_per_second, card.down_bytes_per_second));
@@ -218,7 +218,7 @@ impl Builder {
                 (medium, medium)
             } else if let Some(cell) = named {
                 let path = format!("network.cells.{cell}");
-                let message = format!("the machine `{name}` has no WiFi: its card is {}", device.nic);
+                let message = format!("the machine `{name}` has no WiFi: its NIC is {}", device.nic);
                 return Err(cx.source.error(
                     &path,
                     message,

@@ -38,17 +38,18 @@ pub(super) fn resolve(
         (training.clip_norm.is_some(), "`training.clip_norm`".to_owned()),
         (training.privacy.is_some(), "`training.privacy`".to_owned()),
         (training.not_finite != NotFinite::Stop, "`training.not_finite: skip`".to_owned()),
-        (cx.source.has("attacks"), "a liar of `attacks`".to_owned()),
+        (cx.source.has("attacks"), "`attacks`".to_owned()),
         (cx.source.has("environment") || cx.source.has("learner"), "a learner without layers".to_owned()),
     ];
     let problem = problems.into_iter().find(|(is_there, _)| *is_there).map(|(_, what)| what).or(above);
     if let Some(what) = problem {
-        let message = format!("who computes slice by slice never has a whole gradient, which {what} needs");
+        let message =
+            format!("`training.overlap` cannot be combined with {what}, which needs the whole gradient");
         let allowed = "policies that take plain gradients, such as `sync` and `async`, and all-reduces, one step at a time";
-        return Err(cx.source.error("training.overlap", message, allowed, "leave out one or the other"));
+        return Err(cx.source.error("training.overlap", message, allowed, "remove one of the two settings"));
     }
     if cx.source.has("tiers.global.whole_below") {
-        let why = "with `training.overlap` servers hold parts of equal length";
+        let why = "with `training.overlap` servers hold shards of equal size";
         cx.without_effect("tiers.global.whole_below", why);
     }
     Ok(true)
@@ -75,7 +76,7 @@ fn servers(cx: &Resolver<'_>, topology: &Topology, tiers: &Tiers) -> Result<Opti
         let problems = [
             (tier.update != UpdateKind::Gradient || method.asks || method.method.is_some(), "this policy"),
             (tier.compress_up.is_some() || tier.compress_down.is_some(), "compression"),
-            (tier.traffic.is_between_children(), "`traffic` from child to child"),
+            (tier.traffic.is_between_children(), "`traffic` relayed between clients"),
             (tier.secure.is_some(), "secure aggregation"),
             (above_servers.contains(&server), "a local server beside the workers"),
             (several && server == 0 && tier.max_norm.is_some(), "`max_norm`"),

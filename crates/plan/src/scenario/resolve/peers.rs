@@ -56,7 +56,7 @@ pub(super) fn resolve(
     // A plan that is written down names the default, too.
     let is_chosen = file.mixing != default.mixing;
     if is_chosen && drawn.is_some() {
-        cx.without_effect("peers.mixing", "the algorithm weighs the links that it draws");
+        cx.without_effect("peers.mixing", "the algorithm sets the weights of the links that it samples");
     } else if is_chosen && !built.mixes() {
         cx.without_effect("peers.mixing", &format!("`{}` has weights of its own", algorithm.name));
     }
@@ -115,8 +115,8 @@ fn check_changes(cx: &Resolver<'_>, built: &dyn PeerAlgorithm, algorithm: &Choic
     Err(cx.source.error(
         "peers.algorithm",
         format!("`{}` needs the same graph in every round, and this one changes", algorithm.name),
-        "a peer algorithm that mixes with its neighbours of the moment, for example d_psgd",
-        "`hcddl list peers` names all",
+        "a peer algorithm that mixes with its current neighbours, for example d_psgd",
+        "`hcddl list peers` lists them",
     ))
 }
 
@@ -129,7 +129,7 @@ fn phases(
     lists: &mut Lists,
 ) -> Result<(), UserError> {
     if !matches!(mixing, MixingFile::Rule(_)) {
-        let message = "one mixing matrix for a graph that changes";
+        let message = "a fixed mixing matrix cannot be used with a graph that changes";
         return Err(cx.source.error("peers.mixing", message, "metropolis, uniform, max_degree, best", ""));
     }
     let mut of_node: Vec<Vec<Mixing>> = vec![Vec::new(); nodes.len()];
@@ -172,8 +172,7 @@ fn codec(
         && let (codec, choice) = cx.build(pick, path)?
         && codec.pieces(1 << 30).is_some()
     {
-        let message =
-            format!("peers need all of what they exchange, and of `{}` parts may get lost", choice.name);
+        let message = format!("peers need reliable delivery, but `{}` may lose blocks", choice.name);
         return Err(cx.source.error(
             path,
             message,

@@ -28,7 +28,7 @@ pub(super) fn read(world: &World<'_>) -> Result<Option<Placed>, UserError> {
     let Some(xml) = &file.xml else {
         let message = match &file.file {
             Some(name) => format!("the platform in `{name}` has not been read"),
-            None => "a platform without a file".to_owned(),
+            None => "the platform has no file".to_owned(),
         };
         return Err(cx.source.error(path, message, "`file` in a scenario file, or `xml`", ""));
     };
@@ -44,7 +44,7 @@ pub(super) fn read(world: &World<'_>) -> Result<Option<Placed>, UserError> {
         ("network.rates", network.rates.is_some()),
     ] {
         if is_set {
-            let message = "the platform says which machines and links there are";
+            let message = "the platform already defines the machines and links";
             return Err(cx.source.error(key, message, "this or `network.platform`", "leave one out"));
         }
     }
@@ -125,7 +125,7 @@ impl Placed {
         let (a, b) = (self.host(from), self.host(to));
         let Some(hops) = self.platform.route(pair.0, pair.1) else {
             let (from, to) = (&nodes[from].name, &nodes[to].name);
-            let message = format!("no route from the host `{a}` to `{b}`, on which `{from}` and `{to}` talk");
+            let message = format!("no route from the host `{a}` to `{b}`, which `{from}` and `{to}` need");
             let next = "add a `route`, or put the nodes elsewhere with `assign`";
             return Err(cx.source.error("network.platform", message, "", next));
         };
@@ -135,7 +135,7 @@ impl Placed {
         let rate_max = unshared.map(|link| link.bytes_per_second).fold(f64::INFINITY, f64::min);
         let segments = hops.iter().filter_map(|hop| self.port(hop, made, net)).collect();
         let index = u16::try_from(net.links.len()).map_err(|_| {
-            let message = "more than 65,535 pairs of hosts talk";
+            let message = "more than 65,535 pairs of hosts communicate";
             cx.source.error("network.platform", message, "", "use fewer hosts")
         })?;
         net.links.push(LinkPlan {

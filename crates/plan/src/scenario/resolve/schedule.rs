@@ -65,12 +65,12 @@ fn one(
         (None, None, Some(index)) => {
             let Some(at) = file.at else { return Err(wrong("a fault without `at`")) };
             let count = faults.events.len();
-            let allowed = format!("0 to the number of `faults.events` less one ({count} are there)");
+            let allowed = format!("an index into `faults.events`, from 0 (it has {count})");
             cx.check((index as usize) < count, &format!("{path}.fault"), index, &allowed)?;
             Ok(Decision::Fault { index, at: Time(at.0.0) })
         }
-        (None, None, None) => Err(wrong("a decision about nothing")),
-        _ => Err(wrong("a decision about several things")),
+        (None, None, None) => Err(wrong("this decision names no message, job or fault")),
+        _ => Err(wrong("this decision names more than one of message, job and fault")),
     }
 }
 

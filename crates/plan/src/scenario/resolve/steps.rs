@@ -17,7 +17,7 @@ pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -
     let tier_of = |server: u32| &tiers.plans[usize::from(tiers.of_node[server as usize])];
     let children = topology.nodes.iter().filter_map(|node| Some((node, tier_of(node.parent?))));
     let workers = || children.clone().filter(|(node, _)| node.kind == NodeKind::Worker);
-    let says = |tier: &TierPlan| format!("`{}` says how many steps its children make", tier.policy.name);
+    let says = |tier: &TierPlan| format!("`{}` sets the number of local steps", tier.policy.name);
     for (worker, tier) in workers().filter(|(_, tier)| tier.steps.is_some()) {
         for key in ["steps", "epochs"] {
             cx.without_effect(&format!("training.nodes.{}.{key}", worker.name), &says(tier));
@@ -35,14 +35,13 @@ pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -
         let mut below = children.clone().filter(|(_, above)| std::ptr::eq(*above, tier));
         if assumed.counted && below.any(|(node, _)| node.kind == NodeKind::Server) {
             let message =
-                format!("`{}` counts the steps of its children, and local servers make none", by.name);
+                format!("`{}` counts its clients' local steps, but local servers do not train", by.name);
             let next = "set it for the servers whose children are workers, and `fedavg` here";
             let path = format!("tiers.{}.policy", tier.name);
             return Err(cx.source.error(&path, message, "a server whose children are workers", next));
         }
         if tier.update == UpdateKind::Gradient {
-            let message =
-                format!("`{}` is about changes of the model, and its children send gradients", by.name);
+            let message = format!("`{}` needs model deltas, but its clients send gradients", by.name);
             let next = "set `update: delta` here, or `uplink.send: delta` at local servers below";
             return Err(cx.source.error(&format!("tiers.{}.policy", tier.name), message, "changes", next));
         }
@@ -59,13 +58,13 @@ pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -
 fn contradiction(cx: &mut Resolver<'_>, tier: &TierPlan, by: &Choice, assumed: Assumed, optimizer: &Choice) {
     if assumed.counted && cx.file.training.proximal > 0.0 {
         cx.warnings.push(format!(
-            "`training.proximal` makes steps that the formula of `{}` does not know: give it `mu` instead",
+            "`{}` does not account for `training.proximal_mu`; set its option `mu` instead",
             by.name
         ));
     }
     if optimizer.name != "sgd" {
         cx.warnings.push(format!(
-            "`tiers.{}`: the formula of `{}` is for steps of `sgd`, and `training.optimizer` is `{}`",
+            "`tiers.{}`: `{}` assumes local steps of `sgd`, but `training.optimizer` is `{}`",
             tier.name, by.name, optimizer.name
         ));
         return;
@@ -78,8 +77,8 @@ fn contradiction(cx: &mut Resolver<'_>, tier: &TierPlan, by: &Choice, assumed: A
     {
         if let Some(assumed) = assumed.filter(|assumed| *assumed != real) {
             cx.warnings.push(format!(
-                "`tiers.{}`: the formula of `{}` is for steps with `{key}: {assumed}`, and `training.optimizer` has \
-                 {real}: give both the same",
+                "`tiers.{}`: `{}` assumes `{key}: {assumed}`, but `training.optimizer` has {real}; set both \
+                 to the same value",
                 tier.name, by.name
             ));
         }

@@ -19,12 +19,12 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
     }
     let time = training.max_time.map(|duration| duration.0);
     if time.is_some_and(|span| span.0 == 0) {
-        return Err(cx.source.error("training.max_time", "no time at all", "above 0, as in `10min`", ""));
+        return Err(cx.source.error("training.max_time", "the duration is 0", "above 0, as in `10min`", ""));
     }
     if target.is_some() && training.rounds.is_none() && time.is_none() {
         return Err(cx.source.error(
             "training.target_accuracy",
-            "nothing but the target ends this run, and it may never be reached",
+            "only the target ends this run, and it may never be reached",
             "",
             "add `training.rounds` or `training.max_time`",
         ));
@@ -43,8 +43,8 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
     let target_accuracy = target.filter(|_| !cx.file.timing_only && !learns_by_acting);
     if target_accuracy.is_some() && cx.file.evaluation.every == 0 {
         cx.warnings.push(
-            "`training.target_accuracy` is looked at in evaluations, and `evaluation.every: 0` makes one at the end only: set \
-             `evaluation.every: 10`"
+            "`training.target_accuracy` is checked at each evaluation, but `evaluation.every: 0` evaluates \
+             only at the end; set `evaluation.every: 10`"
                 .to_owned(),
         );
     }
@@ -81,7 +81,7 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
     }
     let clients = file.metrics.iter().any(|name| name == "clients") && !topology.is_peer_graph();
     if file.fine_tune > 0 && !clients && !cx.file.timing_only {
-        let why = "it is about the metric `clients` of a server's workers, which this run does not measure";
+        let why = "it applies to the metric `clients` of a server's workers, which this run does not measure";
         cx.without_effect("evaluation.fine_tune", why);
     }
     Ok(EvaluationPlan {

@@ -96,7 +96,7 @@ fn optimizer_of_all(
     let Some((_, first)) = brought.first() else { return Ok(None) };
     let other = brought.iter().find(|(_, other)| other != first);
     if let Some((path, _)) = other.filter(|_| !cx.source.has("training.optimizer")) {
-        let message = "policies of different servers bring different optimisers along for their workers";
+        let message = "the servers' policies imply different worker optimisers";
         return Err(cx.source.error(
             path,
             message,
@@ -224,13 +224,15 @@ impl Written {
         };
         let forwards = uplink.is_some_and(|uplink| uplink.send == UpdateKind::Gradient);
         if let (true, Some((optimizer, path))) = (forwards, &self.optimizer) {
-            let message =
-                format!("the optimiser `{}` at a local server that only forwards gradients", optimizer.name);
+            let message = format!(
+                "the optimiser `{}` cannot run on a local server that only forwards gradients",
+                optimizer.name
+            );
             let next = format!("leave it out, or set `{}: delta`", self.path("uplink.send"));
             return Err(cx.source.error(path, message, "no optimizer here", next));
         }
         if let (true, Some((_, path))) = (forwards, &self.schedule) {
-            cx.without_effect(path, "this local server only forwards gradients, its parent makes the steps");
+            cx.without_effect(path, "this local server only forwards gradients; its parent takes the steps");
         }
         let optimizer = match &self.optimizer {
             _ if forwards => None,
@@ -307,7 +309,7 @@ impl Written {
             && push != usual
         {
             let (path, policy) = (self.path("uplink.push"), &self.policy.name);
-            let message = format!("`{policy}` already says after how many rounds this server pushes");
+            let message = format!("`{policy}` already sets how often this server pushes");
             return Err(cx.source.error(&path, message, "the policy's own rounds", "leave it out"));
         }
         let push = self.push.or(usual).unwrap_or(if forwards && !rounds && above.rounds {

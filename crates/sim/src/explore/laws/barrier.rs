@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {
     name: "barrier",
-    says: "a round of `sync` or `fedavg` without options holds one update of every child, if none came or went",
+    says: "a round of `sync` or `fedavg` without options contains exactly one update per client, unless clients joined or left",
     build: |world| Box::new(Barrier::new(world)),
 };
 
@@ -85,7 +85,7 @@ impl Law for Barrier<'_> {
         for part in &commit.contributors {
             if !missing.remove(&part.node) {
                 let from = self.world.name(part.node);
-                return Err(format!("{server}'s round {version} holds an update of {from} too many"));
+                return Err(format!("{server}'s round {version} holds an extra update from {from}"));
             }
         }
         match missing.difference(&dropped).next() {

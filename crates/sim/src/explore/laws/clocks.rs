@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {
     name: "slack",
-    says: "under a policy with a `slack`, a child that gets a model has finished at most so many more updates than \
-           the slowest one",
+    says: "under a policy with `slack`, a client that receives a model is at most `slack` updates ahead of the \
+     slowest",
     build: |world| Box::new(Clocks::new(world)),
 };
 

@@ -14,14 +14,14 @@ use std::sync::Arc;
 
 pub(super) const SNAPSHOT: LawRow = LawRow {
     name: "snapshot",
-    says: "the snapshot that a fold uses for a worker's update is the very model that this worker was given for it",
+    says: "the snapshot that an aggregator uses for an update is the model that its worker received",
     build: |world| Box::new(Folds::new(world, true)),
 };
 
 pub(super) const FRESH: LawRow = LawRow {
     name: "fresh",
-    says: "a fold with snapshots leaves updates that are not stale as they are: with every snapshot equal to the \
-           server's model, it is the weighted sum",
+    says: "an aggregator with snapshots does not alter fresh updates: if every snapshot equals the server's \
+     model, the result is the weighted sum",
     build: |world| Box::new(Folds::new(world, false)),
 };
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const NEWEST: LawRow = LawRow {
     name: "newest",
-    says: "a server hands out its newest model, and none to a child that it knows to be lost",
+    says: "a server sends only its latest model, and never to a client that it knows has failed",
     build: |world| {
         let absent = |id: &NodeId| world.plan.nodes[id.index()].joins_later;
         let lost = world.plan.nodes.iter().enumerate().flat_map(|(i, node)| {

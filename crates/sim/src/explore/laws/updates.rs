@@ -10,14 +10,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ONCE: LawRow = LawRow {
     name: "once",
-    says: "a commit is made of updates that its server has got and that are in no other commit",
+    says: "a commit contains only updates that its server received and has not committed before",
     build: |world| Box::new(Updates::new(world, true)),
 };
 
 pub(super) const KEPT: LawRow = LawRow {
     name: "kept",
-    says: "an update that a server has got is in a commit, or dropped for a reason, before twice as many commits as \
-           the server has children; without crashes no update is lost",
+    says: "a received update is committed or explicitly dropped within 2n commits for n clients; without crashes \
+     no update is lost",
     build: |world| Box::new(Updates::new(world, false)),
 };
 
@@ -164,9 +164,9 @@ impl Law for Updates<'_> {
         let events = &self.world.plan.faults.events;
         let loses = events.iter().any(|event| !matches!(event.fault, Fault::SlowDown(..)));
         match summary.lost_updates {
-            lost if lost > 0 && !loses && !self.once => Err(format!(
-                "{lost} updates were sent and are in no commit, not dropped, nowhere on their way"
-            )),
+            lost if lost > 0 && !loses && !self.once => {
+                Err(format!("{lost} updates were sent but are not committed, dropped or in flight"))
+            }
             _ => Ok(()),
         }
     }

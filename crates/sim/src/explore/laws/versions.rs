@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 pub(super) const ROW: LawRow = LawRow {
     name: "versions",
-    says: "the root's versions grow by one, every other node's grow; an update is based on an older version than \
-           its commit; the reported staleness is that of the commits",
+    says: "the root's version increases by one and every other node's increases; an update is based on a version \
+     older than its commit; reported staleness matches the commits",
     build: |world| Box::new(Versions { world, last: BTreeMap::new(), stale: 0, updates: 0 }),
 };
 

@@ -29,7 +29,7 @@ pub fn read(file: &str, text: &str) -> Result<(Source, Value), UserError> {
     }
     .map_err(|(line, problem)| UserError {
         line,
-        ..UserError::in_file(file, problem, "check it with the program that it is for")
+        ..UserError::in_file(file, problem, "validate it with the program that it was written for")
     })?;
     Ok((Source::of(file, lines), value))
 }

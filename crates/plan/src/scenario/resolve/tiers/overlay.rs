@@ -15,16 +15,16 @@ pub(super) fn check(cx: &Resolver<'_>, own: &Written) -> Result<(), UserError> {
     let problem = if !composition.rounds {
         Some((format!("`{policy}` takes updates one by one"), "a policy with rounds, as fedavg"))
     } else if beside || composition.claims.weighs {
-        Some((format!("`{policy}` needs each update by itself"), "fedavg, sync"))
+        Some((format!("`{policy}` needs individual updates"), "fedavg, sync"))
     } else if own.compress_up.is_some() {
-        Some(("coded updates cannot be added up".to_owned(), "no `compression.up`"))
+        Some(("compressed updates cannot be summed".to_owned(), "no `compression.up`"))
     } else if own.max_norm.is_some() || !["mean", "weighted", "sum"].contains(&&*fold.name) {
-        let message = format!("`{}` looks at single updates, and would see sums", fold.name);
-        Some((message, "fold: mean, weighted, sum, without `max_norm`"))
+        let message = format!("`{}` needs individual updates, but would receive sums", fold.name);
+        Some((message, "aggregator: mean, weighted, sum, without `max_norm`"))
     } else {
         None
     };
-    let next = "or take `traffic: relay`, where updates go to the server one by one";
+    let next = "or use `traffic: relay`, which sends each update to the server";
     problem.map_or(Ok(()), |(message, allowed)| {
         Err(cx.source.error(&own.path("traffic"), message, allowed, next))
     })

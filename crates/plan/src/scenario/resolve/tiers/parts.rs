@@ -22,21 +22,21 @@ pub(super) fn check(cx: &mut Resolver<'_>, own: &Written, topology: &Topology) -
     let rule = cx.registry.folds.resolve(fold).and_then(|(row, choice)| (row.build)(&choice, cx.registry));
     let is_by_value = rule.is_ok_and(|rule| rule.is_by_value() && !rule.knows_children());
     let found = if local.method.is_some() {
-        Some(("policy", format!("`{policy}` changes how children train, for which it needs whole models")))
+        Some(("policy", format!("`{policy}` changes local training and needs whole models")))
     } else if !is_by_value {
-        Some(("fold", format!("`{}` judges whole updates", fold.name)))
+        Some(("fold", format!("`{}` needs whole updates", fold.name)))
     } else if own.max_norm.is_some() {
-        Some(("max_norm", "the norm is that of a whole update".to_owned()))
+        Some(("max_norm", "clipping needs the norm of the whole update".to_owned()))
     } else if own.traffic.is_between_children() {
-        Some(("traffic", "children cannot pass parts on".to_owned()))
+        Some(("traffic", "clients cannot relay shards".to_owned()))
     } else if own.secure.is_some() {
         Some(("secure", "secure aggregation needs one server".to_owned()))
     } else {
         None
     };
     let Some((key, problem)) = found else { return Ok(()) };
-    let message = format!("{} servers hold the model of this tier, each a part of it: {problem}", others + 1);
-    let next = "or let one server hold the model (`hcddl topo` shows who does)";
-    let allowed = "policies whose children do plain steps, such as `sync`, `fedavg` and `async`, and folds such as `mean`";
+    let message = format!("this tier's model is sharded across {} servers: {problem}", others + 1);
+    let next = "or use a single server (`hcddl topo` shows the servers)";
+    let allowed = "policies with standard local training, such as `sync`, `fedavg` and `async`, and aggregators such as `mean`";
     Err(cx.source.error(&own.path(key), message, allowed, next))
 }

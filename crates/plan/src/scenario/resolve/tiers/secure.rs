@@ -35,44 +35,51 @@ pub(super) fn check(
         .is_some_and(|method| method.vectors().up > 0 || method.streams());
     let problem = if !below.servers.is_empty() {
         Some((
-            "local servers send what many have made, and do not hide it".to_owned(),
+            "secure aggregation does not mask updates from local servers".to_owned(),
             "a server whose children are workers",
         ))
     } else if !(LEAST..=MOST).contains(&children) {
-        Some((format!("{children} children cannot hide among each other"), "3 to 255 children"))
+        Some((format!("secure aggregation is not possible with {children} clients"), "3 to 255 clients"))
     } else if own.composition.policy.updates(children) < LEAST {
         let chosen = own.composition.policy.updates(children);
         Some((
-            format!("the {chosen} children of a round cannot hide among each other"),
+            format!("{chosen} clients per round are too few for secure aggregation"),
             "3 or more in each round",
         ))
     } else if !own.composition.rounds {
         Some((
-            format!("`{policy}` takes updates one by one, and only a sum of several hides them"),
+            format!("`{policy}` takes updates one by one, but secure aggregation needs a sum of several"),
             "a policy with rounds, as fedavg",
         ))
     } else if beside || own.composition.local.asks {
-        Some((format!("the children of `{policy}` say more than their updates"), "fedavg, sync"))
+        Some((
+            format!("clients of `{policy}` send extra data that secure aggregation does not mask"),
+            "fedavg, sync",
+        ))
     } else if !own.composition.claims.ignores_speed || own.composition.claims.repeats {
         Some((
             format!(
-                "`{policy}` does not wait for everybody here, and only updates of a whole round hide each other"
+                "`{policy}` does not wait for all clients here, but secure aggregation needs whole rounds"
             ),
             "fedavg, sync",
         ))
     } else if own.composition.claims.weighs {
-        Some((format!("`{policy}` weighs single updates, which nobody sees"), "fedavg, sync"))
+        Some((
+            format!("`{policy}` weights individual updates, which secure aggregation hides"),
+            "fedavg, sync",
+        ))
     } else if own.compress_up.is_some() {
-        Some(("coded updates cannot be added up under masks".to_owned(), "no `compression.up`"))
+        Some(("compressed updates cannot be summed under masks".to_owned(), "no `compression.up`"))
     } else if own.traffic != Traffic::Broadcast {
         Some((
-            "children that pull models, or pass them on, begin at different times".to_owned(),
+            "secure aggregation needs clients to start together, which pulling or relaying models prevents"
+                .to_owned(),
             "traffic: broadcast",
         ))
     } else if own.max_norm.is_some() || !["mean", "weighted", "sum"].contains(&&*fold.name) {
         Some((
-            "a fold or `max_norm` that looks at single updates sees their mean alone".to_owned(),
-            "fold: mean, weighted, sum",
+            "this aggregator or `max_norm` needs individual updates, but secure aggregation reveals only their mean".to_owned(),
+            "aggregator: mean, weighted, sum",
         ))
     } else {
         None

@@ -58,7 +58,7 @@ impl Written {
                 if !composition.policy.choose_by(selector) {
                     let name = &policy.name;
                     drawn_by_samples = false;
-                    cx.without_effect(&path, &format!("all children take part under this `{name}`"));
+                    cx.without_effect(&path, &format!("all clients participate under this `{name}`"));
                 }
                 Some(choice)
             }
@@ -70,9 +70,8 @@ impl Written {
                 let (rule, choice) = cx.build(pick, &path)?;
                 let own = &composition.fold.name;
                 if composition.claims.own_fold && choice.name != *own {
-                    let message =
-                        format!("`{}` weighs updates as only its own fold understands", policy.name);
-                    return Err(cx.source.error(&path, message, own, "leave `fold` out"));
+                    let message = format!("`{}` works only with its own aggregator", policy.name);
+                    return Err(cx.source.error(&path, message, own, "leave `aggregator` out"));
                 }
                 private = rule.privacy();
                 Some((choice, path, rule))
@@ -170,8 +169,8 @@ impl Written {
             if count > fewest {
                 let (policy, path) = (&self.policy.name, self.path("policy"));
                 cx.warnings.push(format!(
-                    "`{path}`: `{option}` of {policy} speaks of {count} children, and {name} has {fewest}: no more than \
-                     that can count"
+                    "`{path}`: `{option}` of {policy} asks for {count} clients, but {name} has only \
+                     {fewest}, so at most that many count"
                 ));
             }
         }
@@ -191,27 +190,27 @@ impl Written {
         let (fold, least) = (&fold.name, rule.least());
         if children < least {
             let message =
-                format!("`{fold}` needs {least} children for what it promises, {server} has {children}");
+                format!("`{fold}` needs {least} clients for its guarantee, but {server} has {children}");
             return Err(cx.source.error(
                 path,
                 message,
-                format!("{least} children or more"),
-                "have more children, or ask less of the fold",
+                format!("{least} clients or more"),
+                "add clients, or relax the aggregator's options",
             ));
         }
         let updates = self.composition.policy.updates(children);
         if updates < least && self.composition.commits_several() && !rule.judges_alone() {
             let policy = &self.policy.name;
             let message = format!(
-                "`{fold}` needs {least} updates in a commit for what it promises, `{policy}` may have {updates}"
+                "`{fold}` needs {least} updates per commit for its guarantee, but `{policy}` may have only {updates}"
             );
-            let next = "let more children take part, or ask less of the fold";
+            let next = "select more clients, or relax the aggregator's options";
             return Err(cx.source.error(path, message, format!("{least} updates or more"), next));
         }
         if !self.composition.commits_several() && !rule.judges_alone() {
             let policy = &self.policy.name;
             cx.warnings.push(format!(
-                "`{path}`: `{fold}` compares the updates of one commit, {least} or more, and `{policy}` commits as they come"
+                "`{path}`: `{fold}` compares {least} or more updates per commit, but `{policy}` commits updates on arrival"
             ));
         }
         Ok(())
@@ -249,7 +248,7 @@ impl Written {
         let (path, policy) = (self.path("policy"), &self.policy.name);
         if !below.servers.is_empty() && !below.workers && self.composition.policy.assigns() {
             let text = format!(
-                "`{path}`: `{policy}` says how much its children train, and local servers do not: that part has no effect"
+                "`{path}`: `{policy}` sets the amount of local training, which has no effect on local servers"
             );
             if !cx.warnings.contains(&text) {
                 cx.warnings.push(text);
@@ -260,8 +259,8 @@ impl Written {
         }
         if *asks && cx.file.training.proximal > 0.0 {
             let text = format!(
-                "`training.proximal` pulls towards the model that a job begins with, which under `{policy}` is the child's own \
-                 after its first job"
+                "`training.proximal_mu` pulls towards the model that a job begins with, which under \
+                 `{policy}` is the client's own after its first job"
             );
             if !cx.warnings.contains(&text) {
                 cx.warnings.push(text);
@@ -278,14 +277,14 @@ impl Written {
             let has_momentum = optimizer.name != "sgd" || momentum.is_some_and(|momentum| momentum > 0.0);
             if has_momentum && method.as_ref().is_some_and(|method| method.brings_momentum()) {
                 cx.warnings.push(format!(
-                    "`{at}`: children of `{policy}` use the server's momentum, and this adds their own: plain `sgd` is what its \
-                     formula is about"
+                    "`{at}`: clients of `{policy}` already use the server's momentum, and this adds local \
+                     momentum; the algorithm assumes plain `sgd`"
                 ));
             }
             if optimizer.name != "sgd" && method.as_ref().is_some_and(|method| method.measures_steps()) {
                 let optimizer = optimizer.name;
                 let message = format!(
-                    "`{policy}` takes the steps of its children for gradients times learning rates, and those of `{optimizer}` are others"
+                    "`{policy}` assumes plain SGD steps on its clients, but the optimiser is `{optimizer}`"
                 );
                 let next = "use `option: 1`, which measures gradients, or `sgd`";
                 return Err(cx.source.error(&at, message, "sgd", next));
@@ -297,22 +296,22 @@ impl Written {
             && cx.file.training.privacy.is_some()
         {
             let message = format!(
-                "`{policy}` has children tell of more gradients than those of their steps, which `training.privacy` does not count"
+                "clients of `{policy}` send extra gradients that `training.privacy` does not account for"
             );
             let next = "use `scaffold` with option 2, or `fedavg`";
-            return Err(cx.source.error(&path, message, "a policy without further gradients", next));
+            return Err(cx.source.error(&path, message, "a policy without extra gradients", next));
         }
         if let Some((fold, path, _)) = self.fold.as_ref().filter(|_| self.private.is_some())
             && method.as_ref().is_some_and(|method| method.vectors().up > 0)
         {
             let message = format!(
-                "the children of `{policy}` send more than their updates, and `{}` hides these alone",
+                "clients of `{policy}` send extra data, but `{}` protects only their updates",
                 fold.name
             );
             return Err(cx.source.error(path, message, "fedavg, fedprox, sync", "use another policy"));
         }
         if !below.servers.is_empty() {
-            let message = format!("`{policy}` changes how children train, and local servers do not train");
+            let message = format!("`{policy}` changes local training, but local servers do not train");
             let next = "set it for the servers whose children are workers, and `fedavg` here";
             return Err(cx.source.error(&path, message, "a server whose children are workers", next));
         }
@@ -320,7 +319,7 @@ impl Written {
         if method.as_ref().is_some_and(|method| method.streams())
             && (self.compress_up.is_some() || self.compress_down.is_some())
         {
-            let message = format!("`{policy}` sends parts of the model in turn, which no codec can go with");
+            let message = format!("`{policy}` sends the model in fragments, which cannot be compressed");
             let next = "leave `compression` out, or use `diloco`";
             return Err(cx.source.error(&self.path("compression"), message, "no compression", next));
         }
@@ -328,16 +327,20 @@ impl Written {
             && method.as_ref().is_some_and(|method| method.streams())
         {
             let message = format!(
-                "`{policy}` sends parts of the model in turn, and `{}` remembers whole updates",
+                "`{policy}` sends the model in fragments, but `{}` keeps state about whole updates",
                 fold.name
             );
             let next = "use `diloco`";
-            return Err(cx.source.error(path, message, "a rule that forgets, such as mean or median", next));
+            return Err(cx.source.error(
+                path,
+                message,
+                "a stateless aggregator, such as mean or median",
+                next,
+            ));
         }
         let usual = self.composition.update;
         if update != usual {
-            let message =
-                format!("the children of `{policy}` send a {}, found {}", name(usual), name(update));
+            let message = format!("the clients of `{policy}` send a {}, found {}", name(usual), name(update));
             let next = "leave `update` out: the policy decides it";
             return Err(cx.source.error(&path, message, name(usual), next));
         }

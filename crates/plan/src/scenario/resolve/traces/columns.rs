@@ -7,7 +7,7 @@ use hcddl_core::error::UserError;
 use hcddl_core::trace::{Availability, Bandwidth, Recorded};
 use std::sync::Arc;
 
-const ONE_OF: &str = "csv, records, rate, up, down, available";
+const ONE_OF: &str = "csv, records, bandwidth, up, down, available";
 
 /// What a trace says, column by column.
 #[derive(Default)]
@@ -76,12 +76,12 @@ pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result
     if file.records.is_empty() {
         for (name, set) in [("repeat", file.repeat), ("random_start", file.random_start)] {
             if set {
-                let message = "there are no records that it could be about";
+                let message = "this option needs records, and the trace has none";
                 return Err(cx.source.error(&key(name), message, "with `csv` or `records`", "leave it out"));
             }
         }
     } else if file.random_start && !file.repeat {
-        let message = "records that do not repeat have one beginning";
+        let message = "this option applies only to records that repeat";
         return Err(cx.source.error(&key("random_start"), message, "with `repeat: true`", ""));
     }
     let mut columns = recorded(cx, file, path)?;
@@ -105,8 +105,8 @@ pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result
     }
     let Columns { rate, up, down, latency, available } = &columns;
     if rate.is_some() && (up.is_some() || down.is_some()) {
-        let message = "`rate` is of both directions, and one of them has a rate of its own";
-        return Err(cx.source.error(path, message, "`rate`, or `up` and `down`", "leave one out"));
+        let message = "`bandwidth` sets both directions, but `up` or `down` is also set";
+        return Err(cx.source.error(path, message, "`bandwidth`, or `up` and `down`", "leave one out"));
     }
     let nothing = [rate, up, down].iter().all(|rates| rates.is_none());
     if nothing && latency.is_none() && available.is_none() {
@@ -129,7 +129,7 @@ fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, 
         if count > 0 && count < file.records.len() {
             let i = file.records.iter().position(|record| !has(record)).unwrap_or_default();
             let message = format!("no `{name}` here, though other records of this trace have one");
-            let next = "say it in each, or write two traces";
+            let next = "set it in every record, or use two traces";
             return Err(cx.source.error(&format!("{path}.records.{i}"), message, "", next));
         }
         Ok(count > 0)
@@ -143,7 +143,7 @@ fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, 
         let records = Recorded::new(values.collect(), file.repeat).map_err(fail)?;
         if records.values().all(|rate| rate == 0.0) {
             let message = format!("`{name}` is 0 all the time");
-            return Err(cx.source.error(path, message, "a rate above 0 in at least one record", ""));
+            return Err(cx.source.error(path, message, "a bandwidth above 0 in at least one record", ""));
         }
         Ok(Some(Rates::Recorded(records)))
     };

@@ -72,7 +72,7 @@ impl Found {
         let path = format!("traces.{i}");
         let rates = [&columns.rate, &columns.up, &columns.down];
         if rates.iter().all(|rates| rates.is_none()) {
-            cx.without_effect(&format!("{path}.line"), "no rate changes in this trace");
+            cx.without_effect(&format!("{path}.line"), "this trace does not change bandwidth");
         }
         let chosen = match place(cx, world, nodes, file, &path)? {
             Where::Line(port, place) => return self.line(cx, (i, from), port, place, columns),
@@ -116,12 +116,12 @@ impl Found {
         let path = format!("traces.{i}");
         let Columns { rate, up, down, latency, available } = columns;
         if available.is_some() {
-            let message = "a line cannot leave";
-            return Err(cx.source.error(&path, message, "`where`: nodes", "use a `rate` of 0"));
+            let message = "availability applies to nodes, not links";
+            return Err(cx.source.error(&path, message, "`where`: nodes", "use a `bandwidth` of 0"));
         }
         if up.is_some() || down.is_some() || rate.is_none() {
-            let message = "a line that many share has one rate, for both directions";
-            return Err(cx.source.error(&path, message, "`rate`, with or without a latency", ""));
+            let message = "a shared link has one bandwidth for both directions";
+            return Err(cx.source.error(&path, message, "`bandwidth`, with or without a latency", ""));
         }
         if let Some(rates) = rate {
             let trace = (i, from, (u64::from(port.0), (i as u64) << 2));
@@ -157,7 +157,7 @@ impl Found {
             let [up, down] = own_ports(cx, world, &nodes[id.index()], file.line, &path)?;
             if up == down && column > 0 {
                 let message = format!("`{}` sends and receives over one medium", nodes[id.index()].name);
-                return Err(cx.source.error(&path, message, "`rate`, of both directions together", ""));
+                return Err(cx.source.error(&path, message, "`bandwidth`, for both directions together", ""));
             }
             let chosen: BTreeSet<PortId> = [(up, directions[0]), (down, directions[1])]
                 .into_iter()
@@ -187,9 +187,9 @@ impl Found {
         (i, from, key): (usize, Time, (u64, u64)),
     ) -> Result<(), UserError> {
         if let Some(other) = self.ports.insert(port, i) {
-            let message = format!("a line of this trace follows `traces.{other}` already");
+            let message = format!("a link of this trace follows `traces.{other}` already");
             let path = format!("traces.{i}.where");
-            return Err(cx.source.error(&path, message, "one rate for each direction of a line", ""));
+            return Err(cx.source.error(&path, message, "one bandwidth trace per direction of a link", ""));
         }
         self.traces.push(TracePlan { what: Changing::Rate(port, rates), from, key });
         Ok(())
@@ -209,12 +209,12 @@ impl Found {
             return Err(cx.source.error(&path, message, "workers, or nodes below the root", ""));
         }
         if let Some(other) = self.nodes.insert(id, i) {
-            let message = format!("`{}` comes and goes by `traces.{other}` already", node.name);
+            let message = format!("the availability of `{}` already follows `traces.{other}`", node.name);
             return Err(cx.source.error(&path, message, "one trace of availability for each node", ""));
         }
         let concerns = |fault: &Fault| matches!(fault, Fault::Crash(n) | Fault::Restart(n) | Fault::Leave(n) | Fault::Join(n) if *n == id);
         if world.faults.events.iter().any(|event| concerns(&event.fault)) {
-            let message = format!("`faults.events` say as well when `{}` is there", node.name);
+            let message = format!("`faults.events` also controls the availability of `{}`", node.name);
             return Err(cx.source.error(&path, message, "a trace or faults for each node", "leave one out"));
         }
         Ok(())

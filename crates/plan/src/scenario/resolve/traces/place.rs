@@ -38,7 +38,7 @@ pub(super) fn place(
                 }
             }
             if chosen.is_empty() {
-                return Err(cx.source.error(&path, "no node", "1 or more", ""));
+                return Err(cx.source.error(&path, "no node is selected", "1 or more", ""));
             }
             return Ok(Where::Nodes(chosen.into_iter().collect()));
         }
@@ -56,7 +56,7 @@ pub(super) fn place(
         "workers" => Ok(of(|node| node.shard.is_some())),
         "servers" => match of(|node| node.shard.is_none()) {
             Where::Nodes(none) if none.is_empty() => {
-                Err(cx.source.error(&path, "there are no servers among peers", "all, workers, a node", ""))
+                Err(cx.source.error(&path, "a peer topology has no servers", "all, workers, a node", ""))
             }
             servers => Ok(servers),
         },
@@ -66,8 +66,9 @@ pub(super) fn place(
                 Ok(Where::Line(port, Some(place)))
             }
             None => {
-                let message = format!("`{name}` has no line that its links share");
-                let next = format!("set `network.{name}.shared`, or name the nodes whose lines change");
+                let message = format!("`{name}` has no shared link");
+                let next =
+                    format!("set `network.{name}.shared`, or name the nodes whose access links change");
                 Err(cx.source.error(&path, message, "", next))
             }
         },
@@ -89,21 +90,25 @@ pub(super) fn own_ports(
 ) -> Result<[PortId; 2], UserError> {
     if line == LineFile::Access {
         let Some((up, down)) = node.access else {
-            let message = format!("`{}` has no access line of its own", node.name);
-            let next = "set `network.wan.rate`, or leave `line` out";
-            return Err(cx.source.error(&format!("{path}.line"), message, "local servers with one", next));
+            let message = format!("`{}` has no access link of its own", node.name);
+            let next = "set `network.wan.bandwidth`, or leave `link` out";
+            return Err(cx.source.error(
+                &format!("{path}.line"),
+                message,
+                "local servers with an access link",
+                next,
+            ));
         };
         return Ok([up, down]);
     }
     let host = &world.hosts[node.host.index()];
     if host.airtime > 0.0 {
-        let message =
-            format!("the machine of `{}` is a station of WiFi, which has no line of its own", node.name);
+        let message = format!("the machine of `{}` is on WiFi and has no access link of its own", node.name);
         let next = "name its cell, from `network.cells`";
         return Err(cx.source.error(
             &format!("{path}.where"),
             message,
-            "machines with a cable, or a cell",
+            "wired machines, or a WiFi cell",
             next,
         ));
     }
