@@ -59,9 +59,11 @@ fn scenario(entry: &str) -> String {
 #[test]
 fn every_setting_about_delays_and_fates_has_an_entry() {
     let page = keys_markdown();
-    let keys: BTreeSet<&str> = page
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `")?.split('`').next())
+    let paths = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
+    let paths: Vec<String> = paths.map(hcddl::scenario::aliases::stored_path).collect();
+    let keys: BTreeSet<&str> = paths
+        .iter()
+        .map(String::as_str)
         .filter(|key| {
             let section = key.split('.').next().unwrap();
             ["network", "devices", "hosts", "faults", "injections", "traces"].contains(&section)

@@ -85,6 +85,7 @@ def simulate(
     model: Any = None,
     data: Any = None,
     learner: Any = None,
+    dataset: Any = None,
 ) -> Run:
     """Runs a scenario under its virtual clock.
 
@@ -102,7 +103,8 @@ def simulate(
         progress: Show a bar on a terminal.
         policy: The root server's policy: a name as in a scenario, or a class (`hcddl.Policy`).
         model: What is trained: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
-        data: What it is trained on: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
+        dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
+        data: Alias of `dataset`.
         learner: Trains in place of a model and data: a name, or a class (`hcddl.Learner`).
 
     Returns:
@@ -112,6 +114,10 @@ def simulate(
         ScenarioError: A mistake in the scenario, with file, line and key.
         Exception: What your own policies, models and so on raise; the note below the traceback says what they were doing.
     """
+    if dataset is not None:
+        if data is not None:
+            raise TypeError("`dataset` and `data` are two names for one argument; pass one of them")
+        data = dataset
     place, text = _source(scenario)
     kept = None
     if out is None:

@@ -359,7 +359,7 @@ metric = _decorator(
 
 
 def data(name: str, train: tuple[Any, Any], test: tuple[Any, Any]) -> None:
-    """Registers arrays as a data set: `data: NAME` in scenarios.
+    """Registers arrays as a dataset: `dataset: NAME` in scenarios.
 
     Args:
         name: How scenarios call it.
@@ -370,6 +370,10 @@ def data(name: str, train: tuple[Any, Any], test: tuple[Any, Any]) -> None:
         raise ValueError(f"hcddl has {name!r} among its data: give yours another name")
     prepared = Arrays(train, test)
     _hcddl.register("data", name, lambda: prepared, "arrays of NumPy", [])
+
+
+aggregator = fold
+dataset = data
 
 
 def _held(kind: str, thing: Any) -> str:

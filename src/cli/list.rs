@@ -1,4 +1,4 @@
-//! `hcddl list [TABLE]`
+//! `hcddl list [KIND]`
 
 use super::{Ending, Usage, output};
 use clap::Args;
@@ -8,12 +8,15 @@ use hcddl_core::domain::{Row, Table};
 use hcddl_learn::environment::ENVIRONMENT_OPTIONS;
 use hcddl_learn::split::{DATA_OPTIONS, PARTITION_OPTIONS};
 use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::aliases::{ComponentAliases, standard_kind};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Which table, as in `policies`; all when left out
+    /// Kind of component, such as policies, aggregators or datasets [default: all]
+    #[arg(value_name = "KIND")]
     table: Option<String>,
     /// Print JSON
     #[arg(long)]
@@ -32,44 +35,58 @@ pub fn execute(args: &ListArgs, registry: &Registry) -> anyhow::Result<Ending> {
 
 /// The table of this name, in the singular or the plural.
 fn find<'a>(all: &'a [Table<()>], name: &str) -> Result<&'a Table<()>, Usage> {
-    let plural = |table: &&Table<()>| {
-        table.list == name
-            || table.list.strip_suffix('s') == Some(name)
-            || table.list.strip_suffix("ies").is_some_and(|stem| name == format!("{stem}y"))
+    let matches = |kind: &str| {
+        kind == name
+            || kind.strip_suffix('s') == Some(name)
+            || kind.strip_suffix("ies").is_some_and(|stem| name == format!("{stem}y"))
     };
-    all.iter().find(plural).ok_or_else(|| {
-        let names: Vec<&str> = all.iter().map(|table| table.list).collect();
+    all.iter().find(|table| matches(table.list) || matches(standard_kind(table.list))).ok_or_else(|| {
+        let names: Vec<&str> = all.iter().map(|table| standard_kind(table.list)).collect();
         let hint = nearest(name, names.iter().copied())
             .map_or(String::new(), |near| format!("; did you mean `{near}`?"));
-        Usage(format!("unknown table `{name}`; allowed: {}{hint}", names.join(", ")))
+        Usage(format!("unknown kind of component `{name}`; allowed: {}{hint}", names.join(", ")))
     })
 }
 
 fn as_text(tables: &[&Table<()>]) -> String {
     let mut text = String::new();
     for (i, table) in tables.iter().enumerate() {
-        let _ = writeln!(text, "{}{}", if i == 0 { "" } else { "\n" }, table.list);
-        let width = table.rows().iter().map(|row| row.name.len()).max().unwrap_or(0);
-        for Row { name, summary, example, options, .. } in table.rows() {
-            let _ = writeln!(text, "  {name:width$}  {summary}\n  {:width$}  {example}", "");
-            let is_shown = |option: &String| example.contains(&format!("{option}:"));
-            let others: Vec<String> =
-                option_names(*options).into_iter().filter(|name| !is_shown(name)).collect();
-            if !others.is_empty() {
-                let _ = writeln!(text, "  {:width$}  also takes {}", "", others.join(", "));
-            }
-        }
+        let _ = writeln!(text, "{}{}", if i == 0 { "" } else { "\n" }, standard_kind(table.list));
+        text.push_str(&components(table));
         let common = match table.list {
             "data" => DATA_OPTIONS,
             "partitions" => PARTITION_OPTIONS,
             "environments" => ENVIRONMENT_OPTIONS,
             _ => continue,
         };
-        let _ = writeln!(text, "  each of them also takes {common}");
+        let _ = writeln!(text, "  common options: {common}");
     }
     text
 }
 
+/// The components of one kind under their standard names, followed by the aliases.
+fn components(table: &Table<()>) -> String {
+    let rows: Vec<_> = table.rows().iter().map(|row| (row, ComponentAliases::of(table, row))).collect();
+    let width = rows.iter().map(|(row, aliases)| aliases.standard(row.name).len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for (row, aliases) in &rows {
+        let (name, example) = (aliases.standard(row.name), aliases.standard(row.example));
+        let _ = writeln!(text, "  {name:width$}  {}\n  {:width$}  {example}", row.summary, "");
+        let mut others = option_names(row.options);
+        others.retain(|option| !row.example.contains(&format!("{option}:")));
+        if !others.is_empty() {
+            let _ = writeln!(text, "  {:width$}  more options: {}", "", aliases.standard(&others.join(", ")));
+        }
+    }
+    let pairs: BTreeSet<_> = rows.iter().flat_map(|(_, aliases)| aliases.pairs()).collect();
+    if !pairs.is_empty() {
+        let pairs: Vec<String> = pairs.iter().map(|(alias, name)| format!("{alias} for {name}")).collect();
+        let _ = writeln!(text, "  aliases: {}", pairs.join(", "));
+    }
+    text
+}
+
+/// Scripts read this, so it keeps the stored spelling of all names.
 fn as_json(tables: &[&Table<()>]) -> String {
     let tables: serde_json::Map<String, serde_json::Value> = tables
         .iter()
@@ -121,7 +138,10 @@ mod tests {
         }
         assert_eq!(find(&all, "model").unwrap().list, "models");
         let error = find(&all, "modles").err().unwrap().to_string();
-        assert_eq!(error, "unknown table `modles`; allowed: policies, models; did you mean `models`?");
+        assert_eq!(
+            error,
+            "unknown kind of component `modles`; allowed: policies, models; did you mean `models`?"
+        );
     }
 
     #[test]

@@ -61,6 +61,7 @@ pub fn of<'a>(base: &Base, args: &ScenarioArgs, registry: &'a Registry) -> Resul
     if let Some(schedule) = &args.schedule {
         scenario::load::load_schedule(&mut written, schedule)?;
     }
+    written.keep_custom_names(registry);
     let plan = scenario::resolve(&written, registry)?;
     Ok(Session { plan, written, registry })
 }

@@ -31,6 +31,17 @@ const RATES: &[(&str, f64)] = &[
     ("MB/s", 1e6),
     ("GB/s", 1e9),
 ];
+/// Other spellings of [`RATES`]. They match exactly, because only the case of the `b` separates bits from bytes.
+const RATE_ALIASES: &[(&str, &[&str])] = &[
+    ("bit", &["bps", "b/s", "bit/s"]),
+    ("kbit", &["kbps", "Kbps", "kb/s", "Kb/s", "kbit/s", "Kbit/s"]),
+    ("mbit", &["Mbps", "mbps", "Mb/s", "Mbit/s", "mbit/s"]),
+    ("gbit", &["Gbps", "gbps", "Gb/s", "Gbit/s", "gbit/s"]),
+    ("B/s", &["Bps"]),
+    ("kB/s", &["kBps", "KBps"]),
+    ("MB/s", &["MBps"]),
+    ("GB/s", &["GBps"]),
+];
 const SIZES: &[(&str, f64)] = &[
     ("B", 1.0),
     ("kB", 1e3),
@@ -41,10 +52,30 @@ const SIZES: &[(&str, f64)] = &[
     ("GiB", 1_073_741_824.0),
 ];
 
+fn stored_unit(unit: &str) -> &str {
+    RATE_ALIASES.iter().find(|(_, aliases)| aliases.contains(&unit)).map_or(unit, |(stored, _)| stored)
+}
+
+/// The spelling that errors suggest.
+fn standard_unit(unit: &str) -> &str {
+    let bits = RATE_ALIASES.iter().find(|(stored, _)| *stored == unit && unit.ends_with("bit"));
+    bits.map_or(unit, |(_, aliases)| aliases[0])
+}
+
+impl Rate {
+    /// The text with its unit spelled as in digests and stored files: `100mbit` for `100Mbps`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stored_unit(text: &str) -> String {
+        let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic() || c == '/');
+        format!("{number}{}", stored_unit(&text[number.len()..]))
+    }
+}
+
 /// Splits `20ms` into 20 and the factor of `ms`.
 fn parse(text: &str, what: &str, units: &[(&str, f64)], example: &str) -> Result<f64, OptionError> {
     let trimmed = text.trim();
-    let names = || units.iter().map(|u| u.0).collect::<Vec<_>>().join(", ");
+    let names = || units.iter().map(|u| standard_unit(u.0)).collect::<Vec<_>>().join(", ");
     let split = trimmed
         .find(|c: char| c.is_ascii_alphabetic() && !matches!(c, 'e' | 'E') || c == '/')
         .unwrap_or(trimmed.len());
@@ -78,7 +109,7 @@ fn parse(text: &str, what: &str, units: &[(&str, f64)], example: &str) -> Result
     // Bits and bytes are told apart by the case of their letter, and by nothing else.
     let alike =
         |known: &str| known.eq_ignore_ascii_case(unit) && (unit.contains('B') || !known.contains('B'));
-    match units.iter().find(|u| u.0 == unit).or_else(|| units.iter().find(|u| alike(u.0))) {
+    match units.iter().find(|u| u.0 == stored_unit(unit)).or_else(|| units.iter().find(|u| alike(u.0))) {
         Some((_, factor)) => Ok(value * factor),
         None => Err(OptionError::new("", format!("unknown unit `{unit}` in the {what} `{text}`"), names())),
     }
@@ -94,7 +125,7 @@ impl std::str::FromStr for Duration {
 impl std::str::FromStr for Rate {
     type Err = OptionError;
     fn from_str(text: &str) -> Result<Self, OptionError> {
-        parse(text, "rate", RATES, "50mbit").map(Rate)
+        parse(text, "bandwidth", RATES, "50Mbps").map(Rate)
     }
 }
 
@@ -189,7 +220,7 @@ macro_rules! as_text {
 }
 
 as_text!(Duration, "duration", "20ms");
-as_text!(Rate, "rate", "50mbit");
+as_text!(Rate, "bandwidth", "50Mbps");
 as_text!(Bytes, "size", "1.5GB");
 
 #[cfg(test)]

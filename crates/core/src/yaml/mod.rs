@@ -1,5 +1,6 @@
-//! YAML text to a value with its lines. One document, no anchors, no duplicate keys; never panics.
+//! YAML text to a value with its lines. One document, no tags, no duplicate keys; never panics.
 
+mod anchors;
 pub mod block;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
@@ -37,7 +38,7 @@ pub struct YamlError {
 /// Reads one YAML document. Empty text is an empty map.
 ///
 /// # Errors
-/// [`YamlError`] for malformed text, a duplicate key, an anchor, alias, tag or merge key, a second document,
+/// [`YamlError`] for malformed text, a duplicate key, a tag, aliases that expand too far, a second document,
 /// a key that is not plain text, or nesting deeper than 64.
 pub fn parse(text: &str) -> Result<Document, YamlError> {
     let (value, lines) = read(text).map_err(|mut error| {
@@ -56,6 +57,7 @@ fn read(text: &str) -> Result<(Value, BTreeMap<String, usize>), YamlError> {
         lines: BTreeMap::new(),
         path: Vec::new(),
         path_bytes: 0,
+        anchors: anchors::Anchors::default(),
     };
     let mut value = None;
     loop {
@@ -93,7 +95,7 @@ fn refuse_invisible(text: &str) -> Result<(), YamlError> {
         let follows = value.and_then(|value| value.chars().next());
         let (message, next_step) = match indent.chars().find(is_odd).or(follows.filter(is_odd)) {
             Some(odd) => {
-                (format!("U+{:04X} stands in the place of a space", u32::from(odd)), "type a plain space")
+                (format!("U+{:04X} is used instead of a space", u32::from(odd)), "type a plain space")
             }
             None if indent.contains('\t') => ("a tab indents this line".to_owned(), "indent with spaces"),
             None => continue,
@@ -110,6 +112,7 @@ struct Reader<'a> {
     path: Vec<String>,
     /// Bytes of all paths so far: each entry repeats those above it.
     path_bytes: usize,
+    anchors: anchors::Anchors,
 }
 
 impl<'a> Reader<'a> {
@@ -120,7 +123,12 @@ impl<'a> Reader<'a> {
                 line: scan.marker().line().max(1),
                 path: self.path.join("."),
                 message: format!("this is not YAML: {}", scan.info()),
-                next_step: "check the indentation and the quotes around this line".to_owned(),
+                next_step: if scan.info().contains("unknown anchor") {
+                    "define `&name` above `*name`, or quote the text"
+                } else {
+                    "check the indentation and the quotes around this line"
+                }
+                .to_owned(),
             }),
             None => Ok((Event::StreamEnd, Span::default())),
         }
@@ -134,18 +142,12 @@ impl<'a> Reader<'a> {
         if self.path.len() > DEPTH_MAX {
             return Err(self.refuse(span, "this is nested more than 64 levels deep", "flatten it"));
         }
-        let anchored = |anchor: usize| anchor != 0;
-        match event {
-            Event::Scalar(_, _, anchor, _)
-            | Event::SequenceStart(anchor, _)
-            | Event::MappingStart(anchor, _)
-                if anchored(anchor) =>
-            {
-                Err(self.refuse(span, "anchors (`&name`) are not supported", "write the value out"))
-            }
-            Event::Alias(_) => {
-                Err(self.refuse(span, "aliases (`*name`) are not supported", "write the value out"))
-            }
+        let anchor = match event {
+            Event::Scalar(_, _, id, _) | Event::SequenceStart(id, _) | Event::MappingStart(id, _) => id,
+            _ => 0,
+        };
+        let value = match event {
+            Event::Alias(id) => self.alias(id, span),
             Event::Scalar(_, _, _, Some(_))
             | Event::SequenceStart(_, Some(_))
             | Event::MappingStart(_, Some(_)) => {
@@ -155,7 +157,11 @@ impl<'a> Reader<'a> {
             Event::SequenceStart(..) => self.sequence(),
             Event::MappingStart(..) => self.mapping(),
             other => Err(self.refuse(span, &format!("unexpected {other:?}"), "check the indentation")),
+        }?;
+        if anchor != 0 {
+            self.anchor(anchor, &value, span)?;
         }
+        Ok(value)
     }
 
     /// The items of a list. `[conv2d(6, 5), tanh]` has two: a comma within parentheses separates arguments.
@@ -191,16 +197,19 @@ impl<'a> Reader<'a> {
 
     fn mapping(&mut self) -> Result<Value, YamlError> {
         let mut map = Map::new();
+        let mut merge_key = None;
         loop {
             let (event, span) = self.next()?;
             let key = match event {
-                Event::MappingEnd => return Ok(Value::Object(map)),
+                Event::MappingEnd => {
+                    return match merge_key {
+                        Some(span) => self.merge(map, span),
+                        None => Ok(Value::Object(map)),
+                    };
+                }
                 Event::Scalar(text, ScalarStyle::Plain, 0, None) if text == "<<" => {
-                    return Err(self.refuse(
-                        span,
-                        "merge keys (`<<`) are not supported",
-                        "write the keys out",
-                    ));
+                    merge_key = Some(span);
+                    text.into_owned()
                 }
                 Event::Scalar(text, _, 0, None) => text.into_owned(),
                 _ => return Err(self.refuse(span, "a key is not plain text", "use a word as the key")),
@@ -230,7 +239,7 @@ impl<'a> Reader<'a> {
         self.path.push(key);
         self.path_bytes += self.path.iter().map(|key| key.len() + 1).sum::<usize>();
         if self.path_bytes > PATH_BYTES_MAX {
-            let what = "up to here the file has too many entries, or too long keys above them";
+            let what = "the file has too many entries, or its keys are too long";
             return Err(error(span, "", what, "shorten the keys"));
         }
         self.lines.insert(self.path.join("."), span.start.line().max(1));
@@ -384,14 +393,14 @@ mod tests {
     fn refusals_name_the_line() {
         for (text, line, part) in [
             ("a: 1\na: 2", 2, "written twice, first on line 1"),
-            ("a: &x 1\nb: *x", 1, "anchors"),
+            ("a: &x [*x]", 1, "contains it"),
             ("a: !t 1", 1, "tags"),
             ("a: 1\n---\nb: 2", 3, "second document"),
             ("a:\n\tb: 1", 2, "a tab"),
             ("a:\n  b:\u{a0}1", 2, "U+00A0"),
             ("a:\n\u{a0} b: 1", 2, "U+00A0"),
             ("a: [1, 2", 1, "not YAML"),
-            ("a: {b: 1}\n<<: {c: 1}", 2, "merge"),
+            ("a: {b: 1}\n<<: 1", 2, "merge"),
             ("? [a]\n: 1", 1, "not plain text"),
         ] {
             let error = parse(text).unwrap_err();

@@ -3,9 +3,10 @@
 use super::compat::{self, Given};
 use super::data_files::{data_dir, forget_data_dir, own_files};
 use super::file::ScenarioFile;
-use super::{Source, Written, laid_in, schema};
+use super::{Source, Written, aliases, laid_in, schema};
 use crate::plan::schedule::ScheduleFile;
 use hcddl_core::domain::Pick;
+use hcddl_core::domain::table::nearest;
 use hcddl_core::domain::text;
 use hcddl_core::error::UserError;
 use hcddl_core::topology::Topology;
@@ -186,7 +187,12 @@ fn is_topology(value: &Value) -> bool {
 /// A key that is unknown where it is written may be known elsewhere: `rounds` is `training.rounds`.
 fn elsewhere(mut error: UserError) -> UserError {
     let name = error.message.strip_prefix("unknown key `").and_then(|rest| rest.strip_suffix('`'));
-    let paths = name.map(schema::paths_of).unwrap_or_default();
+    let Some(name) = name else { return error };
+    error.allowed = aliases::standard_siblings(&error.path, &error.allowed);
+    if let Some(near) = nearest(name, error.allowed.split(", ")) {
+        error.next_step = format!("did you mean `{near}`?");
+    }
+    let paths = schema::paths_of(name);
     if !paths.is_empty() {
         let paths: Vec<String> = paths.iter().take(3).map(|path| format!("`{path}`")).collect();
         error.next_step = format!("did you mean {}?", paths.join(" or "));
@@ -223,6 +229,7 @@ fn interpret(
         let next_step = format!("run it with `hcddl study {}`", source.file);
         return Err(UserError::in_file(&source.file, "is a study, not a scenario", next_step));
     }
+    aliases::translate(&mut source, &mut value)?;
     prepare(&source, &mut value)?;
     let file = typed(&source, value)?;
     Ok(Written { file, source, topology: None, schedule: None, notes })
@@ -267,7 +274,7 @@ fn unread_topology(written: &Written, folder: &Path) -> Result<(), UserError> {
     if !name.contains(['.', '/']) || !path.is_file() {
         return Ok(());
     }
-    let message = format!("the file `{}` is there, but its form is not read", path.display());
+    let message = format!("the file `{}` has an unsupported format", path.display());
     let next = "write its links as `{name: links, peers: [a, b], links: [[a, b]]}`, here or in a file that ends in .yml";
     let allowed = "the name of a topology, or a file .yml, .yaml, .graphml, .csv, .edges, .edgelist or .txt";
     Err(written.source.error("topology", message, allowed, next))

@@ -2,6 +2,8 @@
 //! the other with all checks. [`load`] and `laid_in` are
 //! the files here that read files.
 
+#[doc(hidden)]
+pub mod aliases;
 mod assignment;
 mod columns;
 pub mod compat;

@@ -1,6 +1,7 @@
 //! The JSON Schema of a scenario and the page of its keys, both generated from the types of [`super::file`]; what can
 //! be chosen by name, from a registry's tables.
 
+mod aliases;
 #[cfg(test)]
 mod check;
 mod choices;
@@ -18,6 +19,7 @@ pub fn schema(registry: &Registry) -> Value {
     let mut generator = SchemaGenerator::default();
     let choices = choices::definitions(registry, &mut generator);
     let mut schema = generator.into_root_schema_for::<ScenarioFile>().to_value();
+    aliases::add_to_sections(&mut schema);
     schema["title"] = "hcddl scenario".into();
     if let Some(definitions) = schema["$defs"].as_object_mut() {
         definitions.extend(choices);
@@ -27,7 +29,9 @@ pub fn schema(registry: &Registry) -> Value {
 
 /// The same without what can be chosen by name.
 fn of_keys() -> Value {
-    SchemaGenerator::default().into_root_schema_for::<ScenarioFile>().to_value()
+    let mut schema = SchemaGenerator::default().into_root_schema_for::<ScenarioFile>().to_value();
+    aliases::add_to_sections(&mut schema);
+    schema
 }
 
 /// The names of the sections: the first words of all keys.
@@ -44,11 +48,13 @@ pub fn keys_markdown() -> String {
         "# Scenario keys\n\n\
          Generated from the types that read a scenario; `UPDATE_DOCS=1 cargo test scenario_keys` rewrites this \
          page.\n\n\
-         Durations carry a unit (`ns`, `us`, `ms`, `s`, `min`, `h`, `d`), rates too (`kbit`, `mbit`, `gbit` per \
-         second, or `kB/s`, `MB/s`, `GB/s`), sizes too (`kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`); only 0 needs none. \
-         A choice is a name (`sync`), a name with its first options (`ssp(3)`) or a map \
+         Every quantity except 0 needs a unit. Durations: `ns`, `us`, `ms`, `s`, `min`, `h`, `d`. Bandwidths: `kbps`, \
+         `Mbps`, `Gbps` in bits (also written `Mb/s`, `Mbit/s` or `mbit`), or `kB/s`, `MB/s`, `GB/s` in bytes. \
+         Sizes: `kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`.\n\n\
+         A component is a name (`sync`), a name with positional options (`ssp(3)`) or a map \
          (`{name: ssp, slack: 3}`); `hcddl list` shows the names and options. Any key can be set on the command \
-         line: `--set tiers.global.policy=async`, `--set faults.events.0.at=20s`. An unknown key is an error.\n\n\
+         line: `--set tiers.global.policy=async`, `--set faults.events.0.at=20s`. An unknown key is an error, \
+         and so is a key together with its alias in one map.\n\n\
          | key | type | default | meaning |\n|---|---|---|---|\n",
     );
     rows(&schema, &schema, "", 0, &mut page);
@@ -60,7 +66,7 @@ pub fn keys_markdown() -> String {
 pub fn paths_of(name: &str) -> Vec<String> {
     let page = keys_markdown();
     let paths = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    paths.filter(|path| path.rsplit('.').next() == Some(name)).map(str::to_owned).collect()
+    paths.filter(|path| super::aliases::ends_in(path, name)).map(str::to_owned).collect()
 }
 
 /// The definition behind `$ref`, or a lone `allOf`/`anyOf` with null.
@@ -92,6 +98,9 @@ fn rows(root: &Value, schema: &Value, above: &str, depth: usize, page: &mut Stri
         let path = if above.is_empty() { name.clone() } else { format!("{above}.{name}") };
         let shape = target(root, property);
         let description = property["description"].as_str().or(shape["description"].as_str()).unwrap_or("");
+        if description.starts_with(aliases::ALIAS_OF) {
+            continue;
+        }
         let default = match &property["default"] {
             _ if required.contains(&name.as_str()) => "required".to_owned(),
             Value::Null => String::new(),
@@ -125,10 +134,10 @@ fn type_name(root: &Value, property: &Value) -> String {
         .or_else(|| property["anyOf"].as_array()?.iter().find_map(|option| option["$ref"].as_str()))
     {
         match name.trim_start_matches("#/$defs/") {
-            "Amount" | "TopologyPlace" => return "choice".to_owned(),
-            name if name.starts_with("choice-of-") => return "choice".to_owned(),
+            "Amount" | "TopologyPlace" => return "component".to_owned(),
+            name if name.starts_with("choice-of-") => return "component".to_owned(),
             "Duration" => return "duration".to_owned(),
-            "Rate" => return "rate".to_owned(),
+            "Rate" => return "bandwidth".to_owned(),
             "Bytes" => return "size".to_owned(),
             "LiarsFile" => return "text, list or number".to_owned(),
             "PlaceFile" | "TracePlaceFile" | "MixingFile" => return "text or list".to_owned(),

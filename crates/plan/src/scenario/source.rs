@@ -2,6 +2,7 @@
 
 mod wording;
 
+use super::aliases::{self, Spellings};
 use hcddl_core::domain::OptionError;
 use hcddl_core::error::UserError;
 use hcddl_core::yaml::{self, YamlError};
@@ -9,6 +10,7 @@ use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Deserializer, Error as _, IntoDeserializer, Unexpected, Visitor};
 use serde::forward_to_deserialize_any;
 use serde_json::{Error, Value};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use wording::{missing_key, polish};
 
@@ -24,6 +26,10 @@ pub struct Source {
     renamed: BTreeMap<String, String>,
     /// Key paths of the scenario that another system's file means.
     meant: BTreeSet<String>,
+    /// How overrides spell their key paths, by the spelling of the file.
+    set_as: BTreeMap<String, String>,
+    /// The aliases that were translated. Callers name stored paths; the maps above hold written ones.
+    pub(super) spellings: Spellings,
 }
 
 impl Source {
@@ -49,7 +55,8 @@ impl Source {
     /// When one has no `=`, its value is not YAML or its path leads nowhere.
     pub fn apply_sets(&mut self, value: &mut Value, sets: &[String]) -> Result<(), UserError> {
         for assignment in sets {
-            let path = yaml::set(value, assignment).map_err(|error| UserError {
+            let set = yaml::assigned(assignment).and_then(|(path, new)| self.set(value, &path, new));
+            let path = set.map_err(|error| UserError {
                 file: format!("--set {assignment}"),
                 path: error.path,
                 message: error.message,
@@ -73,7 +80,7 @@ impl Source {
         written: (&str, Option<usize>),
     ) -> Result<(), UserError> {
         let place = (written.0.to_owned(), written.1);
-        yaml::put(value, path, new).map_err(|error| UserError {
+        let path = self.set(value, path, new).map_err(|error| UserError {
             file: place.0.clone(),
             line: place.1,
             path: error.path,
@@ -82,8 +89,20 @@ impl Source {
             ..UserError::default()
         })?;
         // Not each key below it: a matrix has a million.
-        self.sets.insert(path.to_owned(), place);
+        self.sets.insert(path, place);
         Ok(())
+    }
+
+    /// Sets a key under the spelling that it already has, and returns that path.
+    fn set(&mut self, value: &mut Value, path: &str, new: Value) -> Result<String, YamlError> {
+        let present = aliases::path_in(value, path);
+        yaml::put(value, &present, new).map_err(|error| {
+            let walked: Vec<&str> = path.split('.').take(error.path.split('.').count()).collect();
+            YamlError { path: walked.join("."), ..error }
+        })?;
+        self.set_as.retain(|earlier, _| prefixes(earlier).all(|above| above != present));
+        self.set_as.insert(present.clone(), path.to_owned());
+        Ok(present)
     }
 
     /// Notes that what now stands at a key path, with all below it, was written at another place, and what stood there is gone.
@@ -127,7 +146,7 @@ impl Source {
     /// The line of a key path, else of the nearest key above it.
     #[must_use]
     pub fn line(&self, path: &str) -> Option<usize> {
-        prefixes(path).find_map(|above| self.lines.get(above)).copied()
+        prefixes(&self.spellings.written_path(path)).find_map(|above| self.lines.get(above)).copied()
     }
 
     /// Notes that the scenario's `path` comes from `older` in the file.
@@ -153,12 +172,13 @@ impl Source {
     /// Whether an option or another file was laid over this key.
     #[must_use]
     pub fn is_set(&self, path: &str) -> bool {
-        self.sets.contains_key(path)
+        self.sets.contains_key(&*self.spellings.written_path(path))
     }
 
     /// Whether the user wrote this key.
     #[must_use]
     pub fn has(&self, path: &str) -> bool {
+        let path = &*self.spellings.written_path(path);
         let below = format!("{path}.");
         let is_in = |p: &String| p == path || p.starts_with(&below);
         self.lines.contains_key(path) || self.sets.keys().any(is_in) || self.meant.iter().any(is_in)
@@ -173,7 +193,7 @@ impl Source {
         allowed: impl Into<String>,
         next_step: impl Into<String>,
     ) -> UserError {
-        let (file, line, path) = self.locate(path);
+        let (file, line, path) = self.locate(&self.spellings.written_path(path));
         UserError {
             file,
             line,
@@ -197,7 +217,8 @@ impl Source {
 
     /// The error of a choice at a key path.
     #[must_use]
-    pub fn option_error(&self, path: &str, error: OptionError) -> UserError {
+    pub fn option_error(&self, path: &str, mut error: OptionError) -> UserError {
+        self.spellings.offer_standard_names(&dotted(path), &mut error);
         let key = dotted(&error.key);
         let (message, allowed, hint) = if error.allowed.is_empty() && error.hint.is_empty() {
             polish(&error.message)
@@ -237,7 +258,7 @@ impl Source {
     /// File, line and path as written: of the path itself, else of the nearest key above it.
     fn locate(&self, path: &str) -> (String, Option<usize>, String) {
         if let Some((file, line)) = prefixes(path).find_map(|above| self.sets.get(above)) {
-            return (file.clone(), *line, path.to_owned());
+            return (file.clone(), *line, replace_prefix(path, &self.set_as).into_owned());
         }
         // What an option has put below it has made it.
         let below = format!("{path}.");
@@ -246,11 +267,7 @@ impl Source {
         {
             return (file.clone(), *line, path.to_owned());
         }
-        let older = prefixes(path).find_map(|above| Some((above, self.renamed.get(above)?)));
-        let path = match older {
-            Some((above, older)) => format!("{older}{}", &path[above.len()..]),
-            None => path.to_owned(),
-        };
+        let path = replace_prefix(path, &self.renamed).into_owned();
         (self.file.clone(), self.line(&path), path)
     }
 }
@@ -265,7 +282,13 @@ fn prefixes(path: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn joined(path: &str, key: &str) -> String {
+/// The path with the longest of its prefixes that has a replacement replaced.
+pub(super) fn replace_prefix<'a>(path: &'a str, replacements: &BTreeMap<String, String>) -> Cow<'a, str> {
+    let replace = |above: &str| Some(format!("{}{}", replacements.get(above)?, &path[above.len()..]));
+    prefixes(path).find_map(replace).map_or(Cow::Borrowed(path), Cow::Owned)
+}
+
+pub(super) fn joined(path: &str, key: &str) -> String {
     match (path.is_empty(), key.is_empty()) {
         (_, true) => path.to_owned(),
         (true, _) => key.to_owned(),

@@ -5,6 +5,7 @@ use super::tables::RUNS;
 use hcddl_core::domain::table::nearest;
 use hcddl_core::error::UserError;
 use hcddl_plan::scenario::Source;
+use hcddl_plan::scenario::aliases::stored_path;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -100,7 +101,7 @@ impl Keys {
 
 fn axis(source: &Source, keys: &Keys, name: &str, value: &Value) -> Result<Axis, UserError> {
     let at = format!("axes.{name}");
-    let is_key = keys.know(name);
+    let is_key = keys.know(name) && !is_own_axis(name, value);
     let levels = match value {
         Value::Array(items) => {
             keys.check(source, &at, name)?;
@@ -140,6 +141,15 @@ fn axis(source: &Source, keys: &Keys, name: &str, value: &Value) -> Result<Axis,
     }
     distinct(source, &at, &levels)?;
     Ok(Axis { name: name.to_owned(), levels })
+}
+
+/// An alias such as `dataset` is also a valid name for an axis whose levels set several keys. Unlike a dataset, such a
+/// level is a map without `name`.
+fn is_own_axis(name: &str, levels: &Value) -> bool {
+    let sets_keys = |level: &Value| level.is_object() && level.get("name").is_none();
+    !name.contains('.')
+        && stored_path(name) != name
+        && levels.as_object().is_some_and(|levels| levels.values().all(sets_keys))
 }
 
 /// A level that sets several keys.
@@ -194,7 +204,9 @@ fn distinct(source: &Source, at: &str, levels: &[Level]) -> Result<(), UserError
 
 /// Whether a key is another one, or lies in it.
 fn within(key: &str, other: &str) -> bool {
-    key.strip_prefix(other).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    stored_path(key)
+        .strip_prefix(&stored_path(other))
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
 /// Two axes, or an axis and a `--set`, must not set the same key, or one within the other: the later would win.

@@ -235,6 +235,7 @@ impl<'a> Study<'a> {
             Ok(())
         });
         let mut written = written.map_err(|error| self.at(cell, error))?;
+        written.keep_custom_names(self.registry);
         written.file.timing_only |= self.timing_only;
         Ok(written)
     }

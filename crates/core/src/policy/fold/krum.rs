@@ -9,12 +9,12 @@ use super::robust::{counted, squared_distances};
 use super::{FoldRow, FoldRule, Slice, linear};
 use crate::domain::work::FoldInput;
 use crate::domain::{Choice, OptionError, Tables, options};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 pub(super) const ROW: FoldRow = FoldRow {
     name: "krum",
-    summary: "the update that lies closest to the others, or the mean of the `chosen` closest (Multi-Krum)",
+    summary: "Byzantine-robust: selects the update closest to the others; `multi_krum` averages the n - f closest",
     example: "{name: krum, liars: 1, chosen: 1}",
     positional: &["liars", "chosen", "power"],
     options: options::<Krum>,
@@ -24,24 +24,32 @@ pub(super) const ROW: FoldRow = FoldRow {
 #[derive(Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Krum {
-    /// f: how many of the updates may lie. More than 2f + 2 are needed.
+    /// The number f of Byzantine clients to tolerate. Requires more than 2f + 2 updates.
     liars: usize,
-    /// m: the mean of how many is taken.
-    chosen: usize,
-    /// Which power of the distances is added up: 2, or 4 to compare with the program of Karimireddy, He and Jaggi.
+    /// The number m of updates to average, or `auto` for n - f, which is the default of `multi_krum`.
+    chosen: Selected,
+    /// Exponent of the summed distances: 2, or 4 to match the code of Karimireddy, He and Jaggi.
     power: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case", expecting = "expected a number of updates or `auto`")]
+enum Selected {
+    Auto,
+    #[serde(untagged)]
+    Count(usize),
 }
 
 impl Default for Krum {
     fn default() -> Self {
-        Self { liars: 1, chosen: 1, power: 2 }
+        Self { liars: 1, chosen: Selected::Count(1), power: 2 }
     }
 }
 
 fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn FoldRule>, OptionError> {
     let rule: Krum = choice.options()?;
-    OptionError::check(rule.chosen > 0, "chosen", rule.chosen, "1 or more")?;
-    OptionError::check(rule.liars < 1 << 20, "liars", rule.liars, "fewer than half of the children")?;
+    OptionError::check(rule.chosen != Selected::Count(0), "chosen", 0, "1 or more")?;
+    OptionError::check(rule.liars < 1 << 20, "liars", rule.liars, "fewer than half of the clients")?;
     OptionError::check(matches!(rule.power, 2 | 4), "power", rule.power, "2 or 4")?;
     Ok(Arc::new(rule))
 }
@@ -83,7 +91,10 @@ impl Krum {
         let apart = Apart::of(inputs);
         let apart = if self.power == 4 { apart.squared() } else { apart };
         let mut ranked = apart.ranked(&(0..inputs.len()).collect::<Vec<_>>(), liars);
-        ranked.truncate(self.chosen);
+        ranked.truncate(match self.chosen {
+            Selected::Auto => inputs.len() - liars,
+            Selected::Count(count) => count,
+        });
         ranked
     }
 }
@@ -135,7 +146,7 @@ mod tests {
             Krum { liars, chosen, power: 2 }.fold(&inputs, &[], &mut [], &mut out);
             out[0]
         };
-        assert_eq!([fold(1, 1), fold(1, 2), fold(1, 4)], [1.0, 2.0, 2.0]);
+        assert_eq!([1, 2, 4].map(|count| fold(1, Selected::Count(count))), [1.0, 2.0, 2.0]);
         // One update alone is what there is.
         let mut out = [9.0];
         Krum::default().fold(&inputs[..1], &[], &mut [], &mut out);
@@ -149,7 +160,7 @@ mod tests {
         let inputs = values.each_ref().map(|values| Slice { values, weight: 1.0, snapshot: None });
         let taken = [2, 4].map(|power| {
             let mut out = [9.0];
-            Krum { liars: 0, chosen: 1, power }.fold(&inputs, &[], &mut [], &mut out);
+            Krum { liars: 0, chosen: Selected::Count(1), power }.fold(&inputs, &[], &mut [], &mut out);
             out[0]
         });
         assert_eq!(taken, [7.0, 3.0]);

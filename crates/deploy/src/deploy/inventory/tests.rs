@@ -196,7 +196,7 @@ fn what_needs_ansible_is_refused_with_the_way_out() {
         ),
         ("#!/usr/bin/env python3\nprint()\n", Format::Ini, &["x:1: this is a script", "--inventory-json"]),
         ("plugin: aws_ec2\nregions: [a]\n", Format::Yaml, &["x:1: plugin:", "plugin `aws_ec2`", "--list"]),
-        ("pool: &a\n  hosts: {b: }\n", Format::Yaml, &["x:1", "anchors", "--inventory-json"]),
+        ("pool: !a\n  hosts: {b: }\n", Format::Yaml, &["x:1", "tags", "--inventory-json"]),
     ];
     for (text, format, parts) in cases {
         let error = Inventory::parse("x", text, *format).unwrap_err().to_string();

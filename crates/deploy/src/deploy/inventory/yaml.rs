@@ -51,9 +51,7 @@ fn read(file: &str, text: &str) -> Result<Document, UserError> {
             let message = format!("`{}` is a Jinja template", line.trim());
             return place.error(&error.path, message, "plain text", "write the value itself");
         }
-        let known = ["anchors", "aliases", "tags", "merge keys"];
-        let ansible = known.iter().any(|what| error.message.starts_with(what));
-        let next = if ansible { list_step(file) } else { error.next_step };
+        let next = if error.message.starts_with("tags") { list_step(file) } else { error.next_step };
         place.error(&error.path, error.message, "", next)
     })
 }

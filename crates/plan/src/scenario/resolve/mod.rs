@@ -39,6 +39,8 @@ use names::Names;
 /// # Errors
 /// [`UserError`]: the first mistake, with file, line, path, value, what is allowed and the next step.
 pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
+    let restored = written.with_custom_names(registry);
+    let written = restored.as_ref().unwrap_or(written);
     let mut cx = Resolver {
         file: &written.file,
         source: &written.source,

@@ -1,6 +1,8 @@
 //! What can be chosen by name: for each table its rows with their options, in every form that a scenario may use.
 
+use super::aliases;
 use crate::registry::Registry;
+use crate::scenario::aliases::ComponentAliases;
 use hcddl_core::domain::schema::{add, definition, name_definition};
 use hcddl_core::domain::{Row, Table};
 use hcddl_core::yaml;
@@ -19,21 +21,26 @@ pub(super) fn definitions(registry: &Registry, generator: &mut SchemaGenerator) 
 
 /// A name, `name(value, ..)`, a map; and what is written without a name.
 fn choice(table: &Table<()>, generator: &mut SchemaGenerator) -> Value {
-    let maps: Vec<Value> = table.rows().iter().map(|row| map(table, row, generator)).collect();
+    let mut maps = Vec::new();
+    for row in table.rows() {
+        let named = aliases::of_component(map(table, row, generator), &ComponentAliases::of(table, row));
+        maps.extend(named.into_iter().map(|map| (row, map)));
+    }
     let (mut alone, mut called) = (Vec::new(), Vec::new());
-    for (row, map) in table.rows().iter().zip(&maps) {
+    for (row, map) in &maps {
+        let name = map["title"].as_str().unwrap_or(row.name);
         let needed = needed(map);
         if needed.is_empty() {
-            alone.push(row.name);
+            alone.push(name);
         }
         if needed.iter().all(|key| row.positional.contains(key)) {
-            called.push(row.name.replace('.', r"\."));
+            called.push(name.replace('.', r"\."));
         }
     }
     let called = format!(r"^\s*(?:{})\s*\(.*\)\s*$", called.join("|"));
     let mut forms = vec![
         json!({ "enum": alone }),
-        json!({ "type": "string", "pattern": called, "description": "a name with its first options" }),
+        json!({ "type": "string", "pattern": called, "description": "a name with positional options" }),
     ];
     if let Some(name) = table.unnamed {
         let first = table.get(name).ok().and_then(|row| row.positional.first());
@@ -41,7 +48,7 @@ fn choice(table: &Table<()>, generator: &mut SchemaGenerator) -> Value {
         forms.push(json!({ "type": "string", "pattern": r"^\s*[-+.0-9]", "description": quantity }));
         forms.push(json!({ "type": "number", "description": quantity }));
     }
-    forms.extend(maps);
+    forms.extend(maps.into_iter().map(|(_, map)| map));
     json!({ "title": table.kind, "anyOf": forms })
 }
 

@@ -222,6 +222,8 @@ fn every_place_that_names_a_row_knows_its_rows() {
     for right in [
         "tiers: {global: {policy: ssp(3), fold: sum, optimizer: {name: adam, lr: 0.1}, compression: {up: fp16}}}",
         "tiers: {local: {uplink: {push: every(3)}}}",
+        "tiers: {global: {strategy: fedavg, aggregator: {name: multi_krum, f: 1, m: auto}}}",
+        "training: {split: vertical}\nnetwork: {contention: {name: tcp, bottleneck: nic}}",
         "training: {optimizer: {lr: 0.1}, schedule: 'step(10)'}",
         "network: {contention: fair_share(0.3), lan: {profile: wifi5, latency: 20ms}}",
         "network: {lan: {latency: {name: mixture, of: [1ms, 'pareto(1ms, 2)', {name: jittered, base: 1ms, spike: 9ms}]}}}",
