@@ -1,4 +1,5 @@
-# Four workers learn to keep a pole up, each in episodes of its own; a server takes the mean of their policies:
+# Federated reinforcement learning: four workers train on their own CartPole episodes, and a server averages their
+# policies.
 #   hcddl sim scenarios/cart_pole.yml
 name: cart_pole
 description: federated reinforcement learning, four workers with a cart and a pole each
@@ -9,8 +10,8 @@ model: {name: mlp, hidden: [32, 32], activation: tanh}    # built twice: the act
 
 training:
   rounds: 20
-  batch: 500                    # whole episodes, until there are as many steps
-  optimizer: {name: adam, lr: 0.01}
+  batch_size: 500               # whole episodes, up to at least this many steps
+  optimizer: {name: adam, learning_rate: 0.01}
 
 tiers:
   global: {policy: fedavg}

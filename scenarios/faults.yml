@@ -1,13 +1,13 @@
-# What can go wrong, in one run that must still reach its accuracy: a crash and a restart, a slow phase, a late
-# comer, a link that fails, and a bad half minute in which messages are lost and repeated.
+# Fault injection: a crash and restart, a slowdown, a late join, a link failure, and a period of lost and duplicated
+# messages. The run must still reach its accuracy.
 name: faults
 description: a synchronous server whose deadline keeps it going while workers come and go
 topology: flat(6)
-data: digits
+dataset: digits
 model: {name: mlp, hidden: [64]}
 training:
   rounds: 200
-  batch: 32
+  batch_size: 32
 tiers:
   global:
     policy: deadline(2s)        # commits with what has arrived after two seconds
@@ -31,5 +31,6 @@ faults:
     - {from: 2s, until: 5s, loss: 0.05, duplicate: 0.05}
 evaluation: {every: 20}
 expect:
-  # Not `no_lost_update`: what is under way when a worker counts as lost (crash, leave, a cut longer than `detection`) is given up.
+  # `no_lost_update` does not hold: updates in flight are dropped when a worker crashes, leaves or is cut off for
+  # longer than `detection`.
   accuracy_min: 0.9

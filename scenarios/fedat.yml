@@ -1,17 +1,17 @@
-# Tiers by speed, as in FedAT (Chai et al., arXiv 2010.05958): rounds with a barrier among devices that are similarly fast, and
-# no tier waits for another one. Compare with one barrier for all:
+# Speed tiers as in FedAT (Chai et al., arXiv 2010.05958): devices of similar speed train synchronously, and the tiers
+# are asynchronous. Compare with a single synchronous server:
 #   --set topology='flat(15)' --set 'tiers={global: {policy: fedavg}}'
 name: fedat
 description: three clusters of five workers, fast, slower and slow, each with rounds of its own
 topology: {name: tree, fanout: [3, 5]}
-data: digits
+dataset: digits
 partition: dirichlet(0.5)
 model: {name: mlp, hidden: [64]}
 training:
   rounds: 300
-  batch: 16
+  batch_size: 16
   local: {epochs: 1}
-  optimizer: {lr: 0.1}
+  optimizer: {learning_rate: 0.1}
 tiers:
   local: {policy: fedavg}
   global: {policy: 'fedasync(0.6)'}

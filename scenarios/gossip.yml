@@ -3,10 +3,10 @@
 name: gossip
 description: decentralised SGD on a random graph, each peer with its own mix of digits
 topology: ../topologies/random.yml
-data: digits
+dataset: digits
 partition: dirichlet(0.5)
 model: {name: mlp, hidden: [64]}
-training: {rounds: 300, batch: 32}
+training: {rounds: 300, batch_size: 32}
 peers:
   algorithm: d_psgd(0.3)
 devices: {default: pi-4b}

@@ -1,7 +1,7 @@
-# Theory under a virtual clock: no network, no data, a quadratic function for each node whose least mean is known. One worker
-# of eight is a hundred times slower than the others, so that its gradients are stale. Try
+# Each node minimises a quadratic function, and the global optimum is known. One of eight workers is a hundred times
+# slower, so its gradients are stale. Try
 #   hcddl sim scenarios/quadratic.yml --set tiers.global.policy=async
-# which takes them all, and diverges: this step is too long for gradients that are six versions old.
+# which applies every gradient and diverges: the learning rate is too high for that staleness.
 description: stale gradients on quadratic functions
 topology: flat(8)
 learner: quadratic(100, 0, 0.1)

@@ -8,15 +8,15 @@ description: two asynchronous clusters of four Raspberry Pis under a synchronous
 # └── local2 ── worker5..worker8
 topology: {name: tree, fanout: [2, 4]}
 
-data: digits                    # 8x8 handwritten digits, part of the program
+dataset: digits                 # built-in 8x8 handwritten digits
 partition: iid                  # every worker holds a random eighth; try dirichlet(0.3)
 model: {name: mlp, hidden: [64]}
 
 training:
   rounds: 40                    # commits of the global server
-  batch: 32
-  local: {epochs: 1}            # passes over its own samples before a worker answers
-  optimizer: {lr: 0.1, momentum: 0.9}
+  batch_size: 32
+  local: {epochs: 1}            # local epochs per update
+  optimizer: {learning_rate: 0.1, momentum: 0.9}
 
 tiers:
   local:                        # local1 and local2

@@ -3,9 +3,9 @@
 name: ring
 description: synchronous SGD over a ring of eight
 topology: ring(8)
-data: digits
+dataset: digits
 model: {name: mlp, hidden: [64]}
-training: {rounds: 200, batch: 32}
+training: {rounds: 200, batch_size: 32}
 peers:
   algorithm: {name: ring_all_reduce, optimizer: sgd(0.5)}
 devices: {default: pi-4b}

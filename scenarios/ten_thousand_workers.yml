@@ -6,7 +6,7 @@ topology: {name: tree, fanout: [100, 100]}
 model: {name: mlp, hidden: [128]}
 training:
   rounds: 10
-  batch: 32
+  batch_size: 32
   local: {steps: 5}
 tiers:
   global: {policy: fedavg}

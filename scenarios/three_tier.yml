@@ -4,14 +4,14 @@
 name: three_tier
 description: 2 regions, 3 edge servers in each, 4 workers below each
 topology: ../topologies/three_tier.yml
-data: digits
+dataset: digits
 partition: dirichlet(0.5)       # every worker has its own mix of digits
 model: softmax
 training:
   rounds: 20
-  batch: 16
+  batch_size: 16
   local: {epochs: 1}
-  optimizer: {lr: 0.1}
+  optimizer: {learning_rate: 0.1}
 tiers:
   global: {policy: fedavg}
   local: {policy: fedavg}
@@ -21,7 +21,7 @@ network:
   lan: {profile: lan-100}
   wan:
     latency: lognormal(20ms, 0.4)
-    rate: 50mbit                # each server's own line to the one above it
+    bandwidth: 50Mbps           # each server's access link to its parent
 devices:
   workers: pi-3b-plus
   servers: pi-5

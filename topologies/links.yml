@@ -1,4 +1,4 @@
-# Peers with names of their own, every link written out.
+# Named peers with explicit links.
 name: links
 peers: [attic, kitchen, office, garage, cellar]
 links:

@@ -1,4 +1,4 @@
-# A tree with names of its own: [server, child] for every link, the root first among the servers.
+# A tree with custom names: [server, child] for every link, the root first among the servers.
 name: links
 servers: [cloud, lab, shed]
 workers: [pi1, pi2, pi3, pi4, desk]

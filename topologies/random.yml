@@ -1,4 +1,4 @@
-# Every pair of peers is linked with probability 0.3; redrawn until connected. Another seed, another graph.
+# Every pair of peers is linked with probability 0.3; redrawn until connected. The seed selects the graph.
 name: random
 peers: 10
 probability: 0.3

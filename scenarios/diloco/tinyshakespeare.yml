@@ -1,19 +1,19 @@
 # hcddl study scenarios/diloco/tinyshakespeare.yml
 study: diloco
-question: What is lost when four language models meet only after every H steps, and how many bytes does that save?
+question: How much quality is lost, and how much traffic saved, when four replicas synchronise only every H steps?
 
 scenario:
   topology: flat(4)
-  data: tinyshakespeare
+  dataset: tinyshakespeare
   partition: iid
   model: {name: char_lstm, hidden: 64, layers: 1}
-  training: {batch: 8, optimizer: {name: adamw, lr: 0.003, persistent: true}}
+  training: {batch_size: 8, optimizer: {name: adamw, learning_rate: 0.003, persistent: true}}
   tiers: {global: {policy: diloco}}
-  network: {lan: {latency: 20ms, rate: 50mbit}}
+  network: {lan: {latency: 20ms, bandwidth: 50Mbps}}
   devices: {default: pi-4b}
   evaluation: {every: 0, metrics: [accuracy, loss]}
 
-# 400 steps of each child
+# 400 steps per worker
 axes:
   H:
     '1': {training.rounds: 400, training.local.steps: 1}

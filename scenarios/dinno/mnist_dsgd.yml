@@ -2,12 +2,12 @@
 name: mnist_dsgd
 description: ten nodes in a cycle, one digit each, DSGD
 topology: ring(10)
-data: {name: mnist, normalise: [0.1307, 0.3081]}
+dataset: {name: mnist, normalise: [0.1307, 0.3081]}
 partition: {name: by_class, whole: true}    # ten classes, ten nodes: one digit each
 model: cnn
-training: {rounds: 2000, batch: 64}
+training: {rounds: 2000, batch_size: 64}
 peers:
-  algorithm: {name: dsgd, lr: 0.005, decay: 0.001}
+  algorithm: {name: dsgd, learning_rate: 0.005, decay: 0.001}
 devices: {default: pc}
 evaluation:
   every: 100

@@ -2,14 +2,14 @@
 name: full_batch_centralised
 description: one machine, full batches
 topology: flat(1)
-data: mnist
+dataset: mnist
 partition: iid
 model: {name: softmax, init: torch}
 training:
   rounds: 10
-  batch: 60000
+  batch_size: 60000
   local: {epochs: 1}
-  optimizer: {lr: 0.5}
+  optimizer: {learning_rate: 0.5}
 tiers:
   global: {policy: fedavg}
 devices: {default: pi-4b}

@@ -1,16 +1,16 @@
 # FedAvg with every client, one epoch and a single batch is gradient descent on all data: the same figures as
 # full_batch_centralised.yml
 name: full_batch_fedavg
-description: FedAvg of 20 unlike clients, full batches
+description: FedAvg of 20 non-IID clients, full batches
 topology: flat(20)
-data: mnist
+dataset: mnist
 partition: dirichlet(0.5)
 model: {name: softmax, init: torch}
 training:
   rounds: 10
-  batch: 60000
+  batch_size: 60000
   local: {epochs: 1}
-  optimizer: {lr: 0.5}
+  optimizer: {learning_rate: 0.5}
 tiers:
   global: {policy: fedavg}
 devices: {default: pi-4b}

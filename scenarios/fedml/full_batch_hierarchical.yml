@@ -1,17 +1,17 @@
 # Two groups, each with 2 rounds of its own between 5 global ones: with full batches, every client and one epoch that is
-# close to gradient descent on all data, full_batch_centralised.yml, if the groups are alike. The other split:
+# close to gradient descent on all data, full_batch_centralised.yml, if the groups have similar data. The other split:
 #   --set training.rounds=2 --set 'tiers.local.uplink.push=every(5)'
 name: full_batch_hierarchical
 description: FedAvg of two groups of ten clients, full batches
 topology: {name: tree, fanout: [2, 10]}
-data: mnist
+dataset: mnist
 partition: iid
 model: {name: softmax, init: torch}
 training:
   rounds: 5
-  batch: 60000
+  batch_size: 60000
   local: {epochs: 1}
-  optimizer: {lr: 0.5}
+  optimizer: {learning_rate: 0.5}
 tiers:
   local: {policy: fedavg, uplink: {push: every(2)}}
   global: {policy: fedavg}

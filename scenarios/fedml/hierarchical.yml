@@ -3,14 +3,14 @@
 name: fedml_hierarchical
 description: 10 groups of 100 clients; 10 global rounds of 5 group rounds of 10 epochs
 topology: {name: tree, fanout: [10, 100]}
-data: {name: mnist, pool: true, normalise: per_pixel}
+dataset: {name: mnist, pool: true, normalise: per_pixel}
 partition: {name: power_law, test_share: 0.1}
 model: {name: softmax, activation: sigmoid, init: torch}
 training:
   rounds: 10                    # G
-  batch: 10
+  batch_size: 10
   local: {epochs: 10}           # E
-  optimizer: {lr: 0.03}
+  optimizer: {learning_rate: 0.03}
 tiers:
   local: {policy: fedavg(10), uplink: {push: every(5)}}   # R
   global: {policy: fedavg}

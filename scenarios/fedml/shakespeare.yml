@@ -2,14 +2,14 @@
 name: shakespeare
 description: FedAvg over the speakers of Shakespeare's plays, next character
 topology: flat(100)
-data: tinyshakespeare
+dataset: tinyshakespeare
 partition: natural
 model: char_lstm
 training:
   rounds: 100
-  batch: 4
+  batch_size: 4
   local: {epochs: 1}
-  optimizer: {lr: 1.0}
+  optimizer: {learning_rate: 1.0}
 tiers:
   global: {policy: fedavg(10)}
 devices: {default: pi-4b}

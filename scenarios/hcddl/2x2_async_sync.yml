@@ -3,20 +3,20 @@
 name: 2x2_async_sync
 description: synchronous local servers under an asynchronous global server
 topology: ../../topologies/tree.yml
-data: fashion_mnist             # IDX files in --data-dir or HCDDL_DATA
+dataset: fashion_mnist          # IDX files in --data-dir or HCDDL_DATA
 partition: iid
 model: lenet
 training:
   rounds: 2000                  # updates: one local server's mean of two gradients each
-  batch: 32
+  batch_size: 32
   local: {steps: 1}
-  shuffle: false                # batches in fixed order, as the older HCDDL took them
-  shard_limit: 2000             # it kept the first 2,000 samples of each worker's share
+  shuffle: false                # batches in fixed order, as in the original HCDDL
+  shard_limit: 2000             # the first 2,000 samples of each shard, as in the original
 evaluation: {every: 20}
 tiers:
   global:
     policy: async
-    optimizer: {name: adam, lr: 0.001, beta1: 0.9, beta2: 0.999, eps: 1.0e-7}
+    optimizer: {name: adam, learning_rate: 0.001, beta1: 0.9, beta2: 0.999, eps: 1.0e-7}
   local:
     policy: sync                # the mean of its workers' gradients, forwarded; its own model is the global one
 network:

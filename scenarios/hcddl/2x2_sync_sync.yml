@@ -3,21 +3,21 @@
 name: 2x2_sync_sync
 description: synchronous local servers under a synchronous global server
 topology: ../../topologies/tree.yml
-data: fashion_mnist             # IDX files in --data-dir or HCDDL_DATA
+dataset: fashion_mnist          # IDX files in --data-dir or HCDDL_DATA
 partition: iid
 model: lenet
 training:
   rounds: 1000                  # rounds: four gradients each
-  batch: 32
+  batch_size: 32
   local: {steps: 1}
-  shuffle: false                # batches in fixed order, as the older HCDDL took them
-  shard_limit: 2000             # it kept the first 2,000 samples of each worker's share
+  shuffle: false                # batches in fixed order, as in the original HCDDL
+  shard_limit: 2000             # the first 2,000 samples of each shard, as in the original
 evaluation: {every: 10}
 tiers:
   global:
     policy: sync
-    fold: mean                  # unweighted over local servers, as the older HCDDL did
-    optimizer: {name: adam, lr: 0.001, beta1: 0.9, beta2: 0.999, eps: 1.0e-7}
+    aggregator: mean            # unweighted over local servers, as in the original HCDDL
+    optimizer: {name: adam, learning_rate: 0.001, beta1: 0.9, beta2: 0.999, eps: 1.0e-7}
   local:
     policy: sync                # the mean of its workers' gradients, forwarded; its own model is the global one
 network:

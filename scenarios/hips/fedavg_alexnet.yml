@@ -2,15 +2,15 @@
 name: hips_fedavg
 description: two parties of two workers, AlexNet on CIFAR-10, five local epochs
 topology: {name: tree, fanout: [2, 2]}
-data: cifar10                   # hcddl data fetch cifar10
+dataset: cifar10                # hcddl data fetch cifar10
 partition: slices               # contiguous, equal parts, in the order of the files
 model: alexnet
 training:
   rounds: 94
-  batch: 64
+  batch_size: 64
   shuffle: false
   local: {epochs: 5}
-  optimizer: {lr: 0.001}
+  optimizer: {learning_rate: 0.001}
 tiers:
   local: {policy: fedavg}
   global: {policy: fedavg}

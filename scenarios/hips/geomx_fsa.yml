@@ -2,16 +2,16 @@
 name: geomx_fsa
 description: two parties of two workers, gradients summed at both levels
 topology: {name: tree, fanout: [2, 2]}
-data: mnist
+dataset: mnist
 partition: slices
 model: geomx_cnn
-training: {rounds: 500, batch: 32}
+training: {rounds: 500, batch_size: 32}
 tiers:
-  local: {policy: sync, fold: sum}
+  local: {policy: sync, aggregator: sum}
   global:
     policy: sync
-    fold: sum
-    optimizer: {name: adam, lr: 0.01, eps: 1.0e-8}
+    aggregator: sum
+    optimizer: {name: adam, learning_rate: 0.01, eps: 1.0e-8}
 network:
   lan: {profile: lan-gige}
   wan: {profile: wan-eu}

@@ -2,13 +2,13 @@
 name: pos_adasum
 description: the part-of-speech tagger on 12 replicas, changes combined by Adasum
 topology: complete(12)
-data: ud_english_ewt
+dataset: ud_english_ewt
 partition: iid
 model: gru_tagger
 training:
   rounds: 45                    # 5 epochs of 9 steps
-  batch: 128
-  optimizer: {name: adam, lr: 0.001, persistent: true}
+  batch_size: 128
+  optimizer: {name: adam, learning_rate: 0.001, persistent: true}
 peers:
   algorithm: {name: adasum, every: 1}
 network:

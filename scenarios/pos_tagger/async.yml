@@ -2,16 +2,16 @@
 name: pos_async
 description: the part-of-speech tagger on 12 asynchronous workers
 topology: flat(12)
-data: ud_english_ewt
+dataset: ud_english_ewt
 partition: iid
 model: gru_tagger
 training:
   rounds: 540                   # 5 epochs of 9 gradients from each worker
-  batch: 128
+  batch_size: 128
 tiers:
   global:
     policy: async
-    optimizer: {name: adam, lr: 0.001, eps: 1.0e-8}
+    optimizer: {name: adam, learning_rate: 0.001, eps: 1.0e-8}
 network:
   lan: {profile: lan-gige}
 devices: {default: pi-4b}

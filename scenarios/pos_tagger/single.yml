@@ -2,14 +2,14 @@
 name: pos_single
 description: the part-of-speech tagger on one machine
 topology: flat(1)
-data: ud_english_ewt            # CoNLL-U files in --data-dir or HCDDL_DATA; dev is the validation set
+dataset: ud_english_ewt         # CoNLL-U files in --data-dir or HCDDL_DATA; dev is the validation set
 partition: iid
 model: gru_tagger
 training:
   rounds: 5                     # one epoch each
-  batch: 128
+  batch_size: 128
   local: {epochs: 1}
-  optimizer: {name: adam, lr: 0.001, persistent: true}
+  optimizer: {name: adam, learning_rate: 0.001, persistent: true}
   update: model
 tiers:
   global: {policy: fedavg}      # of one worker: its model

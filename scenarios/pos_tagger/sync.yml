@@ -2,17 +2,17 @@
 name: pos_sync
 description: the part-of-speech tagger on 12 synchronous workers, gradients summed
 topology: flat(12)
-data: ud_english_ewt
+dataset: ud_english_ewt
 partition: iid                  # 12 random equal parts: 9 batches of at most 128 sentences each
 model: gru_tagger
 training:
   rounds: 45                    # 5 epochs of 9 steps
-  batch: 128
+  batch_size: 128
 tiers:
   global:
     policy: sync
-    fold: sum
-    optimizer: {name: adam, lr: 0.001, eps: 1.0e-8}
+    aggregator: sum
+    optimizer: {name: adam, learning_rate: 0.001, eps: 1.0e-8}
 network:
   lan: {profile: lan-gige}
 devices: {default: pi-4b}

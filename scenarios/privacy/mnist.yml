@@ -1,7 +1,7 @@
 # DP-SGD on MNIST with the network of TensorFlow Privacy's tutorial: how accurate is a model at an epsilon of 3?
-name: private-mnist
+name: dp_fedavg-mnist
 topology: flat(1)
-data: mnist
+dataset: mnist
 model:
   name: layers
   layers:
@@ -16,7 +16,7 @@ model:
     - linear(classes)
 training:
   rounds: 3000
-  batch: 256
-  privacy: {clip: 1.0, noise: 0.766, delta: 1.0e-5, epsilon: 3}
+  batch_size: 256
+  privacy: {max_grad_norm: 1.0, noise_multiplier: 0.766, delta: 1.0e-5, epsilon: 3}
 tiers: {global: {policy: sync, optimizer: sgd(0.5)}}
 evaluation: {every: 250, metrics: [accuracy, loss, epsilon]}

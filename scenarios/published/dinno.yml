@@ -3,23 +3,23 @@ study: dinno
 question: How do DiNNO, DSGT and DSGD learn ten digits when each of ten nodes has seen one only, by graph?
 
 scenario:
-  data: {name: mnist, normalise: [0.1307, 0.3081]}
+  dataset: {name: mnist, normalise: [0.1307, 0.3081]}
   partition: {name: by_class, whole: true}
   model: cnn
-  training: {rounds: 2000, batch: 64}
+  training: {rounds: 2000, batch_size: 64}
   devices: {default: pc}
   evaluation: {every: 20, metrics: [accuracy, loss, consensus_error]}
 
 axes:
-  # As published: rho 0.5, growing by 0.03 % a round, two steps of a fresh Adam whose rate falls from 0.005 to 0.0005.
+  # As published: rho 0.5, growing by 0.03 % a round, two steps of a fresh Adam whose learning rate falls from 0.005 to 0.0005.
   algorithm:
     dinno:
       peers.algorithm: {name: dinno, rho: 0.5, scaling: 1.0003}
       training.local.steps: 2
-      training.optimizer: {name: adam, lr: 0.005}
+      training.optimizer: {name: adam, learning_rate: 0.005}
       training.schedule: {name: log, over: 4000, to: 0.1}
     dsgt: {peers.algorithm: dsgt(0.005)}
-    dsgd: {peers.algorithm: {name: dsgd, lr: 0.005, decay: 0.001}}
+    dsgd: {peers.algorithm: {name: dsgd, learning_rate: 0.005, decay: 0.001}}
   topology:
     cycle: ring(10)
     complete: complete(10)

@@ -1,7 +1,7 @@
 # hcddl study scenarios/published/niid_bench.yml (MNIST in HCDDL_DATA)
 # Rows of table 3 of Li, Diao, Chen, He: Federated Learning on Non-IID Data Silos (NIID-Bench, arXiv 2102.02079).
 study: niid_bench
-question: Which correction of local work helps silos whose data differ?
+question: Which correction for client drift helps silos with non-IID data?
 
 scenario: ../niid_bench/mnist.yml
 

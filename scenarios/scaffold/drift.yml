@@ -1,13 +1,13 @@
 # hcddl study scenarios/scaffold/drift.yml
 study: drift
-question: Children have few classes each, and unlike amounts of data. Which rule keeps them from drifting apart?
+question: Which algorithm limits client drift under label and quantity skew?
 
 scenario:
   topology: flat(10)
-  data: digits
-  partition: dirichlet(0.1)              # few classes each; the same epochs are 1 step here and 20 there
+  dataset: digits
+  partition: dirichlet(0.1)              # few classes per client, and very unequal shard sizes
   model: softmax
-  training: {rounds: 40, batch: 16, local: {epochs: 10}, optimizer: {lr: 0.1}}
+  training: {rounds: 40, batch_size: 16, local: {epochs: 10}, optimizer: {learning_rate: 0.1}}
   devices: {default: pi-4b}
   evaluation: {every: 1}
 

@@ -1,14 +1,14 @@
 # hcddl study scenarios/studies/backdoor.yml (MNIST in HCDDL_DATA)
-# Three of 15 workers mark half of their pictures in a corner and call them zeros. The metric `backdoor` is the share of marked test
-# pictures of other classes that the model takes for zeros.
+# Three of 15 workers add a trigger to half of their images and label them 0. The metric `backdoor` is the attack
+# success rate: the fraction of triggered test images of other classes that the model classifies as 0.
 study: backdoor
-question: Which fold keeps a backdoor shut, and what does it cost?
+question: Which aggregator blocks a backdoor, and at what cost in accuracy?
 
 scenario:
   topology: flat(15)
-  data: {name: mnist, limit_test: 2000}
+  dataset: {name: mnist, limit_test: 2000}
   model: {name: mlp, hidden: [64]}
-  training: {rounds: 300, batch: 32}
+  training: {rounds: 300, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.2)}}
   attacks: [{attack: backdoor, by: 0.2}]
   devices: {default: instant}
@@ -21,18 +21,18 @@ axes:
   partition:
     alike: iid
     different: dirichlet(0.3)
-  tiers.global.fold:
+  tiers.global.aggregator:
     mean: mean
-    clipped, with noise: {name: private, clip: 1.0, noise: 0.01}
+    clipped, with noise_multiplier: {name: dp_fedavg, clip: 1.0, noise_multiplier: 0.01}
     median: median
     trimmed mean: trimmed_mean(0.25)
     Krum: krum(3)
-    Multi-Krum: {name: krum, liars: 3, chosen: 9}
+    Multi-Krum: {name: krum, num_byzantine: 3, num_selected: 9}
     Bulyan: bulyan(3)
     geometric median: geometric_median
     centred clipping: {name: centred_clipping, radius: 1.0}
     three sigma: three_sigma
-    FoolsGold: fools_gold
+    FoolsGold: foolsgold
     buckets of 2, median: {name: bucketing, size: 2, then: median}
 
 seeds: {data: 3, init: 1, interleaving: 1}

@@ -4,9 +4,9 @@ question: Does it matter how 50 ms of extra latency are spread over time, and do
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {max_time: 20s, batch: 32}
+  training: {max_time: 20s, batch_size: 32}
   tiers: {global: {policy: sync}}
   network: {lan: {latency: 1ms}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
@@ -15,7 +15,7 @@ axes:
   policy:
     sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
     async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
-  # 50 ms on average over time and workers, but for the first level.
+  # 50 ms on average over time and workers, except in the first level.
   injections:
     none: []
     always 50 ms: [{where: all, add: 50ms}]

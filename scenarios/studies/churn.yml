@@ -4,9 +4,9 @@ question: Which policy keeps its pace when workers crash and come back?
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {max_time: 15s, batch: 32}
+  training: {max_time: 15s, batch_size: 32}
   tiers: {global: {policy: sync}}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
@@ -16,7 +16,7 @@ axes:
     sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
     deadline: {tiers.global.policy: deadline(100ms), tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
     async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
-  # A loss is noticed after two seconds; who comes back has lost its memory.
+  # A crash is detected after two seconds. A restarted worker has lost its state.
   faults:
     none: {}
     one worker:

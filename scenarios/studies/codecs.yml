@@ -1,22 +1,22 @@
 # hcddl study scenarios/studies/codecs.yml (Fashion-MNIST in HCDDL_DATA)
 study: codecs
-question: Which code of the updates reaches an accuracy of .75 soonest, and with the fewest bytes, on slow and on fast lines?
+question: Which update compression reaches an accuracy of 0.75 soonest, and with the least traffic, on slow and fast links?
 
 scenario:
   topology: flat(4)
-  data: {name: fashion_mnist, limit_test: 2000}
+  dataset: {name: fashion_mnist, limit_test: 2000}
   model: lenet
-  training: {rounds: 600, batch: 32}
+  training: {rounds: 600, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.1)}}
-  network: {lan: {latency: 5ms, rate: 10mbit}}
+  network: {lan: {latency: 5ms, bandwidth: 10Mbps}}
   devices: {workers: pi-4b, servers: pc}
   evaluation: {every: 20}
 
 axes:
-  network.lan.rate:
-    1 Mb/s: 1mbit
-    10 Mb/s: 10mbit
-    100 Mb/s: 100mbit
+  network.lan.bandwidth:
+    1 Mb/s: 1Mbps
+    10 Mb/s: 10Mbps
+    100 Mb/s: 100Mbps
   tiers.global.compression.up:
     none: null
     fp16: fp16

@@ -1,19 +1,19 @@
 # hcddl study scenarios/studies/geomx.yml (MNIST in HCDDL_DATA)
-# The demo of GeoMX's README, two parties of two workers, on a line of 50 Mb/s and 20 ms between the parties and the global server.
+# The demo of GeoMX's README, two parties of two workers, on a link of 50 Mb/s and 20 ms between the parties and the global server.
 study: geomx
-question: Which of GeoMX's ways over a slow line between two parties reaches an accuracy of .97 soonest, and with the fewest bytes?
+question: Which GeoMX technique reaches an accuracy of 0.97 soonest, and with the least traffic, over a slow WAN link?
 
 scenario:
   topology: {name: tree, fanout: [2, 2]}
-  data: {name: mnist, limit_test: 2000}
+  dataset: {name: mnist, limit_test: 2000}
   model: geomx_cnn
-  training: {rounds: 1500, target_accuracy: 0.97, batch: 32}
+  training: {rounds: 1500, target_accuracy: 0.97, batch_size: 32}
   tiers:
-    local: {policy: sync, fold: sum}
-    global: {policy: sync, fold: sum, optimizer: {name: adam, lr: 0.001, eps: 1.0e-8}}
+    local: {policy: sync, aggregator: sum}
+    global: {policy: sync, aggregator: sum, optimizer: {name: adam, learning_rate: 0.001, eps: 1.0e-8}}
   network:
     lan: {profile: lan-gige}
-    wan: {latency: 20ms, rate: 50mbit}
+    wan: {latency: 20ms, bandwidth: 50Mbps}
   devices: {default: pc}
   evaluation: {every: 20}
 
@@ -25,7 +25,7 @@ axes:
     HFA:
       tiers.local: {policy: 'hfa(20, 10)'}
       tiers.global: {policy: hfa}
-      training.optimizer: {name: adam, lr: 0.001}
+      training.optimizer: {name: adam, learning_rate: 0.001}
       evaluation.every: 1
     FP16: {tiers.global.compression: {up: fp16, down: fp16}}
     2-bit: {tiers.global.compression.up: two_bit(0.5)}

@@ -1,19 +1,19 @@
 # hcddl study scenarios/studies/heterogeneity.yml
 study: heterogeneity
-question: From what spread of worker speeds on is an asynchronous server faster to 90 % than a synchronous one?
+question: At what spread of worker speeds does an asynchronous server reach 90 % sooner than a synchronous one?
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {max_time: 20s, batch: 32}
+  training: {max_time: 20s, batch_size: 32}
   tiers: {global: {policy: sync}}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
 
 axes:
-  # Each policy with a server's rate of its own, chosen by hand at equal speeds. A round is one commit, an
-  # asynchronous update too: eight updates are as much work as a round.
+  # Each policy has its own server learning rate, chosen for equal speeds. A round and an asynchronous update are one
+  # commit each, and eight updates are as much work as one round.
   policy:
     sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
     ssp: {tiers.global.policy: ssp(3), tiers.global.optimizer: sgd(0.1), evaluation.every: 16}

@@ -1,13 +1,13 @@
 # hcddl study scenarios/studies/interleaving_variance.yml
 study: interleaving_variance
-question: How much do runs differ that differ only in the timing of messages, and does the learning rate decide it?
+question: How much variance does message timing alone cause, and how does it depend on the learning rate?
 
 scenario:
   topology: flat(8)
-  data: digits
-  partition: shards(2)           # each worker knows few classes, so their order shows
+  dataset: digits
+  partition: shards(2)           # non-IID data makes the order of updates matter
   model: {name: mlp, hidden: [32]}
-  training: {rounds: 600, batch: 32}
+  training: {rounds: 600, batch_size: 32}
   tiers: {global: {policy: async}}
   network: {lan: {latency: 'shifted_exponential(5ms, 20ms)'}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}

@@ -1,12 +1,12 @@
 # hcddl study scenarios/studies/liars.yml
 study: liars
-question: Which fold bears which lie, in rounds and with a buffer, with alike and with different data?
+question: How robust is each aggregator to each Byzantine attack, in synchronous and buffered training, on IID and non-IID data?
 
 scenario:
   topology: flat(15)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {rounds: 150, batch: 32}
+  training: {rounds: 150, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.3)}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc, heterogeneity: 'uniform(1, 3)'}
   attacks: [{attack: sign_flip, by: 0.2}]
@@ -27,7 +27,7 @@ axes:
     inner product: inner_product
     min-max: min_max
     mimic: mimic
-  tiers.global.fold:
+  tiers.global.aggregator:
     mean: mean
     median: median
     Krum: krum(3)

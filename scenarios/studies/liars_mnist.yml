@@ -1,12 +1,12 @@
 # hcddl study scenarios/studies/liars_mnist.yml (MNIST in HCDDL_DATA)
 study: liars_mnist
-question: How many liars does each fold bear, in rounds and with a buffer, with alike and with different data?
+question: How many Byzantine clients does each aggregator tolerate, in synchronous and buffered training, on IID and non-IID data?
 
 scenario:
   topology: flat(20)
-  data: {name: mnist, limit_test: 2000}
+  dataset: {name: mnist, limit_test: 2000}
   model: {name: mlp, hidden: [32]}
-  training: {rounds: 300, batch: 32}
+  training: {rounds: 300, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.2)}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc, heterogeneity: 'uniform(1, 3)'}
   attacks: [{attack: sign_flip, by: 0.1}]
@@ -33,7 +33,7 @@ axes:
     mimic, 10 %: {attacks.0.attack: mimic, attacks.0.by: 0.1}
     mimic, 20 %: {attacks.0.attack: mimic, attacks.0.by: 0.2}
     mimic, 40 %: {attacks.0.attack: mimic, attacks.0.by: 0.4}
-  tiers.global.fold:
+  tiers.global.aggregator:
     mean: mean
     median: median
     Krum: krum(3)

@@ -1,12 +1,12 @@
 # hcddl study scenarios/studies/liars_one_by_one.yml
 study: liars_one_by_one
-question: Which asynchronous server bears liars, when updates come one by one and there is nothing to compare them with?
+question: Which asynchronous server tolerates Byzantine clients when updates arrive one at a time?
 
 scenario:
   topology: flat(15)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {max_time: 6s, batch: 32}
+  training: {max_time: 6s, batch_size: 32}
   tiers: {global: {policy: async, optimizer: sgd(0.03)}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc, heterogeneity: 'uniform(1, 3)'}
   attacks: [{attack: sign_flip, by: [worker13, worker14, worker15]}]
@@ -15,8 +15,8 @@ scenario:
 axes:
   server:
     async: {tiers.global.policy: async}
-    Kardam: {tiers.global.fold: kardam(3)}
-    Zeno++, worker1 trusted: {tiers.global.fold: zeno(1)}
+    Kardam: {tiers.global.aggregator: kardam(3)}
+    Zeno++, worker1 trusted: {tiers.global.aggregator: zeno(1)}
     BASGD, 7 buffers: {tiers.global.policy: basgd(7), tiers.global.optimizer: sgd(0.45)}
   partition:
     alike: iid

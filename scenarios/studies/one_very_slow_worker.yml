@@ -1,13 +1,13 @@
 # hcddl study scenarios/studies/one_very_slow_worker.yml
-# Each policy with several learning rates, since each has a best one of its own: compare the best of each.
+# The best learning rate depends on the policy, so compare each policy at its best rate.
 study: one_very_slow_worker
-question: What does one worker that is 100 times slower cost, and who need not care?
+question: What does a worker that is 100 times slower cost each policy?
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {rounds: 6000, max_time: 3min, target_accuracy: 0.9, batch: 8}
+  training: {rounds: 6000, max_time: 3min, target_accuracy: 0.9, batch_size: 8}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc, slowdown: {worker8: 100}}
   evaluation: {every: 10}

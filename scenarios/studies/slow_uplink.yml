@@ -1,12 +1,12 @@
 # hcddl study scenarios/studies/slow_uplink.yml
 study: slow_uplink
-question: When the line of the global server is slow, how much sooner does a tree reach 90 % than a flat server?
+question: When the access link of the global server is slow, how much sooner does a tree reach 90 % than a flat server?
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [64]}
-  training: {rounds: 60, batch: 32, local: {epochs: 1}, optimizer: {lr: 0.1}}
+  training: {rounds: 60, batch_size: 32, local: {epochs: 1}, optimizer: {learning_rate: 0.1}}
   tiers: {global: {policy: fedavg}}
   devices: {default: pi-4b}
   evaluation: {every: 1}
@@ -27,7 +27,7 @@ axes:
       tiers.local: {policy: fedavg, uplink: {push: every(2)}}
       network.lan: {latency: 200us}
       network.wan.latency: 20ms
-  # The card of the global server's machine, which everything to and from it shares.
+  # The NIC of the global server, shared by all its traffic.
   devices.nodes:
     1 Gbit/s: {global: {name: pi-4b, nic: lan-gige}}
     100 Mbit/s: {global: {name: pi-4b, nic: lan-100}}

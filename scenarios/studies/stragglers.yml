@@ -1,12 +1,12 @@
 # hcddl study scenarios/studies/stragglers.yml
 study: stragglers
-question: What do stragglers cost a synchronous server, and what do backup workers buy back?
+question: What do stragglers cost a synchronous server, and how much do backup workers recover?
 
 scenario:
   topology: flat(8)
-  data: digits
+  dataset: digits
   model: {name: mlp, hidden: [32]}
-  training: {rounds: 150, batch: 32}
+  training: {rounds: 150, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.5)}}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
