@@ -5,45 +5,46 @@ use hcddl_core::domain::Pick;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Nodes that lie, or train on samples that they have changed.
+/// Byzantine clients that poison their updates or their training data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AttackFile {
-    /// What they do: a choice (`hcddl list attacks`).
+    /// The attack (`hcddl list attacks`).
     pub attack: Pick<dyn Attack>,
-    /// Who: a worker or peer, a list of them, or a part of all from 0 to 1, which is drawn from the data seed among those that no
-    /// attack before this one names.
+    /// The attackers: a worker or peer, a list of them, or a fraction from 0 to 1. A fraction is sampled with the
+    /// data seed from the nodes that no preceding attack uses.
     pub by: LiarsFile,
-    /// What they train on.
+    /// The attackers' training data: their own shards (`dealt`), or random samples of the whole dataset (`drawn`).
     #[serde(default)]
     pub samples: SamplesFile,
-    /// From this version of their server's model on; of peers from this round on.
+    /// The server's model version, or the peer round, at which the attack starts.
     #[serde(default)]
     pub from: u64,
-    /// Until this version or round. Default: the end.
+    /// The version or round at which the attack ends. Default: the end of the run.
     #[serde(default)]
     pub until: Option<u64>,
 }
 
-/// Which samples liars hold.
+/// The attackers' training data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SamplesFile {
-    /// Their part of the data, as everybody; what only they hold is lost for the others.
+    /// Attackers hold ordinary shards, which honest nodes do not see.
     #[default]
     Dealt,
-    /// Random ones of all, as many as fall to each of the others, among whom the data are dealt (Karimireddy et al. 2020).
+    /// The dataset is partitioned among honest nodes, and each attacker samples an equally large shard from all of it
+    /// (Karimireddy et al. 2020).
     Drawn,
 }
 
-/// Who lies.
+/// The attackers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "a node, a list of nodes, or a part of all from 0 to 1")]
 pub enum LiarsFile {
-    /// This part of all that train.
+    /// A fraction of the training nodes.
     Share(f64),
-    /// One.
+    /// One node.
     One(String),
-    /// These.
+    /// A list of nodes.
     Some(Vec<String>),
 }

@@ -15,37 +15,37 @@ use std::path::PathBuf;
 const LEASE_MIN: Span = Span::from_millis(1000);
 const THREADS_MAX: u16 = 1024;
 
-/// How a run is deployed on real devices; the simulator has no use for it.
+/// Settings for deployment on real devices. The simulator ignores them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeployFile {
-    /// Which host of the inventory carries which node: `{global: pi1, worker0: pi2}`. Several nodes may share a host.
-    /// Nodes named nowhere take the hosts that are left, in the order of the inventory.
+    /// The inventory host of each node: `{global: pi1, worker1: pi2}`. Nodes may share a host. Unlisted nodes take
+    /// the remaining hosts in inventory order.
     pub placement: BTreeMap<String, String>,
-    /// First TCP port; nodes of one host take consecutive ones.
+    /// First TCP port. Nodes on one host use consecutive ports.
     pub port: u16,
-    /// What is pushed to the devices: `push` (each one gets the samples that its nodes need, cached by hash), or the
-    /// path of a directory with the data files on every device, which then never leave it.
+    /// `push` sends each device the samples that it needs, cached by hash. An absolute path names a dataset directory
+    /// on every device, and the data then stays there.
     pub data: String,
-    /// A neighbour that has been silent for so long counts as lost.
+    /// Failure detection timeout: a neighbour that is silent for this long is considered lost.
     pub detection: Duration,
-    /// Time between two signs of life.
+    /// Interval between heartbeats.
     pub heartbeat: Duration,
-    /// A node that has not been there from the start counts as lost after this.
+    /// A node that has not connected within this time is considered lost.
     pub start_timeout: Duration,
-    /// A run that nobody has detached stops when its controller has been silent for so long.
+    /// A run stops if its controller is silent for this long, unless the run is detached.
     pub lease: Duration,
-    /// Mutual TLS between the nodes; `false` is for benchmarks, and warned about.
+    /// Use mutual TLS between nodes. `false` is meant for benchmarks and causes a warning.
     pub tls: bool,
-    /// Commits of the root between two checkpoints; 0 for none.
+    /// Commits of the global server between checkpoints; 0 disables them.
     pub checkpoint_every: u64,
     /// Compute threads of each node; 0 for all cores of its device.
     pub threads: u16,
-    /// Hold each job's result back until its modelled duration is over: devices shared by several nodes then behave
-    /// as modelled ones.
+    /// Delay each job's result until its modelled duration has passed, so that nodes on a shared machine behave like
+    /// the modelled devices.
     pub paced: bool,
-    /// First TCP port at which servers and peers tell Prometheus their figures, at `/metrics`; those of one host take
-    /// consecutive ones. 0 for none.
+    /// First TCP port on which servers and peers serve Prometheus metrics at `/metrics`. Nodes on one host use
+    /// consecutive ports. 0 disables metrics.
     pub metrics_port: u16,
 }
 

@@ -12,21 +12,20 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DevicesFile {
-    /// Every node's device unless said otherwise: a choice (`hcddl list devices`).
+    /// The default device of every node (`hcddl list devices`).
     pub default: Pick<Profile>,
     /// The workers' and peers' device. Default: `default`.
     pub workers: Option<Pick<Profile>>,
     /// The servers' device. Default: `default`.
     pub servers: Option<Pick<Profile>>,
-    /// Single nodes' devices, by the node's name.
+    /// Devices of individual nodes, by node name.
     pub nodes: BTreeMap<String, Pick<Profile>>,
     /// A list of devices from a file, one for each worker or peer.
     pub list: Option<DeviceListFile>,
-    /// Static differences between workers (or peers) of the same device, as a factor on each one's compute time,
-    /// drawn once: `none`, `uniform(1, 3)`, `lognormal(0.5)` (median 1), `some(0.1, 5)` (a tenth of them five
-    /// times slower).
+    /// A fixed random factor on the compute time of each worker or peer: `none`, `uniform(1, 3)`, `lognormal(0.5)`
+    /// (median 1), or `some(0.1, 5)` (a tenth are stragglers, five times slower).
     pub heterogeneity: Pick<Slowdown>,
-    /// Single nodes' factors on their compute time, by the node's name; win over `heterogeneity`.
+    /// Compute-time factors of individual nodes, by node name. Overrides `heterogeneity`.
     pub slowdown: BTreeMap<String, f64>,
 }
 
@@ -44,13 +43,13 @@ impl Default for DevicesFile {
     }
 }
 
-/// A machine that carries several nodes: they share its cores, network card and power.
+/// A machine whose nodes share its cores, NIC and power.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HostFile {
-    /// Names of its nodes.
+    /// The nodes on this machine.
     pub nodes: Vec<String>,
-    /// Its device: a choice (`hcddl list devices`). Default: the device of its first node.
+    /// The machine's device (`hcddl list devices`). Default: the device of its first node.
     #[serde(default)]
     pub device: Option<Pick<Profile>>,
 }

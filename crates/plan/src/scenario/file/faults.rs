@@ -6,15 +6,15 @@ use hcddl_core::trace::Loss;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What goes wrong, and when.
+/// Fault injection: crashes, churn, network partitions and message loss.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct FaultsFile {
-    /// How long it takes others to notice that a node is lost or back, a duration.
+    /// Time until other nodes detect that a node has failed or recovered.
     pub detection: Duration,
-    /// Things that happen to nodes and links at a moment, in any order.
+    /// Node and link faults at given times, in any order.
     pub events: Vec<FaultEventFile>,
-    /// Things that happen to messages between two moments.
+    /// Message loss, duplication and delay during given intervals.
     pub messages: Vec<MessageRuleFile>,
 }
 
@@ -24,25 +24,25 @@ impl Default for FaultsFile {
     }
 }
 
-/// One fault: a moment and exactly one of the others.
+/// One fault: `at` and exactly one other key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FaultEventFile {
-    /// When, as virtual time since the start: `10s`.
+    /// Virtual time since the start, such as `10s`.
     pub at: Duration,
-    /// This node loses its memory and stops.
+    /// This node stops and loses its state.
     #[serde(default)]
     pub crash: Option<String>,
-    /// This crashed node starts again, without its memory.
+    /// This crashed node restarts without its state.
     #[serde(default)]
     pub restart: Option<String>,
-    /// This node says good-bye and stops.
+    /// This node leaves gracefully.
     #[serde(default)]
     pub leave: Option<String>,
-    /// This node comes: back if it had left, else it was absent until now.
+    /// This node joins or rejoins. If it has not left before, it is absent until this time.
     #[serde(default)]
     pub join: Option<String>,
-    /// This node gets slower; a factor of 1 heals it.
+    /// Slow a node down. A factor of 1 restores its speed.
     #[serde(default)]
     pub slow_down: Option<SlowDownFile>,
     /// Messages between these two nodes wait until the link is up again.
@@ -51,7 +51,7 @@ pub struct FaultEventFile {
     /// The link between these two nodes is up again.
     #[serde(default)]
     pub link_up: Option<[String; 2]>,
-    /// Groups of nodes that cannot reach each other; a node named in no group reaches all.
+    /// A network partition: groups of nodes that cannot reach each other. Unlisted nodes reach all groups.
     #[serde(default)]
     pub partition: Option<Vec<Vec<String>>>,
     /// `true` ends a partition.
@@ -77,15 +77,15 @@ pub struct MessageRuleFile {
     pub from: Duration,
     /// Active until this virtual time. Default: the end.
     pub until: Option<Duration>,
-    /// Only messages of this node. Default: of all.
+    /// Apply only to messages from this node. Default: any sender.
     pub sender: Option<String>,
-    /// Only messages to this node. Default: to all.
+    /// Apply only to messages to this node. Default: any receiver.
     pub receiver: Option<String>,
-    /// How messages get lost: a probability from 0 to 1, or a choice (`hcddl list losses`).
+    /// Message loss: a probability from 0 to 1, or a loss model (`hcddl list losses`).
     pub loss: Pick<Loss>,
     /// Probability that a message arrives twice, from 0 to 1.
     pub duplicate: f64,
-    /// Added to the latency, a duration.
+    /// Additional latency.
     pub delay: Duration,
 }
 

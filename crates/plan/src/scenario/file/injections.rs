@@ -8,18 +8,18 @@ use hcddl_core::net::Distribution;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Latency that is injected, or nodes that are slowed down, somewhere for a while: exactly one of `add`, `scale`,
-/// `replace` and `slow_down`. A message that several concern gets their changes in their order.
+/// Injected latency or slowdown. Set exactly one of `add`, `scale`, `replace` and `slow_down`. Injections that match
+/// the same message apply in order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InjectionFile {
-    /// `all`, `lan` (links that end in a worker or a peer), `wan` (links between servers), a node (all its links; for
-    /// `slow_down` the node itself), `random(n)` (n workers or peers, drawn once from the interleaving seed), or a
-    /// link: its two nodes in brackets.
+    /// The target: `all`, `lan` (links to workers and peers), `wan` (links between servers), a node (its links, or
+    /// the node itself for `slow_down`), `random(n)` (n workers or peers, sampled once with the interleaving seed),
+    /// or a link as `[a, b]`.
     #[serde(rename = "where")]
     pub place: PlaceFile,
-    /// Only messages `up` (towards the root; of a link of peers, from the first to the second) or `down`.
-    /// Default: both.
+    /// Apply only to messages going `up` (towards the root, or from the first peer of a link to the second) or
+    /// `down`. Default: both.
     #[serde(default)]
     pub direction: Option<Direction>,
     /// Active from this virtual time.
@@ -28,23 +28,22 @@ pub struct InjectionFile {
     /// Active until this virtual time. Default: the end.
     #[serde(default)]
     pub until: Option<Duration>,
-    /// Within that time, active only in bursts. Default: all the time.
+    /// Apply only in bursts. Default: continuously.
     #[serde(default)]
     pub bursts: Option<BurstsFile>,
-    /// This is added to the latency: a duration, a choice (`hcddl list latencies`), or a recording
-    /// `{name: trace, csv: FILE, repeat: false}` of the columns time_s and latency_ms, which starts at `from`.
+    /// Latency to add: a duration, a distribution (`hcddl list latencies`), or a recording `{name: trace, csv: FILE,
+    /// repeat: false}`. A recording has the columns `time_s` and `latency_ms` and starts at `from`.
     #[serde(default)]
     #[schemars(with = "Option<Amount>")]
     pub add: Option<Pick<dyn Distribution>>,
     /// The latency is multiplied by this.
     #[serde(default)]
     pub scale: Option<f64>,
-    /// This takes the place of the latency; written as `add`.
+    /// Latency to use instead of the link's own. Takes the same values as `add`.
     #[serde(default)]
     #[schemars(with = "Option<Amount>")]
     pub replace: Option<Pick<dyn Distribution>>,
-    /// How much a drawn latency is like the one before it on the same link, from 0 (not at all) to below 1; mean and
-    /// variance stay as they are.
+    /// Autocorrelation of successive latencies on a link, at least 0 and below 1. Mean and variance do not change.
     #[serde(default)]
     pub correlation: f64,
     /// Compute times are multiplied by this.
@@ -66,11 +65,12 @@ pub enum PlaceFile {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BurstsFile {
-    /// How long one lasts, a duration.
+    /// Duration of a burst.
     pub on: Duration,
-    /// How long there is none, a duration.
+    /// Time between bursts.
     pub off: Duration,
-    /// Whether both are means of exponential lengths, off first; else they alternate, on first.
+    /// If true, both durations are means of exponential distributions, and a pause comes first. Otherwise they are
+    /// fixed, and a burst comes first.
     #[serde(default)]
     pub random: bool,
 }

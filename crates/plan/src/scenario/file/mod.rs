@@ -40,97 +40,96 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// A scenario: which topology trains which model on which data, how, over which network, and what goes wrong.
+/// A scenario describes one training run: topology, model, dataset, algorithm, network, devices and faults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ScenarioFile {
-    /// Name of the run, used for its directory. Default: the file's name without its ending.
+    /// Name of the run, used for its directory. Default: the file name without its extension.
     #[serde(default)]
     pub name: Option<String>,
-    /// What the scenario shows, for readers.
+    /// A free-text description of the scenario.
     #[serde(default)]
     pub description: String,
     /// Sets all three seeds at once. Default: 1.
     #[serde(default)]
     pub seed: Option<u64>,
-    /// Seeds one by one; each default is `seed`.
+    /// Individual seeds. Each defaults to `seed`.
     #[serde(default)]
     pub seeds: SeedsFile,
-    /// Who reports to whom, or who mixes with whom: a choice (`hcddl list topologies`) or the path of a file
-    /// with one, relative to this file.
+    /// The tree of servers and workers, or the graph of peers (`hcddl list topologies`). May also be the path of a
+    /// topology file, relative to this file.
     #[schemars(with = "TopologyPlace")]
     pub topology: Pick<Topology>,
-    /// What is trained: a choice (`hcddl list models`); `layers` is one of your own (`hcddl list layers`). It must be there
-    /// unless there is a `learner`.
+    /// The model to train (`hcddl list models`). Use `layers` to define your own (`hcddl list layers`). Required
+    /// unless `learner` is set.
     #[serde(default = "no_model", skip_serializing_if = "is_no_model")]
     pub model: Pick<Network>,
-    /// What it is trained on: a choice (`hcddl list data`). Every data set also takes `limit_train` and `limit_test`
-    /// (keep the first so many samples), `long_tail` (the first class has so many times as many samples as the last), `validation` (this share of the training samples is kept to validate on)
-    /// and `augment` (a list of changes of training images: `hcddl list augmentations`).
+    /// The dataset (`hcddl list datasets`). Every dataset also takes `limit_train` and `limit_test` (keep the first N
+    /// samples), `long_tail` (size ratio of the first class to the last), `validation` (fraction of the training
+    /// samples held out for validation) and `augment` (a list from `hcddl list augmentations`).
     #[serde(default = "default_data")]
     pub data: Pick<DataSet>,
-    /// What its policies learn to act in, instead of data: a choice (`hcddl list environments`). The model is then built
-    /// twice, as actor and as critic. Every environment also takes `updates`, `gamma`, `lambda`, `clip`, `value_weight` and
-    /// `variance` (of PPO), and `test_episodes`. Default: none.
+    /// A reinforcement learning environment, used instead of a dataset (`hcddl list environments`). The model is
+    /// built twice, as actor and critic. Every environment also takes `test_episodes` and the PPO options `updates`,
+    /// `gamma`, `lambda`, `clip`, `value_weight` and `variance`. Default: none.
     #[serde(default)]
     pub environment: Option<Pick<dyn Environment>>,
-    /// What trains in place of a model and data: a choice (`hcddl list learners`). Default: none.
+    /// A learner that replaces both model and dataset (`hcddl list learners`). Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub learner: Option<Pick<dyn Learner>>,
-    /// Where data files are looked for, relative to this file. Default: the environment variable `HCDDL_DATA`,
-    /// else the cache of `hcddl data fetch`.
+    /// Dataset directory, relative to this file. Default: the environment variable `HCDDL_DATA`, else the cache of
+    /// `hcddl data fetch`.
     #[serde(default)]
     pub data_dir: Option<PathBuf>,
-    /// How the training samples are split over the workers or peers: a choice (`hcddl list partitions`). Every
-    /// partitioner also takes `test_share`: this share of each shard is held out, and together that is the test set.
+    /// How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`). Every
+    /// partitioner also takes `test_share`, the fraction of each shard that is held out to form the test set.
     #[serde(default = "default_partition")]
     pub partition: Pick<dyn Partitioner>,
-    /// How long and how training goes.
+    /// Stopping criteria and local training.
     #[serde(default)]
     pub training: TrainingFile,
-    /// What is measured, and when.
+    /// Metrics and evaluation frequency.
     #[serde(default)]
     pub evaluation: EvaluationFile,
-    /// Settings of servers. The keys are `global` (the root), `local` (every server below the root), `local-1`
-    /// (those one level below the root; `local-2` and so on) or a server's name; the most specific one wins,
-    /// setting by setting.
+    /// Server settings. The keys are `global` (the root), `local` (all other servers), `local-1`, `local-2` and so on
+    /// (the servers at that depth), or a server's name. For each setting, the most specific key applies.
     #[serde(default)]
     pub tiers: BTreeMap<String, TierFile>,
-    /// Settings of decentralised training, for topologies of peers.
+    /// Decentralised training, for peer-to-peer topologies.
     #[serde(default)]
     pub peers: Option<PeersFile>,
-    /// Links and contention.
+    /// Bandwidth, latency, packet loss and contention.
     #[serde(default)]
     pub network: NetworkFile,
     /// Which devices the nodes run on.
     #[serde(default)]
     pub devices: DevicesFile,
-    /// Machines that carry several nodes, by name; a node named nowhere has a machine of its own.
+    /// Machines shared by several nodes, by name. Every other node has its own machine.
     #[serde(default)]
     pub hosts: BTreeMap<String, HostFile>,
-    /// What goes wrong, and when.
+    /// Fault injection: crashes, churn, network partitions and message loss.
     #[serde(default)]
     pub faults: FaultsFile,
-    /// A file of delays and fates that the simulator shall take instead of drawing them, as `hcddl explore` writes
-    /// it; relative to this file.
+    /// A schedule file from `hcddl explore`, relative to this file. It fixes the delays and message outcomes that the
+    /// simulator would otherwise sample.
     #[serde(default)]
     pub schedule: Option<PathBuf>,
-    /// Latency that is injected and nodes that are slowed down, in the simulator and by deployed nodes themselves.
+    /// Injected latency and slowdowns. They apply to both simulated and deployed runs.
     #[serde(default)]
     pub injections: Vec<InjectionFile>,
-    /// Nodes that lie about what they have computed, or train on samples that they have changed.
+    /// Byzantine clients that poison their updates or their training data.
     #[serde(default)]
     pub attacks: Vec<AttackFile>,
-    /// Rates, latencies and nodes' presence that change over time, recorded or generated.
+    /// Time-varying bandwidth, latency and availability, recorded or generated.
     #[serde(default)]
     pub traces: Vec<TraceFile>,
     /// How the run is deployed on real devices.
     #[serde(default)]
     pub deploy: DeployFile,
-    /// What must hold at the end for `hcddl test` to pass.
+    /// Conditions that `hcddl test` checks at the end of the run.
     #[serde(default)]
     pub expect: Expect,
-    /// Compute no gradients: only times, bytes, versions and staleness.
+    /// Skip training and simulate only time, traffic, versions and staleness.
     #[serde(default)]
     pub timing_only: bool,
 }
@@ -169,10 +168,10 @@ impl JsonSchema for TopologyPlace {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct SeedsFile {
-    /// Partition of the data, order of the samples. Default: `seed`.
+    /// Seed for the data partition and the sample order. Default: `seed`.
     pub data: Option<u64>,
-    /// Initial parameters. Default: `seed`.
+    /// Seed for the initial weights. Default: `seed`.
     pub init: Option<u64>,
-    /// Everything that moves events in time: latency, jitter, loss, client sampling. Default: `seed`.
+    /// Seed for event timing: latency, jitter, loss and client sampling. Default: `seed`.
     pub interleaving: Option<u64>,
 }

@@ -10,37 +10,36 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Links and contention.
+/// Bandwidth, latency, packet loss and contention.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct NetworkFile {
-    /// How concurrent transfers share rates: `tcp` (queues, and windows of connections that stay open), `fair_share`
-    /// (all alike at each moment; `fair_share(0.35)` is unfair, by the standard deviation of the logarithm of a
-    /// transfer's weight), `fifo` (one after the other) or `none` (transfers do not disturb each other).
+    /// How concurrent transfers share bandwidth: `tcp` (queues and congestion windows of persistent connections),
+    /// `fair_share` (equal shares; `fair_share(0.35)` gives transfers log-normal weights with that sigma), `fifo`
+    /// (one at a time) or `none` (no contention).
     pub contention: Pick<Contention>,
-    /// Links that end in a worker or a peer, and each machine's network card.
+    /// Links to workers and peers, and each machine's NIC.
     pub lan: LinkFile,
-    /// Links between servers. What is not set is as in `lan`; a `rate`, `up` or `down` of its own, or a `profile`,
-    /// gives each local server a separate access line to its parent.
+    /// Links between servers. Unset values come from `lan`. Setting `bandwidth`, `up`, `down` or `profile` gives each
+    /// local server a separate access link to its parent.
     pub wan: LinkFile,
-    /// Machines whose line is faster or slower than that of `lan`, by the name of a node on them: `{global: {rate: 1gbit}}`.
+    /// Per-machine bandwidth that overrides `lan`, keyed by a node on the machine: `{global: {bandwidth: 1Gbps}}`.
     pub lines: BTreeMap<String, LineFile>,
-    /// Cells of WiFi by name, each with the nodes whose machines are stations of it: `{attic: [worker1, worker2]}`. All
-    /// stations of a cell share its one medium, sending and receiving; what goes from station to station crosses it
-    /// twice. Default: all machines with the same kind of WiFi card are one cell.
+    /// WiFi cells and their nodes: `{attic: [worker1, worker2]}`. The stations of a cell share one medium for sending
+    /// and receiving, and traffic between two stations crosses it twice. Default: one cell for each type of WiFi NIC.
     pub cells: BTreeMap<String, Vec<String>>,
-    /// One-way latencies between places, which take the place of those of `lan` and `wan`.
+    /// A matrix of one-way latencies between sites. Overrides `lan` and `wan`.
     pub latencies: Option<MatrixFile>,
-    /// What one transfer from one place to another cannot exceed.
+    /// A matrix of per-transfer bandwidth limits between sites.
     pub rates: Option<MatrixFile>,
-    /// Machines and links from a platform file of SimGrid.
+    /// Machines and links from a SimGrid platform file.
     pub platform: Option<PlatformFile>,
-    /// Single links with settings of their own.
+    /// Overrides for individual links.
     pub links: Vec<LinkOverrideFile>,
-    /// Resend each message until it is acknowledged. Default: true when `faults.messages` can lose or repeat
-    /// messages, else false.
+    /// Retransmit each message until it is acknowledged. Default: true if `faults.messages` can drop or duplicate
+    /// messages.
     pub reliable: Option<bool>,
-    /// First wait for an acknowledgement before a resend, a duration; doubles each time.
+    /// Initial retransmission timeout. It doubles with each attempt.
     pub resend_after: Duration,
 }
 
@@ -66,48 +65,49 @@ impl Default for NetworkFile {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LinkFile {
-    /// Where unset values come from: a choice (`hcddl list links`). Default: as the machine's network card.
+    /// A preset that supplies unset values (`hcddl list links`). Default: that of the machine's NIC.
     pub profile: Option<Pick<LinkProfile>>,
-    /// One-way latency: a duration as in `20ms`, or a choice (`hcddl list latencies`).
+    /// One-way latency: a duration such as `20ms`, or a distribution (`hcddl list latencies`).
     pub latency: Option<Pick<dyn Distribution>>,
-    /// Rate in both directions, as in `50mbit`.
+    /// Bandwidth in each direction, such as `50Mbps`.
     pub rate: Option<Rate>,
-    /// Rate towards the network; wins over `rate`.
+    /// Upload bandwidth. Overrides `bandwidth`.
     pub up: Option<Rate>,
-    /// Rate from the network; wins over `rate`.
+    /// Download bandwidth. Overrides `bandwidth`.
     pub down: Option<Rate>,
-    /// Probability that a packet is lost, from 0 to below 1. On a reliable lane that costs time, no message.
+    /// Packet loss probability, at least 0 and below 1. On a reliable channel, loss delays messages but does not drop
+    /// them.
     pub loss: Option<f64>,
-    /// Rate of one line that all these links share, as in `1gbit`. Default: no shared line; in `wan`, unless it has a rate or a
-    /// profile, that of `lan`.
+    /// Bandwidth of a bottleneck that all these links share, such as `1Gbps`. Default: none; `wan` inherits it from
+    /// `lan` unless it sets a bandwidth or a profile.
     pub shared: Option<Rate>,
 }
 
-/// The line of one machine, which all its transfers share. What is not set stays as it would be.
+/// The access link of one machine, shared by all its transfers. Unset values are inherited.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LineFile {
-    /// Rate in both directions, as in `1gbit`.
+    /// Bandwidth in each direction, such as `1Gbps`.
     pub rate: Option<Rate>,
-    /// Rate towards the network; wins over `rate`.
+    /// Upload bandwidth. Overrides `bandwidth`.
     pub up: Option<Rate>,
-    /// Rate from the network; wins over `rate`.
+    /// Download bandwidth. Overrides `bandwidth`.
     pub down: Option<Rate>,
 }
 
-/// A link with settings of its own.
+/// Overrides for one link.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LinkOverrideFile {
     /// The two nodes: a server and its child, or two neighbouring peers.
     pub between: [String; 2],
-    /// One-way latency: a duration as in `20ms`, or a choice (`hcddl list latencies`).
+    /// One-way latency: a duration such as `20ms`, or a distribution (`hcddl list latencies`).
     #[serde(default)]
     pub latency: Option<Pick<dyn Distribution>>,
-    /// What one transfer on this link cannot exceed, as in `50mbit`.
+    /// Bandwidth limit of each transfer on this link, such as `50Mbps`.
     #[serde(default)]
     pub rate: Option<Rate>,
-    /// Probability that a packet is lost, from 0 to below 1.
+    /// Packet loss probability, at least 0 and below 1.
     #[serde(default)]
     pub loss: Option<f64>,
 }

@@ -7,61 +7,61 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Machines and links as a platform file of SimGrid describes them (version 4; zones of routing `Full`, `host`, `link`,
-/// `route`, `cluster`). They take the place of `hosts` and of the other links here; `devices` say what else a machine is.
+/// A SimGrid platform (version 4: zones with `Full` routing, `host`, `link`, `route`, `cluster`). It replaces `hosts`
+/// and the other link settings. `devices` supplies the remaining properties of each machine.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PlatformFile {
-    /// The file, relative to the scenario's.
+    /// The platform file, relative to the scenario.
     pub file: Option<String>,
-    /// The same here: its XML.
+    /// The platform as inline XML.
     pub xml: Option<String>,
-    /// Which host a node is on, unless `assign` says so. Default: `order`, if there are enough hosts.
+    /// How nodes that are not in `assign` are mapped to hosts. Default: `order`, if there are enough hosts.
     pub by: Option<MatrixByFile>,
-    /// Hosts of single nodes: a name, or a number from 0.
+    /// Hosts of individual nodes, by name or by index from 0.
     pub assign: BTreeMap<String, Value>,
 }
 
-/// A list of devices, as FedScale has them, one for each worker or peer.
+/// A FedScale-style device list, with one device per worker or peer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceListFile {
-    /// CSV with a heading, or JSON (a list of maps, or a map of them by name), relative to the scenario's file:
-    /// `device_id`, `compute_ms` (of one sample, as FedScale's `computation`) or `gflops`, and `bandwidth_kbps` (as its
-    /// `communication`), `rate_mbit`, `up_mbit`, `down_mbit`.
+    /// A CSV file with a header, or a JSON list or map of records, relative to the scenario. Fields: `device_id`;
+    /// `compute_ms` (per sample, FedScale's `computation`) or `gflops`; `bandwidth_kbps` (FedScale's
+    /// `communication`), `rate_mbit`, `up_mbit` or `down_mbit`.
     pub file: Option<String>,
-    /// The same here.
+    /// An inline list of devices.
     pub devices: Vec<ListedDeviceFile>,
-    /// `order` (the first device for the first worker or peer; the default) or `random` (drawn from the interleaving seed,
-    /// none twice before each was drawn once).
+    /// How devices are assigned: in `order` (the default), or at `random` with the interleaving seed, without
+    /// replacement until all are used.
     pub by: Option<ListByFile>,
 }
 
-/// How devices of a list come to nodes.
+/// How listed devices are assigned to nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ListByFile {
-    /// The first for the first, and so on.
+    /// In list order.
     Order,
-    /// Drawn.
+    /// At random.
     Random,
 }
 
-/// A device of a list. What is not said is as `devices` has it.
+/// A listed device. Unset values come from `devices`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ListedDeviceFile {
-    /// Its name, for readers.
+    /// A label for the device.
     pub id: Option<String>,
     /// Milliseconds that the forward pass of one sample takes. A gradient step takes three times that for each sample of
     /// a batch, as in FedScale (Lai et al., ICML 2022).
     pub compute_ms: Option<f64>,
     /// Sustained Gflop/s of training.
     pub gflops: Option<f64>,
-    /// Rate of its line in both directions, as in `5mbit`.
+    /// Bandwidth in each direction, such as `5Mbps`.
     pub rate: Option<Rate>,
-    /// Rate towards the network; wins over `rate`.
+    /// Upload bandwidth. Overrides `bandwidth`.
     pub up: Option<Rate>,
-    /// Rate from the network; wins over `rate`.
+    /// Download bandwidth. Overrides `bandwidth`.
     pub down: Option<Rate>,
 }

@@ -20,39 +20,38 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TierFile {
-    /// When and how it commits: a choice (`hcddl list policies`). Default: `sync`.
+    /// The training algorithm, which decides when the server commits a new model (`hcddl list policies`). Default:
+    /// `sync`.
     pub policy: Option<Pick<dyn Policy>>,
-    /// Who takes part in a round of a policy that takes only some of its children (`clients`, `fraction`): a choice
-    /// (`hcddl list selectors`). Default: `uniform`.
+    /// Client selection, for policies that set `clients` or `fraction` (`hcddl list selectors`). Default: `uniform`.
     pub select: Option<Pick<dyn Selector>>,
-    /// How it combines updates: a choice (`hcddl list folds`). Default: the policy's usual one.
+    /// How updates are aggregated (`hcddl list aggregators`). Default: set by the policy.
     pub fold: Option<Pick<dyn FoldRule>>,
-    /// How it applies the combined update to its model: a choice (`hcddl list optimizers`). Default: the
-    /// policy's usual one; none at a local server that sends gradients, since it forwards the combined gradient
-    /// and leaves its model alone.
+    /// The server optimiser, which applies the aggregated update (`hcddl list optimizers`). Default: set by the
+    /// policy. A local server that forwards gradients has none.
     pub optimizer: Option<Pick<dyn ServerOptimizer>>,
-    /// How its optimiser's steps change in length: a choice (`hcddl list schedules`) that gives a factor for each of its
-    /// commits, which count as steps and as epochs. Default: `constant`.
+    /// Learning-rate schedule of the server optimiser (`hcddl list schedules`). Each commit counts as one step and
+    /// one epoch. Default: `constant`.
     pub schedule: Option<Pick<dyn RateSchedule>>,
-    /// What its children send: `gradient`, `delta` or `model`. Default: as the policy needs.
+    /// What clients send: `gradient`, `delta` or `model`. Default: set by the policy.
     pub update: Option<UpdateKind>,
-    /// Largest Euclidean norm of a child's update (of a model: of its change); a longer one is shortened to it. It
-    /// bounds what a broken or hostile child can do. Default: no limit; values that are not finite are refused anyway.
+    /// Clip each client's update (for a model, its change) to this L2 norm, to limit the influence of faulty or
+    /// Byzantine clients. Non-finite updates are always rejected. Default: no clipping.
     pub max_norm: Option<f64>,
-    /// Where several servers hold the root's model (`servers` of the topology `flat`, `global_servers` of `tree`): a tensor of fewer
-    /// values lies whole at one of them, a longer one is cut between all (`MXNET_KVSTORE_BIGARRAY_BOUND`, there 1000000).
-    /// Default: 1000.
+    /// Sharding threshold for several parameter servers (`servers` of `flat`, `global_servers` of `tree`). A tensor
+    /// with fewer values is stored on one server; a larger one is split across all. Corresponds to
+    /// `MXNET_KVSTORE_BIGARRAY_BOUND` (1000000 in MXNet). Default: 1000.
     pub whole_below: Option<usize>,
-    /// Secure aggregation (Bonawitz et al. 2017), as in `{threshold: 0.67}`: the server learns the mean of its workers' updates and no
-    /// single one. Default: none.
+    /// Secure aggregation (Bonawitz et al. 2017), such as `{threshold: 0.67}`. The server learns only the mean of its
+    /// workers' updates. Default: off.
     pub secure: Option<Secure>,
-    /// How children get the new model: `broadcast` (the server sends it when its policy says so), `pull` (it
-    /// says that it is ready, and each child asks), `relay` (the server sends it to some, who pass it on) or `overlay` (the same, and
-    /// children add up their updates on the way to the server). Default: `broadcast`.
+    /// How clients receive a new model: `broadcast` (the server sends it), `pull` (the server announces it and
+    /// clients request it), `relay` (clients forward it to each other) or `overlay` (as `relay`, and clients also sum
+    /// updates on the way to the server). Default: `broadcast`.
     pub traffic: Option<Traffic>,
     /// What a local server pushes to its parent.
     pub uplink: UplinkFile,
-    /// What travels instead of raw values.
+    /// Compression of updates and models: quantisation, sparsification or low-rank approximation.
     pub compression: CompressionFile,
 }
 
@@ -60,32 +59,30 @@ pub struct TierFile {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct UplinkFile {
-    /// `every(k)`: after every k-th commit. `on_request`: when the parent has sent a model and at least one
-    /// update has arrived since the last push. Default: `on_request` at an asynchronous local server of gradients
-    /// below a server with rounds (as in the older HCDDL), else `every(1)`.
+    /// When to push. `every(k)`: after every k-th commit. `on_request`: once the parent has sent a model and a new
+    /// update has arrived. Default: `on_request` for an asynchronous local server that receives gradients under a
+    /// synchronous parent, else `every(1)`.
     pub push: Option<Pick<Push>>,
-    /// What it pushes: `gradient` (the combined gradients since the last push), `delta` (its model minus the
-    /// parent's) or `model`. Default: `gradient` where its children send gradients, unless it has an `optimizer` or its
-    /// parent's policy brings one for changes of models (`fedadam`); `model` where its parent's policy is about models
-    /// (`fedasync`), else `delta`.
+    /// What to push: `gradient` (aggregated since the last push), `delta` (this server's model minus the parent's) or
+    /// `model`. Default: `gradient` if its clients send gradients, unless it has an `optimizer` or the parent's
+    /// policy optimises deltas (`fedadam`); `model` if the parent's policy mixes models (`fedasync`); else `delta`.
     pub send: Option<UpdateKind>,
-    /// Whether its children wait until the parent has answered a push. Default: true for a policy with rounds,
-    /// else false.
+    /// Whether clients wait until the parent has answered a push. Default: true for round-based policies.
     pub wait: Option<bool>,
-    /// Pushes that may wait for an answer of the parent (its next model), 1 or more. While there are so many, the
-    /// server goes on and merges what it commits into the next push. Default: 1.
+    /// Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server continues
+    /// and merges its commits into the next push. Default: 1.
     pub window: Option<u64>,
-    /// How much of the parent's model it takes: 1 replaces its own, 0 ignores the parent's. Default: 1.
+    /// Mixing weight of the parent's model: 1 replaces the local model and 0 ignores the parent. Default: 1.
     pub adopt: Option<f64>,
 }
 
-/// What travels instead of raw values.
+/// Compression of updates and models.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct CompressionFile {
-    /// Codec of updates from the children: a choice (`hcddl list codecs`). Default: raw f32.
+    /// Codec for updates from clients (`hcddl list codecs`). Default: uncompressed float32.
     pub up: Option<Pick<dyn Codec>>,
-    /// Codec of models to the children: a choice (`hcddl list codecs`). Default: raw f32.
+    /// Codec for models sent to clients (`hcddl list codecs`). Default: uncompressed float32.
     pub down: Option<Pick<dyn Codec>>,
 }
 
@@ -93,25 +90,25 @@ pub struct CompressionFile {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeersFile {
-    /// How peers mix: a choice (`hcddl list peers`).
+    /// The decentralised algorithm (`hcddl list peers`).
     pub algorithm: Pick<dyn PeerAlgorithm>,
-    /// What weight a peer gives its neighbours' models: `metropolis`, `uniform`, `max_degree` or `best`, by the graph; or
-    /// a CSV file with a row and a column for each peer, in their order (or its rows here).
+    /// The mixing matrix. `metropolis`, `uniform`, `max_degree` and `best` derive it from the graph. A CSV file or a
+    /// list of rows gives it explicitly, with one row and column per peer.
     pub mixing: MixingFile,
-    /// Codec of what peers exchange: a choice (`hcddl list codecs`). Whole models take `fp16` or `bf16`, the differences of
-    /// `choco` any. Default: raw f32.
+    /// Codec for messages between peers (`hcddl list codecs`). Whole models allow `fp16` or `bf16`; `choco` allows
+    /// any codec. Default: uncompressed float32.
     pub compression: Option<Pick<dyn Codec>>,
 }
 
-/// Mixing weights, by a rule or one by one.
+/// Mixing weights, as a rule or a matrix.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum MixingFile {
-    /// By the graph.
+    /// Derived from the graph.
     Rule(Rule),
-    /// The name of a CSV file; its rows have taken its place when a scenario is resolved.
+    /// The path of a CSV file, replaced by its rows when the scenario is loaded.
     File(String),
-    /// One by one.
+    /// The rows of the matrix.
     Rows(Vec<Vec<f64>>),
 }
 

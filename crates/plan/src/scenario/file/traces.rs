@@ -6,50 +6,50 @@ use hcddl_core::trace::{Availability, Bandwidth};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What changes over time: rates, latencies, nodes that come and go. Recorded (`csv` or `records`) or generated (`rate`,
-/// `up`, `down`, `available`).
+/// Time-varying bandwidth, latency or availability. A trace is recorded (`csv` or `records`) or generated
+/// (`bandwidth`, `up`, `down`, `available`).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TraceFile {
-    /// Whose: a node or a list of nodes, `all`, `workers` (or peers), `servers`; or, for rates alone, a line that many
-    /// share: `lan`, `wan` (their `shared`), a cell of `network.cells`.
+    /// The target: a node, a list of nodes, `all`, `workers` (includes peers) or `servers`. A bandwidth trace may
+    /// also target the `shared` bottleneck of `lan` or `wan`, or a cell of `network.cells`.
     #[serde(rename = "where")]
     pub place: TracePlaceFile,
-    /// Which line of these nodes rates are of.
+    /// The link whose bandwidth changes: the machine's `nic` (also written `card`) or a local server's `access` link.
     #[serde(default)]
     pub line: LineFile,
-    /// Records in a file, relative to the scenario's: a heading of names with units, `time_s` and at least one of
-    /// `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms`, `available` (or `state`: 0, 1, up, down); times grow.
+    /// A CSV file, relative to the scenario. It needs an increasing `time_s` column and at least one of `rate_mbit`,
+    /// `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down).
     #[serde(default)]
     pub csv: Option<String>,
-    /// The same here: each holds until the next one. Before the first one all is as without the trace.
+    /// Inline records. Each applies until the next, and the trace has no effect before the first.
     #[serde(default)]
     pub records: Vec<TraceRecordFile>,
-    /// Whether records begin again where the last one is.
+    /// Restart the trace at the time of its last record.
     #[serde(default)]
     pub repeat: bool,
-    /// Whether each node begins at a moment of its own of records that repeat, drawn once from the interleaving seed.
+    /// Start each node at a random offset in a repeating trace, sampled with the interleaving seed.
     #[serde(default)]
     pub random_start: bool,
     /// The trace begins at this virtual time.
     #[serde(default)]
     pub from: Duration,
-    /// Both directions' rate: a choice (`hcddl list bandwidths`). Simulated only.
+    /// Bandwidth generator for both directions (`hcddl list bandwidths`). Simulation only.
     #[serde(default)]
     pub rate: Option<Pick<dyn Bandwidth>>,
-    /// The rate towards the network: a choice (`hcddl list bandwidths`). Simulated only.
+    /// Upload bandwidth generator (`hcddl list bandwidths`). Simulation only.
     #[serde(default)]
     pub up: Option<Pick<dyn Bandwidth>>,
-    /// The rate from the network: a choice (`hcddl list bandwidths`). Simulated only.
+    /// Download bandwidth generator (`hcddl list bandwidths`). Simulation only.
     #[serde(default)]
     pub down: Option<Pick<dyn Bandwidth>>,
-    /// When the nodes are there: a choice (`hcddl list availabilities`). One that is not leaves as by
-    /// `faults.events.N.leave`, and joins again. Simulated only.
+    /// Availability model (`hcddl list availabilities`). An unavailable node leaves as with `faults.events.N.leave`
+    /// and rejoins later. Simulation only.
     #[serde(default)]
     pub available: Option<Pick<dyn Availability>>,
 }
 
-/// Whose a trace is.
+/// The target of a trace.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "a text or a list of nodes")]
 pub enum TracePlaceFile {
@@ -59,37 +59,37 @@ pub enum TracePlaceFile {
     Nodes(Vec<String>),
 }
 
-/// Which line of a node.
+/// A link of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LineFile {
-    /// Its machine's network card.
+    /// The NIC of the node's machine.
     #[default]
     Card,
-    /// The access line of a local server to its parent (`network.wan.rate`).
+    /// The access link from a local server to its parent (`network.wan.bandwidth`).
     Access,
 }
 
-/// What holds from one moment on. All records of a trace have the same keys.
+/// Values that apply from a given time. All records of a trace have the same keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TraceRecordFile {
-    /// The moment, a duration since the trace's start. Times since 1970 count from the first record of all traces.
+    /// Time since the start of the trace. Unix timestamps count from the first record of all traces.
     pub at: Duration,
-    /// The rate of both directions, as in `10mbit`; 0 carries nothing. Simulated only.
+    /// Bandwidth in each direction, such as `10Mbps`; 0 blocks the link. Simulation only.
     #[serde(default)]
     pub rate: Option<Rate>,
-    /// The rate towards the network. Simulated only.
+    /// Upload bandwidth. Simulation only.
     #[serde(default)]
     pub up: Option<Rate>,
-    /// The rate from the network. Simulated only.
+    /// Download bandwidth. Simulation only.
     #[serde(default)]
     pub down: Option<Rate>,
-    /// The one-way latency of all links of the nodes; deployed nodes inject it as well. It delays messages; how fast
-    /// transfers grow follows from the latency of the link itself.
+    /// One-way latency of all links of the nodes, also injected in deployments. It delays messages; the ramp-up of
+    /// transfers still follows the link's own latency.
     #[serde(default)]
     pub latency: Option<Duration>,
-    /// Whether the nodes are there. Simulated only.
+    /// Whether the nodes are available. Simulation only.
     #[serde(default)]
     pub available: Option<bool>,
 }

@@ -15,61 +15,60 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// How long and how training goes.
+/// Stopping criteria and local training.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TrainingFile {
-    /// Ends the run after so many commits of the root: rounds of a synchronous server, updates of an
-    /// asynchronous one, rounds of every peer. Default: 100 when neither `max_time` nor `target_accuracy` is
-    /// given, else no limit.
+    /// Stop after this many commits of the global server: rounds if it is synchronous, updates if it is asynchronous.
+    /// For peers, the rounds of each peer. Default: 100, or no limit if `max_time` or `target_accuracy` is set.
     pub rounds: Option<u64>,
-    /// Ends the run at this virtual time, a duration as in `10min`. Default: no limit.
+    /// Stop at this virtual time, such as `10min`. Default: no limit.
     pub max_time: Option<Duration>,
-    /// Ends the run when the test accuracy, from 0 to 1, reaches this at an evaluation. Default: no target.
+    /// Stop when an evaluation reaches this test accuracy, from 0 to 1. Default: no target.
     pub target_accuracy: Option<f64>,
-    /// Samples in a batch. In an environment a batch is whole episodes, so many that they have as many samples; default
-    /// there: 1000.
+    /// Samples per batch. In reinforcement learning, whole episodes are collected until there are this many samples,
+    /// and the default is 1000.
     pub batch: u64,
-    /// How much a node trains before it answers. Default: one step where gradients are sent, one epoch where deltas or models
-    /// are.
+    /// Local training per update. Default: one step if workers send gradients, one epoch if they send deltas or
+    /// models.
     pub local: LocalFile,
-    /// Single nodes that train otherwise, by their names, as in `worker3: {epochs: 5, batch: 16}`.
+    /// Per-node overrides, such as `worker3: {epochs: 5, batch_size: 16}`.
     pub nodes: BTreeMap<String, OwnWorkFile>,
-    /// The workers' local optimiser: a choice (`hcddl list local-optimizers`); options without a name are those
-    /// of `sgd`. Without effect where workers send plain gradients.
+    /// The workers' optimiser (`hcddl list local-optimizers`). A map without `name` configures `sgd`:
+    /// `{learning_rate: 0.05}`. Has no effect if workers send plain gradients.
     pub optimizer: Pick<dyn LocalOptimizer>,
-    /// How the local optimiser's learning rate changes: a choice (`hcddl list schedules`) that gives a factor
-    /// for each of a node's own steps. Without effect where workers send plain gradients.
+    /// Learning-rate schedule over each node's local steps (`hcddl list schedules`). Has no effect if workers send
+    /// plain gradients.
     pub schedule: Pick<dyn RateSchedule>,
-    /// Largest Euclidean norm of a gradient; longer ones are shortened to it. Bounds the gradient of each batch's
-    /// loss, or the gradient that a worker sends. Default: no limit.
+    /// Clip gradients to this L2 norm. Applies to each batch's gradient, or to the gradient that a worker sends.
+    /// Default: no clipping.
     pub clip_norm: Option<f64>,
-    /// Keeps single samples private by DP-SGD, as in `{clip: 1.0, noise: 1.1}`: samples are drawn anew for each batch, each one's
-    /// gradient is shortened, and noise is added to their sum. Default: none.
+    /// Sample-level differential privacy with DP-SGD, such as `{max_grad_norm: 1.0, noise_multiplier: 1.1}`. Each
+    /// batch is sampled independently, per-sample gradients are clipped, and noise is added to their sum. Default:
+    /// off.
     pub privacy: Option<Privacy>,
-    /// What becomes of a training job whose loss or parameters are not finite: `stop` ends the run, `skip` drops
-    /// the update and goes on with the node's next batches.
+    /// What to do when the loss or the weights become NaN or infinite: `stop` ends the run; `skip` drops the update
+    /// and continues.
     pub not_finite: NotFinite,
-    /// Whether a node shuffles its shard anew each epoch.
+    /// Whether each node reshuffles its shard every epoch.
     pub shuffle: bool,
     /// Whether the last, smaller batch of an epoch is dropped.
     pub drop_last: bool,
-    /// Samples kept of each shard, the first ones. Default: all.
+    /// Keep only the first N samples of each shard. Default: all.
     pub shard_limit: Option<u64>,
-    /// Factor mu of FedProx's proximal term mu/2 |x - x0|^2 in the local loss; 0 for none.
+    /// The coefficient mu of FedProx's proximal term mu/2 |x - x0|^2 in the local loss; 0 disables it.
     pub proximal: f64,
-    /// How the model is split between workers and their server: a choice (`hcddl list splits`). A number alone means split
-    /// learning: so many of the first layers lie with the workers, who take turns of `local` steps. The server's policy then means
-    /// nothing. Default: each worker has the whole model.
+    /// Split learning or vertical federated learning (`hcddl list splits`). A number N puts the first N layers on the
+    /// workers, which take turns of `local` steps. The server's policy then has no effect. Default: each worker holds
+    /// the whole model.
     pub split: Option<Pick<Split>>,
-    /// Whether workers compute some layers at a time: what is ready of the gradient goes out while the layers below are computed, and the
-    /// next step begins when the first layers are there (P3). The weights are the same. Peers of an all-reduce exchange the gradients of the
-    /// last layers while they compute those of the first.
+    /// Overlap computation and communication layer by layer (P3). Finished gradients are sent during the backward
+    /// pass, and the next step starts when the first layers arrive. All-reduce peers overlap their gradient exchange
+    /// with the backward pass. The resulting weights do not change.
     pub overlap: bool,
     /// A safetensors file to start from, relative to this file. Default: a random initialisation.
     pub init_from: Option<PathBuf>,
-    /// What workers send: `gradient`, `delta` or `model`; for all tiers that do not set it themselves.
-    /// Default: as the policy needs.
+    /// What workers send: `gradient`, `delta` or `model`. A tier may override it. Default: set by the policy.
     pub update: Option<UpdateKind>,
 }
 
@@ -99,9 +98,8 @@ impl Default for TrainingFile {
     }
 }
 
-/// How much a node trains before it answers: one of the two. Default: one step where gradients are sent, one
-/// epoch where deltas or models are. Gradients are all taken at the model that the node got, so that more steps are
-/// a larger batch there.
+/// Local training per update, as either steps or epochs. Default: one step if workers send gradients, else one epoch.
+/// Gradients that are sent are all computed at the received model, so more steps then act as a larger batch.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LocalFile {
@@ -111,43 +109,43 @@ pub struct LocalFile {
     pub epochs: Option<u64>,
 }
 
-/// What a single node does otherwise; what is not given is as for all.
+/// Training overrides for one node. Unset values come from `training`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OwnWorkFile {
-    /// Gradient steps (batches) before it answers.
+    /// Gradient steps (batches) per update.
     pub steps: Option<u64>,
-    /// Passes over its shard before it answers, in the place of steps.
+    /// Epochs per update, instead of `steps`.
     pub epochs: Option<u64>,
-    /// Samples in its batches.
+    /// Samples per batch.
     pub batch: Option<u64>,
-    /// Its local optimiser: a choice (`hcddl list local-optimizers`). The modelled time of its steps is that with `training.optimizer`.
+    /// The node's optimiser (`hcddl list local-optimizers`). Simulated step time still follows `training.optimizer`.
     pub optimizer: Option<Pick<dyn LocalOptimizer>>,
 }
 
-/// What is measured, and when.
+/// Metrics and evaluation frequency.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct EvaluationFile {
-    /// Commits of the root (or rounds of the peers) between two evaluations; 0 for only the end.
+    /// Commits of the global server (or peer rounds) between evaluations; 0 disables periodic evaluation.
     pub every: u64,
     /// Whether the untrained model is evaluated too.
     pub at_start: bool,
-    /// What is measured: names of metrics (`hcddl list metrics`). Default in an environment: reward, loss.
+    /// The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss.
     #[schemars(with = "Vec<Name<Metric>>")]
     pub metrics: Vec<String>,
-    /// Whether each peer's own model is evaluated too, with the least, mean and greatest of their values.
+    /// Also evaluate each peer's model, and report the minimum, mean and maximum.
     pub per_node: bool,
-    /// Whether a round is evaluated by the models that it begins with, as DiNNO does: version k is what round k, counted from
-    /// 0, begins with, so this adds an evaluation one version before the last.
+    /// Evaluate the models at the start of a round, as DiNNO does. Round k (from 0) starts with version k, so this
+    /// adds an evaluation one version before the last.
     pub before_round: bool,
-    /// Whether every model that is evaluated is kept, in `models/VERSION.safetensors`: a tensor for each node. Simulations only.
+    /// Save every evaluated model as `models/VERSION.safetensors`, with one tensor per node. Simulation only.
     pub keep_models: bool,
-    /// Steps that each client of a server makes from the common model, on its own samples and beside the run, before the metric
-    /// `clients` looks at it: what a model is worth that everybody fits to himself.
+    /// Personalisation: local fine-tuning steps that each client applies to a copy of the global model before the
+    /// `clients` metric evaluates it. Does not affect training.
     pub fine_tune: u64,
-    /// Which evaluated model is kept as the best one, if the data has a validation split: that of the least
-    /// `val_loss` or of the highest `val_accuracy`.
+    /// How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
+    /// `val_accuracy`.
     pub best: BestBy,
 }
 
