@@ -37,7 +37,7 @@ impl Choice {
         const FORMS: &str = "a name, `name(value, ..)` or `{name: .., option: value}`";
         match value {
             Value::String(text) => Choice::from_text(text)
-                .ok_or_else(|| OptionError::new("", format!("`{text}` is not a choice"), FORMS)),
+                .ok_or_else(|| OptionError::new("", format!("`{text}` is not a valid component"), FORMS)),
             Value::Object(map) => {
                 let mut options = map.clone();
                 match options.shift_remove("name") {
@@ -45,10 +45,10 @@ impl Choice {
                     Some(other) => {
                         Err(OptionError::new("name", format!("`{other}` is not a name"), "a text"))
                     }
-                    None => Err(OptionError::new("", "this choice has no `name`", FORMS)),
+                    None => Err(OptionError::new("", "this component has no `name`", FORMS)),
                 }
             }
-            other => Err(OptionError::new("", format!("`{other}` is not a choice"), FORMS)),
+            other => Err(OptionError::new("", format!("`{other}` is not a valid component"), FORMS)),
         }
     }
 
@@ -238,10 +238,13 @@ mod tests {
         for bad in [json!(""), json!("ssp(3"), json!("ssp(3) x"), json!("a(b))"), json!("a(,)"), json!("a b")]
         {
             let error = Choice::from_value(&bad).unwrap_err().to_string();
-            assert!(error.contains("is not a choice") && error.contains("name(value, ..)"), "{bad}: {error}");
+            assert!(
+                error.contains("is not a valid component") && error.contains("name(value, ..)"),
+                "{bad}: {error}"
+            );
         }
         for (bad, part) in [
-            (json!(3), "`3` is not a choice"),
+            (json!(3), "`3` is not a valid component"),
             (json!({"slack": 3}), "no `name`"),
             (json!({"name": 3}), "`3` is not a name"),
         ] {

@@ -243,7 +243,7 @@ impl<'de, T: ?Sized> Deserialize<'de> for Pick<T> {
         match Value::deserialize(deserializer)? {
             value @ (Value::String(_) | Value::Object(_) | Value::Number(_)) => Ok(value.into()),
             other => Err(D::Error::custom(format!(
-                "`{other}` is not a choice; allowed: a name, `name(value, ..)` or `{{name: .., option: value}}`"
+                "`{other}` is not a valid component; allowed: a name, `name(value, ..)` or `{{name: .., option: value}}`"
             ))),
         }
     }

@@ -25,7 +25,7 @@ fn refuses_what_it_does_not_know() {
     assert!(error(json!("normal(0)")).contains("deviation: `0` is out of bounds"));
     assert!(error(json!("torch(1)")).contains("takes 0 value"));
     assert!(error(json!({"deviation": 0.1})).contains("unknown init `deviation`"));
-    assert!(error(json!(3)).contains("is not a choice"));
+    assert!(error(json!(3)).contains("is not a valid component"));
 }
 
 fn first(init: Init, tensor: &Tensor, index: u64) -> Vec<f32> {

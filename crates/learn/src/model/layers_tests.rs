@@ -145,7 +145,7 @@ fn errors_name_the_layer_and_the_option() {
         ),
         (json!(["max_pool(2, 2, 2)"]), "layers[0].padding: `2` is out of bounds"),
         (json!(["convolution(3)"]), "layers[0]: unknown layer `convolution`"),
-        (json!([7]), "layers[0]: `7` is not a choice"),
+        (json!([7]), "layers[0]: `7` is not a valid component"),
         (json!(["dropout(1.0)"]), "layers[0].p: `1` is out of bounds"),
         (json!(["linear(3, gelu)"]), "layers[0].activation: unknown variant `gelu`"),
         (

@@ -18,6 +18,17 @@ pub struct Axis {
     pub levels: Vec<Level>,
 }
 
+impl Axis {
+    /// Its name in the study's digest, which is the same for all spellings of a key. `scenario` is the stored form of any
+    /// run: a path that it contains is no alias, even if it is called like one, as an option of a user's component may be.
+    pub(super) fn stored_name(&self, scenario: &Value) -> String {
+        let is_key =
+            self.levels.iter().all(|level| matches!(&level.sets[..], [(key, _)] if *key == self.name));
+        let is_stored = scenario.pointer(&format!("/{}", self.name.replace('.', "/"))).is_some();
+        if is_key && !is_stored { stored_path(&self.name) } else { self.name.clone() }
+    }
+}
+
 /// One value of an axis.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Level {

@@ -156,8 +156,12 @@ impl<'a> Study<'a> {
         self.classes = classes;
         self.warnings = warnings.into_iter().collect();
         let seeds = [&self.seeds.data.0, &self.seeds.init.0, &self.seeds.interleaving.0];
+        let mut axes = self.axes_json();
+        for (index, axis) in self.axes.iter().enumerate() {
+            axes[index]["name"] = axis.stored_name(&texts[0][0]).into();
+        }
         let meaning = json!({
-            "hcddl": env!("CARGO_PKG_VERSION"), "axes": self.axes_json(), "seeds": seeds, "scenarios": texts,
+            "hcddl": env!("CARGO_PKG_VERSION"), "axes": axes, "seeds": seeds, "scenarios": texts,
             "target_accuracy": self.target_accuracy, "keep": self.keep, "timing_only": self.timing_only,
         });
         self.digest = of_bytes(meaning.to_string().as_bytes()).to_string();

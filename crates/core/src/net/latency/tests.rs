@@ -93,7 +93,7 @@ fn bad_options_name_the_key_the_value_and_what_is_right() {
         (json!({"name": "empirical", "csv": "a.csv"}), "the samples in `a.csv` have not been read"),
         (json!("jittered(1ms, 1ms, 9ms, 2)"), "spike_probability: `2` is out of bounds; allowed: 0 to 1"),
         (json!("jittered(1ms, 7)"), "jitter: the duration `7` has no unit"),
-        (json!(["20ms"]), "is not a choice"),
+        (json!(["20ms"]), "is not a valid component"),
     ];
     for (value, part) in cases {
         let error = read(&value).unwrap_err().to_string();

@@ -147,6 +147,7 @@ mod tests {
             out[0]
         };
         assert_eq!([1, 2, 4].map(|count| fold(1, Selected::Count(count))), [1.0, 2.0, 2.0]);
+        assert_eq!([0, 1].map(|liars| fold(liars, Selected::Auto).round()), [12.0, 2.0]);
         // One update alone is what there is.
         let mut out = [9.0];
         Krum::default().fold(&inputs[..1], &[], &mut [], &mut out);

@@ -70,3 +70,23 @@ fn a_graph_comes_from_a_file_of_any_form() {
     let error = plan("{name: moving, along: data, radius: 2}").unwrap_err();
     assert!(error.path == "topology.along" && error.message.contains("lidar"), "{error:?}");
 }
+
+#[test]
+fn merged_keys_have_the_precedence_of_yaml_and_keep_their_lines() {
+    let text = "a: &a {x: &one 1, y: [1]}\nb: &b {y: 2, z: 2}\nc: &c\n  x: 3\n  <<: [*a, *b]\nd: {<<: *c, w: *one}\n";
+    let (source, value) = Source::read("s.yml", text).unwrap();
+    assert_eq!(value["d"], serde_json::json!({"x": 3, "y": [1], "z": 2, "w": 1}));
+    assert_eq!(["d.x", "d.y.0", "d.z", "d.w"].map(|path| source.line(path).unwrap()), [4, 1, 2, 6]);
+}
+
+#[test]
+fn the_expansion_of_yaml_aliases_is_bounded() {
+    let chain = |first: &str, copies: usize, levels: usize| {
+        let level = |n: usize| format!("a{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(copies));
+        let text = format!("a0: &a0 {first}\n{}", (1..=levels).map(level).collect::<String>());
+        Source::read("s.yml", &text).unwrap_err().message
+    };
+    assert!(chain("x", 9, 12).contains("expand to more than"));
+    assert!(chain(&"x".repeat(100_000), 200, 1).contains("expand to more than"));
+    assert!(chain("x", 1, 70).contains("64 levels"));
+}
