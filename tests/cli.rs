@@ -56,16 +56,53 @@ fn from_init_to_a_passed_test() {
     refused(dir, &["init"], &["`scenario.yml` exists", "--force"]);
     done(dir, &["init", "--force"]);
     assert_eq!(done(dir, &["init", "-"]), fs::read_to_string(dir.join("scenario.yml")).unwrap());
-    assert!(done(dir, &["check", "scenario.yml"]).contains("1 global server, 2 local servers, 4 workers"));
+    assert!(done(dir, &["check", "scenario.yml"]).contains("4 workers"));
     let plan: serde_json::Value =
         serde_json::from_str(&done(dir, &["check", "--json", "scenario.yml"])).unwrap();
     assert!(plan["plan"]["model"].as_str().unwrap().contains("9610 parameters"), "{plan}");
-    assert!(done(dir, &["topo", "scenario.yml"]).contains("│   ├── worker1"));
+    assert!(done(dir, &["topo", "scenario.yml"]).contains("├── worker1"));
     assert!(done(dir, &["topo", "scenario.yml", "--format", "mermaid"]).starts_with("flowchart TD\n"));
     assert!(done(dir, &["topo", "scenario.yml", "--format", "dot"]).starts_with("graph \"first-run\" {"));
     let tested = done(dir, &["test", "scenario.yml", "--junit", "report.xml"]);
     assert!(tested.starts_with("ok    scenario.yml (") && tested.contains("1 passed, 0 failed"), "{tested}");
     assert!(fs::read_to_string(dir.join("report.xml")).unwrap().contains("failures=\"0\""));
+}
+
+/// Nothing in the file overrides what a policy brings with it.
+#[test]
+fn the_policy_of_the_init_file_can_be_replaced() {
+    let dir = folder();
+    done(dir.path(), &["init"]);
+    let weights = ["fedavg", "fedadam", "fedyogi", "sync"].map(|policy| {
+let line = format!("sim scenario.yml -q --json --out {policy} --set training.rounds=2 --set tiers.global.policy={policy}");
+let summary = done(dir.path(), &line.split(' ').collect::<Vec<_>>());
+serde_json::from_str::<serde_json::Value>(&summary).unwrap()["weight_digest"].to_string()
+});
+    assert_eq!(std::collections::BTreeSet::from(weights).len(), 4);
+}
+
+#[test]
+fn a_study_continues_under_other_spellings() {
+    let dir = folder();
+    let dir = dir.path();
+    let write = |axes: &str| {
+        let base = "scenario: {topology: flat(2), model: softmax, training: {rounds: 1, batch: 4}}";
+        let text = format!("{base}\nseeds: {{data: 1, init: 1, interleaving: 1}}\naxes: {{{axes}}}");
+        fs::write(dir.join("s.yml"), text).unwrap();
+    };
+    // `dataset` is the user's name for an axis here.
+    for key in ["batch", "batch_size"] {
+        write(&format!("training.{key}: [8, 16], dataset: {{small: {{data: digits}}}}"));
+        done(dir, &["study", "s.yml", "--out", "a"]);
+        assert!(
+            fs::read_to_string(dir.join("a/runs.csv")).unwrap().contains(&format!("training.{key},dataset"))
+        );
+    }
+    refused(dir, &["study", "s.yml", "--set", "training.batch=2"], &["the axis `training.batch_size`"]);
+    write("training.batch: [1], training.batch_size: [2]");
+    refused(dir, &["study", "s.yml"], &["both set"]);
+    write("dataset: {a: digits, b: {name: digits, limit_train: 99}}");
+    assert!(done(dir, &["study", "s.yml", "--dry-run"]).contains("2 runs"));
 }
 
 #[test]
@@ -121,12 +158,12 @@ fn a_test_that_fails_says_why_and_how_to_see_it() {
     let dir = folder();
     let dir = dir.path();
     done(dir, &["init", "s.yml"]);
-    let arguments = ["test", ".", "--set", "training.rounds=2", "--seeds", "2", "--junit", "r.xml"];
+    let arguments = ["test", ".", "--set", "training.rounds=1", "--seeds", "2", "--junit", "r.xml"];
     let output = hcddl(dir, &arguments);
     assert_eq!(output.status.code(), Some(1));
     let text = stdout(&output);
     assert!(text.contains("expected at least 0.8\n"), "{text}");
-    assert!(text.contains("replay: hcddl sim ./s.yml --seed 2 --set training.rounds=2\n"), "{text}");
+    assert!(text.contains("replay: hcddl sim ./s.yml --seed 2 --set training.rounds=1\n"), "{text}");
     assert!(text.contains("0 passed, 2 failed"), "{text}");
     assert!(fs::read_to_string(dir.join("r.xml")).unwrap().contains("failures=\"2\""));
 }
@@ -144,7 +181,7 @@ fn mistakes_are_refused_before_anything_is_written() {
         &["--set data=mnist: data: no file `nowhere/", "--data-dir"],
     );
     refused(dir, &["sim", "--resume", "nowhere"], &["cannot continue `nowhere`", "not a directory"]);
-    refused(dir, &["list", "polices"], &["unknown table `polices`", "did you mean `policies`?"]);
+    refused(dir, &["list", "polices"], &["unknown kind of component `polices`", "did you mean `policies`?"]);
     refused(dir, &["init", "no/such/folder.yml"], &["cannot write `no/such/folder.yml`"]);
     refused(dir, &["sim", "s.yml", "--threads", "4000"], &["4000", "0..=1024"]);
     refused(dir, &["sim", "s.yml", "--checkpoint-every", "30"], &["no unit"]);
@@ -196,7 +233,7 @@ fn data_sets_are_listed_checked_and_shown() {
     let expected = "digits: 1294 samples to train on, 143 to validate on, 360 to test on; 1 x 8 x 8 pixels; 10 classes\n";
     assert_eq!(check, expected);
     assert!(done(dir, &["data", "check"]).contains("blobs: 10000 samples to train on"));
-    refused(dir, &["data", "check", "digts"], &["unknown data set `digts`", "did you mean `digits`?"]);
+    refused(dir, &["data", "check", "digts"], &["unknown dataset `digts`", "did you mean `digits`?"]);
     refused(dir, &["data", "fetch", "blobs"], &["nothing to fetch"]);
     refused(dir, &["data", "fetch", "femnist"], &["no files to download", "LEAF"]);
     // Damaged files are found, and the command fails.

@@ -28,9 +28,9 @@ pub struct AttackArgs {
 
 #[derive(Debug, Subcommand)]
 enum Attack {
-    /// Look for the samples that a worker has trained on in an update that it sent (deep leakage from gradients)
+    /// Reconstruct a worker's training samples from its update (deep leakage from gradients)
     ///
-    /// The run is executed again until its server folds that update. The report of the run shows what was found.
+    /// The run is replayed until the server aggregates that update. The run's report shows the reconstruction.
     Dlg(DlgArgs),
 }
 
@@ -39,22 +39,22 @@ struct DlgArgs {
     /// The directory of a run
     #[arg(value_name = "RUN_DIR")]
     dir: PathBuf,
-    /// Whose samples [default: the first worker's]
+    /// The worker to attack [default: the first]
     #[arg(long, value_name = "WORKER")]
     node: Option<String>,
-    /// The version of its server that the update went into [default: the first one with an update of it]
+    /// The server's model version that includes the update [default: the first with an update from this worker]
     #[arg(long, value_name = "VERSION")]
     commit: Option<u64>,
-    /// How often the samples are changed
+    /// Number of optimisation steps
     #[arg(long, value_name = "N", default_value_t = Effort::default().steps, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     steps: u32,
-    /// Beginnings, of which the best end counts
+    /// Number of random restarts; the best result is kept
     #[arg(long, value_name = "N", default_value_t = Effort::default().trials, value_parser = clap::value_parser!(u32).range(1..=1000))]
     trials: u32,
-    /// How much neighbouring pixels should be alike
+    /// Weight of the smoothness prior on neighbouring pixels
     #[arg(long, value_name = "WEIGHT", default_value_t = Effort::default().smoothness)]
     smoothness: f64,
-    /// Where data files are [default: as the run had it]
+    /// Dataset directory [default: that of the run]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
 }
@@ -72,7 +72,7 @@ pub fn execute(args: &AttackArgs, registry: &Registry) -> anyhow::Result<Ending>
     let Some((version, seen)) = listen(args, &session, registry, (worker, server))? else {
         let which = args.commit.map_or("any version".to_owned(), |version| format!("version {version}"));
         let text = format!(
-            "{} has no update in {which} of {}; commits.csv says who has",
+            "{} has no update in {which} of {}; see commits.csv for the contributors",
             name(worker),
             name(server)
         );
@@ -88,7 +88,7 @@ pub fn execute(args: &AttackArgs, registry: &Registry) -> anyhow::Result<Ending>
     let picture = dir.join(&format!("{stem}.png"));
     std::fs::write(&picture, hcddl_report::run::inverted::tiles(&stem, &found).png().0)
         .with_context(|| format!("cannot write `{}`", picture.display()))?;
-    output::note("picture", &format!("{}: trained on above, found below", picture.display()));
+    output::note("image", &format!("{}: originals above, reconstructions below", picture.display()));
     output::result(&table(&found))?;
     Ok(Ending::Done)
 }
@@ -103,13 +103,14 @@ fn ends(plan: &Plan, name: Option<&str>) -> Result<(NodeId, NodeId), Usage> {
     let Some((index, node)) = found else {
         return Err(Usage(match name {
             Some(name) => format!("--node: expected a worker of the run, found `{name}`"),
-            None => "this run has no workers whose updates a server reads".to_owned(),
+            None => "this run has no workers that send updates to a server".to_owned(),
         }));
     };
     match node.parent {
         Some(server) if plan.holders().count() < 2 => Ok((NodeId(index as u32), server)),
         _ => Err(Usage(
-            "each of several servers reads a part of an update: expected a run with one".to_owned(),
+            "this attack needs a single server, but the run shards its updates across several servers"
+                .to_owned(),
         )),
     }
 }

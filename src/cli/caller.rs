@@ -1,8 +1,7 @@
 //! Commands for another program (`python/`) instead of a terminal: what they print, ask for and are interrupted by goes to
 //! their caller. A command runs on the thread that it is called on.
 
-use super::{Cli, Ending, perform};
-use clap::Parser;
+use super::{Ending, perform};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::load;
 use std::cell::RefCell;
@@ -48,7 +47,7 @@ pub fn command(
 ) -> (anyhow::Result<Ending>, Said) {
     CALLER.set(Some(Caller { said: Said::default(), interrupt }));
     let log = tracing_subscriber::registry().with(Warnings.with_filter(LevelFilter::WARN));
-    let done = match Cli::try_parse_from(arguments) {
+    let done = match super::help::parse(arguments) {
         Err(error) => Err(error.into()),
         Ok(cli) => {
             tracing::subscriber::with_default(log, || load::with_input(input, || perform(cli, registry)))

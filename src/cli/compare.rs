@@ -11,7 +11,7 @@ pub struct CompareArgs {
     /// Directory of a run or a study
     #[arg(value_name = "A")]
     a: PathBuf,
-    /// Directory of another one of the same kind
+    /// Directory of the run or study to compare it with
     #[arg(value_name = "B")]
     b: PathBuf,
 }

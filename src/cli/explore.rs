@@ -23,47 +23,47 @@ pub struct ExploreArgs {
     file: PathBuf,
     #[command(flatten)]
     scenario: ScenarioArgs,
-    /// Schedules to try; 0 judges only the scenario as it is (or its --schedule)
+    /// Number of schedules to try; 0 checks only the unchanged scenario (or its --schedule)
     #[arg(long, value_name = "N", default_value_t = 300)]
     schedules: usize,
     /// How delays are chosen
     #[arg(long, value_enum, default_value_t = StrategyArg::All)]
     strategy: StrategyArg,
-    /// Names the schedules that are tried [default: the scenario's interleaving seed]
+    /// Seed of the search [default: the scenario's interleaving seed]
     #[arg(long, value_name = "N")]
     search_seed: Option<u64>,
-    /// Where possible delays end: a quantile of their distributions, or a factor of their mean as in `x3`
+    /// Upper bound on delays: a quantile of their distribution, or a multiple of their mean such as `x3`
     #[arg(long, value_name = "LIMIT", default_value_t = Reach::default())]
     delays: Reach,
-    /// Delay only what these nodes compute and send, as in worker1,worker2: attacks by timing
+    /// Delay only these nodes, such as worker1,worker2, to model a timing attack
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     by: Vec<String>,
-    /// Go on after a broken law
+    /// Continue after an invariant is violated
     #[arg(long)]
     keep_going: bool,
-    /// Where to write; must be empty or new [default: runs/<UTC>-explore-<name>]
+    /// Output directory; must be empty or new [default: runs/<UTC>-explore-<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Runs at the same time; 0 for one on each core
+    /// Number of parallel runs; 0 for one per core
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
     /// Print explore.json to stdout instead of the table
     #[arg(long)]
     json: bool,
-    /// No progress bar and no notes
+    /// Hide the progress bar and notes
     #[arg(short, long)]
     quiet: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum StrategyArg {
-    /// Drawn anew from the modelled distributions
+    /// Resample from the modelled distributions
     Random,
-    /// Random priorities with random drops: low ones wait as long as possible (PCT)
+    /// Probabilistic concurrency testing: random priorities, with low priorities delayed most
     Pct,
-    /// What is old already is delayed further
+    /// Delay updates that are already stale
     BoundedStaleness,
-    /// Each in turn
+    /// Alternate between all strategies
     All,
 }
 
@@ -156,7 +156,7 @@ fn show(
         text += &report::finding(plan, found, finding, &replay(&dir.join(file::PLAN), &file));
     }
     if !plan.injections.is_empty() {
-        let text = "what `injections` draw follows the seed, and is the same in every schedule";
+        let text = "delays from `injections` depend only on the seed and are the same in every schedule";
         output::note("note", text);
     } else if found.tried.len() > 1 && found.tried.iter().all(|tried| tried.decisions == 0) {
         let next = "no delay of this scenario varies, so every schedule is the same; give its links or devices a \

@@ -13,13 +13,13 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Directory of a run (Parquet: or of a study)
+    /// Directory of a run, or of a study for Parquet
     #[arg(value_name = "RUN")]
     dir: PathBuf,
-    /// For which program
+    /// Output format
     #[arg(long, value_enum)]
     format: Format,
-    /// Directory for the files [default: the run's own]
+    /// Output directory [default: the run directory]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -28,13 +28,13 @@ pub struct ExportArgs {
 enum Format {
     /// An event file, for `tensorboard --logdir DIR`
     Tensorboard,
-    /// run.jsonl: one object in each line
+    /// run.jsonl, with one object per line
     Jsonl,
     /// A Parquet file for each CSV file
     Parquet,
-    /// net.meta with HiPS' keys, and the model as net.params (safetensors) beside it; `hcddl import` resumes from them
+    /// A HiPS checkpoint, net.meta and net.params (safetensors), from which `hcddl import` can resume
     Hips,
-    /// results.npz: what was measured at each peer, under the names of DiNNO's result files
+    /// results.npz, with per-peer metrics named as in DiNNO's result files
     Npz,
 }
 

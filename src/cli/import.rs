@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// Files of another system that belong together, for example `env.sh hostfile`
+    /// The files of one configuration, for example `env.sh hostfile`
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// Write the scenario to this file; where the files mean several, each to a file in this folder
+    /// Output file, or a directory if the configuration yields several scenarios
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
     /// Replace files that exist
@@ -77,7 +77,7 @@ fn write(out: &Path, import: &Import, texts: &[(String, String)], force: bool) -
         false => vec![out.to_owned()],
     };
     if let Some(path) = paths.iter().find(|path| path.exists() && !force) {
-        let problem = format!("`{}` exists; name another place, or replace it with --force", path.display());
+        let problem = format!("`{}` exists; choose another path, or replace it with --force", path.display());
         return Err(Usage(problem).into());
     }
     let cannot =

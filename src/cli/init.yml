@@ -1,40 +1,35 @@
-# A scenario of hcddl: two clusters whose local servers take their workers' gradients one by one, under a
-# global server that works in rounds. `hcddl check FILE` explains it, `hcddl topo FILE` draws it,
-# `hcddl sim FILE` runs it. All keys: `hcddl schema --keys`; all names: `hcddl list`.
+# Federated averaging (FedAvg) on one server and four clients.
+#   hcddl check FILE    validate and explain this scenario
+#   hcddl sim FILE      simulate it; try --set tiers.global.policy=fedadam
+# `hcddl schema --keys` describes every key, and `hcddl list` every component.
 
 name: first-run
-seed: 1                        # data, initial model and timing; `seeds:` sets them one by one
+seed: 1                         # seeds the data order, the initial weights and the timing
 
-topology:                      # `hcddl list topologies`; flat(4) is one server with four workers
-  name: tree
-  fanout: [2, 2]               # two local servers, each with two workers
+topology: flat(4)               # for two clusters of two: {name: tree, fanout: [2, 2]}
 
-model: {name: mlp, hidden: [128]}   # `hcddl list models`
-data: digits                   # 8x8 handwritten digits, built in; others read files from data_dir
-partition: iid                 # how samples are split: iid, shards, dirichlet, ..
+model: {name: mlp, hidden: [128]}
+dataset: digits                 # built-in 8x8 handwritten digits; see `hcddl list datasets`
+partition: iid                  # for non-IID data: dirichlet(0.5)
 
 training:
-  rounds: 100                  # commits of the global server; also: max_time, target_accuracy
-  batch: 32
+  rounds: 20                    # global model updates; or stop by max_time or target_accuracy
+  batch_size: 32                # by default, clients run SGD with learning_rate 0.1
 
-tiers:                         # `hcddl list policies`, folds, optimizers
+tiers:
   global:
-    policy: sync               # waits for every local server
-    optimizer: {name: adam, lr: 0.01}
-  local:
-    policy: async              # takes each gradient as it comes, answers when the global server asks
+    policy: fedavg              # brings its own aggregator and server optimizer; see `hcddl list policies`
 
 network:
-  lan: {rate: 100mbit, latency: 500us}    # workers to their local server
-  wan: {rate: 20mbit, latency: 20ms}      # local servers to the global one
+  lan: {bandwidth: 100Mbps, latency: 5ms}   # between each client and its server
 
-devices:                       # `hcddl list devices`
-  default: pi-4b
-  heterogeneity: uniform(1, 3) # some workers are up to three times slower
+devices:
+  default: pi-4b                # Raspberry Pi 4B; see `hcddl list devices`
+  heterogeneity: uniform(1, 3)  # each client is up to three times slower
 
 evaluation:
-  every: 10                    # rounds between two evaluations
+  every: 5                      # rounds between evaluations
 
-expect:                        # `hcddl test FILE` checks these
+expect:                         # checked by `hcddl test FILE`
   accuracy_min: 0.8
   no_lost_update: true

@@ -30,7 +30,7 @@ fn install() {
         }
         super::output::note(
             "interrupted",
-            "ending the jobs under way and writing what there is; press again to stop at once",
+            "finishing running jobs and saving results; press Ctrl-C again to stop immediately",
         );
     });
     if let Err(error) = installed {

@@ -10,7 +10,7 @@ use hcddl_learn::split::{DATA_OPTIONS, PARTITION_OPTIONS};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::aliases::{ComponentAliases, standard_kind};
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 #[derive(Debug, Args)]
@@ -86,14 +86,24 @@ fn components(table: &Table<()>) -> String {
     text
 }
 
-/// Scripts read this, so it keeps the stored spelling of all names.
+/// Scripts read this, so names keep their stored spelling, with the standard one beside it.
 fn as_json(tables: &[&Table<()>]) -> String {
     let tables: serde_json::Map<String, serde_json::Value> = tables
         .iter()
         .map(|table| {
-            let rows = table.rows().iter().map(|Row { name, summary, example, options, .. }| {
-                let options = option_names(*options);
-                json!({ "name": name, "summary": summary, "example": example, "options": options })
+            let rows = table.rows().iter().map(|row| {
+                let Row { name, summary, example, .. } = row;
+                let (options, aliases) = (option_names(row.options), ComponentAliases::of(table, row));
+                let standard = json!({
+                    "kind": standard_kind(table.list),
+                    "name": aliases.standard(name),
+                    "example": aliases.standard(example),
+                    "options": options.iter().map(|option| aliases.standard(option)).collect::<Vec<_>>(),
+                });
+                json!({
+                    "name": name, "summary": summary, "example": example, "options": options,
+                    "standard": standard, "aliases": aliases.pairs().collect::<BTreeMap<_, _>>(),
+                })
             });
             (table.list.to_owned(), rows.collect())
         })

@@ -18,6 +18,7 @@ mod device;
 mod explore;
 mod export;
 mod gallery;
+mod help;
 mod import;
 mod init;
 pub mod interrupt;
@@ -45,17 +46,18 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Hierarchical clustered distributed deep learning: simulate a training topology under virtual time.
+/// Federated learning and distributed training on small machines: deterministic simulation, and
+/// deployment of the same scenario to real devices.
 #[derive(Debug, Parser)]
 #[command(name = "hcddl", version, arg_required_else_help = true, max_term_width = 100)]
 pub struct Cli {
     /// What to do.
     #[command(subcommand)]
     command: Command,
-    /// Log more to stderr (-v what happens, -vv every event).
+    /// Log more to stderr (-v for progress, -vv for every event).
     #[arg(short, long, global = true, action = ArgAction::Count)]
     verbose: u8,
-    /// Instruction set that computes: portable, avx2, avx512f, neon; all give the same bits [default:
+    /// Instruction set: portable, avx2, avx512f or neon; results are bit-identical [default:
     /// $HCDDL_KERNELS, else the fastest of this machine]
     #[arg(long, global = true, value_name = "NAME")]
     kernels: Option<String>,
@@ -66,46 +68,46 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 #[command(defer = true)]
 enum Command {
-    /// Run a scenario under virtual time
+    /// Simulate a scenario deterministically in virtual time
     Sim(Box<sim::SimArgs>),
-    /// Run a scenario over levels of its keys and over seeds, on all cores; merge parts of it
+    /// Run a parameter sweep over scenario keys and seeds
     Study(Box<study::StudyArgs>),
-    /// Check a scenario and explain what it means
+    /// Validate a scenario and explain its settings
     Check(check::CheckArgs),
-    /// Search the orders of events that delays can bring about for the worst, and for broken laws
+    /// Search event orderings for worst cases and invariant violations
     Explore(explore::ExploreArgs),
     /// Draw a scenario's topology
     Topo(topo::TopoArgs),
-    /// Show what a scenario can name: policies, models, devices...
+    /// List components: policies, aggregators, models, datasets, devices and more
     List(list::ListArgs),
-    /// List, verify and download data sets; show who holds what
+    /// List, download and verify datasets, and show how they are partitioned
     Data(data::DataArgs),
     /// Write a commented scenario to start from
     Init(init::InitArgs),
-    /// Turn a configuration of another system into a scenario, and say what became of each setting
+    /// Convert another framework's configuration into a scenario
     Import(import::ImportArgs),
-    /// Run many scenarios and report which did what they expect
+    /// Run scenarios and check their `expect` sections
     Test(test::TestArgs),
-    /// Run one node of a deployed run (what `hcddl deploy` starts on each device)
+    /// Run one node of a deployment, or register this device with a controller
     Node(node::NodeArgs),
-    /// Measure the devices and links of an inventory, or of a deployed run, for `sim`
+    /// Measure real devices and links to calibrate the simulator
     Profile(profile::ProfileArgs),
-    /// Execute a run again and compare every committed model with it, to the bit
+    /// Re-execute a run and verify that every model is bit-identical
     Replay(replay::ReplayArgs),
-    /// What somebody who reads a run's messages can make of them
+    /// Run a privacy attack on the updates of a run
     Attack(attack::AttackArgs),
-    /// Figures, tables and statistics of runs and studies, as one HTML file
+    /// Write an HTML report on runs and studies
     Report(report::ReportArgs),
-    /// Two runs or two studies side by side; of a deployed run and its simulation, where they differ in time
+    /// Compare two runs or studies, or a deployment with its simulation
     Compare(compare::CompareArgs),
-    /// A run for other programs: TensorBoard, JSON lines, Parquet
+    /// Export results to TensorBoard, JSON Lines, Parquet and other formats
     Export(export::ExportArgs),
-    /// Train on real devices: check, plan, run, status, logs, stop, clean, fetch, render
+    /// Train on real devices, or with processes on this machine
     Deploy(Box<deploy::DeployArgs>),
-    /// The supervisor of a host
+    /// Supervise the nodes of a host
     #[command(hide = true)]
     Agent(deploy::AgentArgs),
-    /// The controller's end on a host
+    /// Relay the controller's commands on a host
     #[command(hide = true)]
     Remote(deploy::RemoteArgs),
     /// Print the JSON Schema of a scenario, for editors
@@ -131,17 +133,17 @@ struct ScenarioArgs {
     /// Set all seeds (data, init, interleaving)
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Set a key of the scenario, for example tiers.global.policy=async; repeatable
+    /// Override a scenario key, for example tiers.global.policy=async; repeatable
     #[arg(long = "set", value_name = "PATH=VALUE")]
     sets: Vec<String>,
-    /// Where data files are [default: the scenario's data_dir, else $HCDDL_DATA, else the cache of
+    /// Dataset directory [default: the scenario's data_dir, else $HCDDL_DATA, else the cache of
     /// `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Compute no gradients: only times, bytes, versions and staleness
+    /// Skip training; simulate only time, traffic, versions and staleness
     #[arg(long)]
     timing_only: bool,
-    /// Follow a file of decided delays, as `hcddl explore` writes it
+    /// Use the delays in a schedule file from `hcddl explore`
     #[arg(long, value_name = "FILE")]
     schedule: Option<PathBuf>,
 }
@@ -181,7 +183,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, registry: &Registry) -
 
 /// As [`run`], with the exit code as a number.
 pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Registry) -> u8 {
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match help::parse(arguments) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version are results, mistakes are not: clap knows which goes where.

@@ -14,16 +14,16 @@ pub struct NodeArgs {
     /// The run's directory on this device: deployment.json, scenario.yml, tls/, data/
     #[arg(value_name = "RUN_DIR", required_unless_present = "join")]
     dir: Option<PathBuf>,
-    /// The node, as deployment.json names it
+    /// The node's name in deployment.json
     #[arg(value_name = "NODE", required_unless_present = "join")]
     node: Option<String>,
-    /// Wait for runs of the controller at this address (`hcddl deploy run --join`), one after the other
+    /// Register with the controller at this address (`hcddl deploy run --join`) and serve its runs
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["dir", "node"], requires = "token")]
     join: Option<String>,
     /// This device's token (`hcddl deploy token`)
     #[arg(long, value_name = "FILE", requires = "join")]
     token: Option<PathBuf>,
-    /// What this device is called [default: its host name]
+    /// Name of this device [default: its host name]
     #[arg(long, value_name = "NAME", requires = "join")]
     name: Option<String>,
 }
@@ -40,7 +40,7 @@ pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
         let identity = Token::read(token, "device")?.identity();
         let name = match &args.name {
             Some(name) => name.clone(),
-            None => host_name().context("what is this device called? --name says it")?,
+            None => host_name().context("cannot determine this device's host name; set --name")?,
         };
         if address
             .rsplit_once(':')
@@ -50,7 +50,7 @@ pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
         }
         if !is_host_name(&name) {
             let text = format!(
-                "--name: a device may be called by letters, digits, `.`, `_` and `-`, found `{name}`"
+                "--name: a device name may contain letters, digits, `.`, `_` and `-`, found `{name}`"
             );
             return Err(Usage(text).into());
         }

@@ -28,14 +28,14 @@ use std::time::SystemTime;
 pub struct ProfileArgs {
     #[command(flatten)]
     target: TargetArgs,
-    /// This machine alone, in about a minute: how fast its kernels are, as a device for scenarios
+    /// Benchmark only this machine (about a minute) and write a device profile for scenarios
     #[arg(long, conflicts_with_all = ["file", "inventory", "inventory_json", "local", "join", "group", "limit"])]
     device: bool,
-    /// With --device: how often everything is measured, of which the fastest counts; give more where others use the machine too [default: 4]
+    /// With --device: number of repetitions, of which the fastest is kept; use more on a busy machine [default: 4]
     #[arg(long, value_name = "N", requires = "device", conflicts_with = "file", value_parser = clap::value_parser!(u16).range(1..=100))]
     passes: Option<u16>,
-    /// Where the two short runs, the profile and its certificate are kept; must be empty or new [default:
-    /// runs/<UTC>-profile-<name>; of a run, its directory]; with --device the file of the table, must be new [default:
+    /// Output directory for the two calibration runs, the profile and its certificate; must be empty or new [default:
+    /// runs/<UTC>-profile-<name>, or the directory of a profiled run]. With --device: a new output file [default:
     /// device.json]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -110,7 +110,7 @@ fn measure(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     } else {
         alone.profiled(&out, registry)?
     };
-    output::note("measured", &format!("by the runs below {}", out.display()));
+    output::note("measured", &format!("by the runs in {}", out.display()));
     finish(&profile, &out)
 }
 
@@ -138,7 +138,7 @@ fn uncertain_rates(profile: &Profile) -> Option<String> {
     let lan = &profile.network["lan"];
     let loss = lan["loss"].as_f64().filter(|_| lan.get("rate").or(lan.get("down")).is_some())?;
     Some(format!(
-        "{:.2} % of the packets were lost, so the lines may never have been full and may be faster than found; if you know their rates, write them into `network.lan` of {PROFILE}",
+        "{:.2} % of the packets were lost, so the links may not have been saturated and may be faster than measured; if you know their bandwidth, set it in `network.lan` of {PROFILE}",
         100.0 * loss
     ))
 }
@@ -174,7 +174,7 @@ fn deploy(
     output::note("measuring", &format!("{rounds} rounds with `{settings}`"));
     match run_quietly(target, out, registry)? {
         Ending::Done => Ok(()),
-        _ => anyhow::bail!("the run below `{}` did not come to its end; its logs say why", out.display()),
+        _ => anyhow::bail!("the run in `{}` did not finish; see its logs", out.display()),
     }
 }
 
@@ -227,7 +227,7 @@ impl<'a> Seen<'a> {
         if !plan.injections.is_empty() {
             output::note(
                 "warning",
-                "what the run's injections add is in the fitted times: leave them out beside this profile",
+                "the fitted times include the run's injections; remove `injections` when you use this profile",
             );
         }
         let predicted = self.simulated(&profile.sections(), commits, registry)?;

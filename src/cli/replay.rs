@@ -20,46 +20,45 @@ pub struct ReplayArgs {
     /// The directory of a deployed or simulated run
     #[arg(value_name = "RUN_DIR")]
     pub(super) dir: PathBuf,
-    /// Stop after so many inputs of a node and show its state: `global:120`
+    /// Stop after N inputs of a node and show its state, such as `global:120`
     #[arg(long, value_name = "NODE:N")]
     until: Option<String>,
-    /// The order of events: that of the run, or what follows from the times [default: kept]
+    /// Event order: as recorded, or determined by the durations [default: kept]
     #[arg(long, value_enum, conflicts_with = "until")]
     pub(super) order: Option<OrderArg>,
-    /// How long jobs and messages take: as in the run, or as the scenario models them [default: modelled, with
-    /// `--order emergent` recorded]
+    /// Source of job and message durations [default: modelled, or recorded with `--order emergent`]
     #[arg(long, value_enum, conflicts_with = "until")]
     pub(super) clock: Option<ClockArg>,
-    /// What if: keep the order until so many inputs of a node, then go on with what `--set` changes
+    /// What-if analysis: replay N inputs of a node, then continue with the --set overrides
     #[arg(long, value_name = "NODE:N", conflicts_with_all = ["until", "order"])]
     pub(super) from: Option<String>,
-    /// Another setting from `--from` on: tiers, network, faults, evaluation, when it stops
+    /// Override tiers, network, faults, evaluation or stopping criteria after --from
     #[arg(long = "set", value_name = "KEY=VALUE", requires = "from")]
     pub(super) sets: Vec<String>,
-    /// Where to write what came out, as `hcddl sim` does; must be empty or new [default: nothing is written]
+    /// Output directory, as for `hcddl sim`; must be empty or new [default: write nothing]
     #[arg(long, value_name = "DIR", conflicts_with = "until")]
     pub(super) out: Option<PathBuf>,
     /// Threads that compute gradients; 0 for all cores
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     pub(super) threads: u16,
-    /// Where data files are [default: as the run had it]
+    /// Dataset directory [default: that of the run]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum OrderArg {
-    /// As in the run
+    /// The recorded order
     Kept,
-    /// As follows from the times
+    /// The order that results from the durations
     Emergent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ClockArg {
-    /// As long as in the run
+    /// Durations measured in the run
     Recorded,
-    /// As the scenario says
+    /// Durations modelled by the scenario
     Modelled,
 }
 

@@ -20,11 +20,11 @@ pub struct ReportArgs {
     /// Where report.html, figures/ and data/ are written [default: `report` in the first directory]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// CO2 of the energy: world, india, china, germany, france, norway, or grams per kWh
+    /// Carbon intensity: world, india, china, germany, france, norway, or grams of CO2 per kWh
     #[arg(long, value_name = "REGION|G_PER_KWH", default_value = "world")]
     carbon: String,
-    /// Readings of a power meter during a deployed run, a CSV file: a column of times, since 1970 or the run's begin
-    /// (`time_s`, `unix_ms`), one of powers (`power_w`, `power_mw`), and maybe `host`
+    /// CSV file of power meter readings for a deployed run. Columns: time since the start or Unix time (`time_s`,
+    /// `unix_ms`), power (`power_w`, `power_mw`) and optionally `host`
     #[arg(long, value_name = "FILE")]
     meter: Option<PathBuf>,
 }
@@ -38,7 +38,7 @@ pub fn execute(args: &ReportArgs, registry: &Registry) -> anyhow::Result<Ending>
             match (&mut source, args.dirs.len()) {
                 (Source::Run(run), 1) if run.deployed => run.take_meter(meter)?,
                 _ => {
-                    let text = "--meter FILE belongs to one deployed run: name its directory alone";
+                    let text = "--meter FILE applies to one deployed run; pass only its directory";
                     return Err(Usage(text.to_owned()).into());
                 }
             }
@@ -73,7 +73,7 @@ fn card(source: &mut Source, dir: &Path, registry: &Registry) -> Vec<(String, St
             let written = YamlSource::read(&file.display().to_string(), &text).map(|(_, value)| value);
             let mut card = validity::card(&session.plan, Calibrated::of(&written.unwrap_or_default()));
             if matches!(source, Source::Study(_)) {
-                let text = "the study's base; its axes change what they name";
+                let text = "the study's base scenario, before its axes are applied";
                 card.insert(0, ("scenario".to_owned(), text.to_owned()));
             }
             card

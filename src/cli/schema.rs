@@ -6,7 +6,7 @@ use hcddl_plan::Registry;
 
 #[derive(Debug, Args)]
 pub struct SchemaArgs {
-    /// Print the page of all keys (Markdown) instead
+    /// Print the reference of all keys as Markdown instead
     #[arg(long)]
     keys: bool,
 }

@@ -31,7 +31,7 @@ pub struct SimArgs {
     file: Option<PathBuf>,
     #[command(flatten)]
     scenario: ScenarioArgs,
-    /// Where to write; must be empty or new [default: runs/<UTC>-<name>]
+    /// Output directory; must be empty or new [default: runs/<UTC>-<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Continue the interrupted run of this directory
@@ -43,13 +43,13 @@ pub struct SimArgs {
     /// Print summary.json to stdout instead of the table
     #[arg(long)]
     json: bool,
-    /// No progress bar and no notes
+    /// Hide the progress bar and notes
     #[arg(short, long)]
     quiet: bool,
     /// Do not write timeline.json
     #[arg(long)]
     no_timeline: bool,
-    /// Real time between two checkpoints [default: 30s; with more than 100,000 nodes only Ctrl-C leaves one]
+    /// Wall-clock time between checkpoints [default: 30s; above 100,000 nodes, only on Ctrl-C]
     #[arg(long, value_name = "DURATION")]
     checkpoint_every: Option<Duration>,
 }
@@ -70,29 +70,29 @@ pub struct HowArgs {
     /// Threads that compute gradients; 0 for all cores
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
-    /// Who carries the nodes
+    /// How nodes are executed
     #[arg(long, value_enum, default_value_t = Runner::Auto)]
     runner: Runner,
-    /// Modelled time, or real time with its real nondeterminism
+    /// Deterministic virtual time, or nondeterministic wall-clock time
     #[arg(long, value_enum, default_value_t = ClockArg::Virtual)]
     clock: ClockArg,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Runner {
-    /// Actors up to 10,000 nodes, plain calls for more
+    /// Actors up to 10,000 nodes, direct calls above that
     Auto,
     /// One actor for each node
     Actors,
-    /// Plain calls: for sweeps and very many nodes
+    /// Direct function calls, for sweeps and large topologies
     Direct,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ClockArg {
-    /// As fast as this machine can
+    /// Run as fast as possible
     Virtual,
-    /// Latencies are really slept
+    /// Wait out latencies in real time
     Real,
 }
 

@@ -23,53 +23,53 @@ pub struct StudyArgs {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Join the directories of a study's shards
+    /// Merge the shards of a study
     Merge(MergeArgs),
 }
 
 #[derive(Debug, Args)]
 struct MergeArgs {
-    /// The directories
+    /// The shard directories
     #[arg(required = true, value_name = "DIR")]
     parts: Vec<PathBuf>,
-    /// Where to write
+    /// Output directory
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }
 
 #[derive(Debug, Args)]
 struct RunArgs {
-    /// The study's file
+    /// The study file
     #[arg(value_name = "STUDY", required = true)]
     file: Option<PathBuf>,
-    /// Where to write; a directory of the same study is continued [default: runs/<name>]
+    /// Output directory; an unfinished study in it is continued [default: runs/<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Runs at the same time; 0 for one on each core
+    /// Number of parallel runs; 0 for one per core
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
-    /// Do the runs of part I of N, to be joined with `hcddl study merge`
+    /// Run shard I of N; combine shards with `hcddl study merge`
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<[u64; 2]>,
-    /// Compute no gradients: only times, bytes, versions and staleness
+    /// Skip training; simulate only time, traffic, versions and staleness
     #[arg(long)]
     timing_only: bool,
     /// Check the study and show what it would run
     #[arg(long)]
     dry_run: bool,
-    /// Refuse to make more runs than this
+    /// Refuse a study with more runs than this
     #[arg(long, value_name = "N", default_value_t = RUNS_MAX)]
     max_runs: u64,
-    /// Make as many runs as the study asks for
+    /// Allow any number of runs
     #[arg(long)]
     yes: bool,
-    /// Set a key of the scenario, or seeds, target_accuracy or keep of the study; repeatable
+    /// Override a scenario key, or the study's seeds, target_accuracy or keep; repeatable
     #[arg(long = "set", value_name = "PATH=VALUE")]
     sets: Vec<String>,
-    /// Directory of the data files [default: $HCDDL_DATA, else ~/.cache/hcddl]
+    /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// No progress bar and no notes
+    /// Hide the progress bar and notes
     #[arg(short, long)]
     quiet: bool,
 }

@@ -24,10 +24,10 @@ pub struct TestArgs {
     /// Run only files whose path contains this
     #[arg(long, value_name = "TEXT")]
     filter: Option<String>,
-    /// Run each scenario with so many seeds: --seed (or 1) and those after it
+    /// Run each scenario with N consecutive seeds, starting at --seed (or 1)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Scenarios that run at the same time; 0 for one on each core
+    /// Number of scenarios to run in parallel; 0 for one per core
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
     /// Write a JUnit XML report

@@ -11,7 +11,7 @@ pub struct TopoArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
     file: PathBuf,
-    /// What to write
+    /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
     #[command(flatten)]
@@ -26,7 +26,7 @@ enum Format {
     Mermaid,
     /// For Graphviz
     Dot,
-    /// A picture of a graph of peers
+    /// An image of a peer graph
     Svg,
 }
 

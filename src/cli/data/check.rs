@@ -15,10 +15,9 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 pub struct CheckArgs {
-    /// The data set, with options if wanted, as in `mnist` or `{name: mnist, pool: true}`; all that are here when
-    /// left out
+    /// The dataset, such as `mnist` or `{name: mnist, pool: true}` [default: all available datasets]
     name: Option<String>,
-    /// Where data files are [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
+    /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
 }
@@ -64,8 +63,12 @@ pub fn execute(args: &CheckArgs, registry: &Registry) -> anyhow::Result<Ending> 
 
 /// What is written as in a scenario.
 fn choice(text: &str) -> anyhow::Result<Choice> {
-    let (_, value) = hcddl_plan::scenario::Source::read("data", &format!("data: {text}"))?;
-    Choice::from_value(&value["data"]).map_err(|error| super::Usage(error.to_string()).into())
+    let scenario = format!("dataset: {text}\ntopology: flat(1)\nmodel: softmax");
+    hcddl_plan::scenario::parse("dataset", &scenario, &[])?
+        .file
+        .data
+        .choice()
+        .map_err(|error| super::Usage(error.to_string()).into())
 }
 
 /// Verifies the files that are there; false when one is wrong. A missing one is told by the reader.
@@ -81,7 +84,7 @@ fn files(name: &str, directory: Option<&Path>, text: &mut String) -> bool {
         let size = path.metadata().map_or(0, |metadata| metadata.len());
         let _ = match verify(&path, listed) {
             Ok(()) if file.sha256.is_some() => {
-                writeln!(text, "  whole    {} ({})", file.path, megabytes(size))
+                writeln!(text, "  ok       {} ({})", file.path, megabytes(size))
             }
             Ok(()) => {
                 writeln!(text, "  unknown  {} ({}): no hash to compare with", file.path, megabytes(size))

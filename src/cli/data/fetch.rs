@@ -13,12 +13,12 @@ use std::time::Duration;
 
 #[derive(Debug, Args)]
 pub struct FetchArgs {
-    /// The data set
+    /// The dataset
     name: String,
-    /// Where to put the files [default: $HCDDL_DATA, else $XDG_CACHE_HOME/hcddl or ~/.cache/hcddl]
+    /// Download directory [default: $HCDDL_DATA, else $XDG_CACHE_HOME/hcddl or ~/.cache/hcddl]
     #[arg(long, value_name = "DIR", alias = "data-dir")]
     to: Option<PathBuf>,
-    /// Fetch from this mirror, which has the layout of a data directory, instead
+    /// Download from this mirror, which has the layout of a dataset directory
     #[arg(long, value_name = "URL")]
     url_base: Option<String>,
 }
@@ -29,9 +29,10 @@ pub fn execute(args: &FetchArgs, registry: &Registry) -> anyhow::Result<Ending> 
         return Err(Usage(format!("`{}` has no files to download: {}", args.name, source.note)).into());
     }
     let Some(to) = args.to.clone().or_else(fetch_dir) else {
-        return Err(
-            Usage("there is no home directory to keep data in: say where with --to".to_owned()).into()
-        );
+        return Err(Usage(
+            "there is no home directory for the dataset cache; choose a directory with --to".to_owned(),
+        )
+        .into());
     };
     output::note("licence", source.licence);
     let fetch = Fetch { to, base: args.url_base.clone(), patience: Duration::from_secs(1) };

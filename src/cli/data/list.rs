@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Where data files are [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
+    /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// Print JSON
@@ -61,7 +61,7 @@ fn shown(
     };
     let state = match directory {
         Some(directory) if at_hand(directory, &source) => "here".to_owned(),
-        _ if source.files.is_empty() => "missing, to be made by hand".to_owned(),
+        _ if source.files.is_empty() => "missing; prepare it manually".to_owned(),
         _ => format!("missing: `hcddl data fetch {}`", row.name),
     };
     let urls = source.files.iter().map(|file| (file.url, file.tried)).collect();

@@ -20,13 +20,13 @@ pub struct DataArgs {
 
 #[derive(Debug, Subcommand)]
 enum DataCommand {
-    /// Show the data sets and which of them are here
+    /// List the datasets and whether they are available locally
     List(list::ListArgs),
-    /// Verify the files of a data set and read it
+    /// Verify and load the files of a dataset
     Check(check::CheckArgs),
-    /// Download the files of a data set
+    /// Download a dataset
     Fetch(fetch::FetchArgs),
-    /// Show which node of a scenario holds what
+    /// Show how a scenario partitions its dataset among the nodes
     Show(show::ShowArgs),
 }
 
@@ -46,7 +46,7 @@ fn source_of(name: &str, registry: &Registry) -> Result<Source, Usage> {
     }
     let names = registry.learn.data.names();
     if names.contains(&name) {
-        return Err(Usage(format!("`{name}` reads no files of a known origin: there is nothing to fetch")));
+        return Err(Usage(format!("`{name}` has no download source: there is nothing to fetch")));
     }
     Err(unknown(name, &names))
 }
@@ -54,7 +54,7 @@ fn source_of(name: &str, registry: &Registry) -> Result<Source, Usage> {
 fn unknown(name: &str, names: &[&str]) -> Usage {
     let hint = nearest(name, names.iter().copied())
         .map_or_else(|| "`hcddl data list` shows them".to_owned(), |near| format!("did you mean `{near}`?"));
-    Usage(format!("unknown data set `{name}`; allowed: {}; {hint}", names.join(", ")))
+    Usage(format!("unknown dataset `{name}`; allowed: {}; {hint}", names.join(", ")))
 }
 
 /// The file in a data directory: as it is listed, or unpacked.

@@ -22,7 +22,7 @@ pub struct ShowArgs {
     /// What to count [default: classes, else owners]
     #[arg(long, value_enum)]
     by: Option<Count>,
-    /// Show every node, however many
+    /// Show all nodes, even in a large topology
     #[arg(long)]
     all: bool,
     /// Also write a plot as SVG

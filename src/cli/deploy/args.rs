@@ -15,16 +15,16 @@ pub struct TargetArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
     pub file: Option<PathBuf>,
-    /// Ansible inventory (INI or YAML), or names: pi1,pi2,
+    /// Ansible inventory (INI or YAML), or a list of hosts such as `pi1,pi2,`
     #[arg(short, long, value_name = "INVENTORY")]
     inventory: Option<PathBuf>,
     /// Output of `ansible-inventory --list`, instead of -i
     #[arg(long, value_name = "FILE", conflicts_with = "inventory")]
     inventory_json: Option<PathBuf>,
-    /// Every node as a process of this machine, instead of -i
+    /// Run every node as a process on this machine, instead of -i
     #[arg(long, conflicts_with_all = ["inventory", "inventory_json", "group", "limit"])]
     pub local: bool,
-    /// Wait here for devices that come by themselves (`hcddl node --join`), instead of -i
+    /// Listen on this address for devices that register with `hcddl node --join`, instead of -i
     #[arg(long, value_name = "ADDRESS:PORT", requires = "token",
           conflicts_with_all = ["inventory", "inventory_json", "local", "group", "limit"])]
     pub join: Option<SocketAddr>,
@@ -34,7 +34,7 @@ pub struct TargetArgs {
     /// Devices to wait for [default: one for each node]
     #[arg(long, value_name = "N", requires = "join", value_parser = clap::value_parser!(u16).range(1..))]
     pub devices: Option<u16>,
-    /// How long to wait for them
+    /// How long to wait for devices to register
     #[arg(long, value_name = "DURATION", requires = "join", default_value = "10min")]
     pub patience: Duration,
     /// The devices that have come.
@@ -43,14 +43,14 @@ pub struct TargetArgs {
     /// Group of hosts to use [default: pool if there is one, else all]
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
-    /// Use only these hosts: names and groups, separated by commas; ! in front leaves out
+    /// Use only these comma-separated hosts and groups; a leading ! excludes one
     #[arg(short, long, value_name = "HOSTS")]
     limit: Option<String>,
     #[command(flatten)]
     pub scenario: ScenarioArgs,
     #[command(flatten)]
     pub reach: ReachArgs,
-    /// A program for devices of another architecture; repeatable
+    /// The hcddl binary for devices of another architecture; repeatable
     #[arg(long = "binary", value_name = "ARCH=PATH")]
     binaries: Vec<String>,
     /// Print JSON
@@ -61,10 +61,10 @@ pub struct TargetArgs {
 // How hosts are talked to.
 #[derive(Clone, Debug, Args)]
 pub struct ReachArgs {
-    /// Hosts to talk to at a time
+    /// Number of hosts to contact in parallel
     #[arg(long, value_name = "N", default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub forks: u16,
-    /// How long to wait for a connection
+    /// Connection timeout
     #[arg(long, value_name = "DURATION", default_value = "10s")]
     timeout: Duration,
 }
@@ -97,7 +97,7 @@ impl TargetArgs {
         if names.len() < count {
             let there = if names.is_empty() { "nobody".to_owned() } else { names.join(", ") };
             anyhow::bail!(
-                "{} of {count} devices have come in time: {there}; --patience waits longer",
+                "{} of {count} devices registered in time: {there}; increase --patience to wait longer",
                 names.len()
             );
         }
@@ -117,7 +117,7 @@ impl TargetArgs {
         }
         if let Some(address) = self.join {
             if self.joined.is_empty() {
-                let text = "devices of --join come to `hcddl deploy run` alone";
+                let text = "--join works only with `hcddl deploy run`";
                 return Err(Usage(text.to_owned()).into());
             }
             let host = |device: &Joined| Host {
@@ -166,12 +166,12 @@ impl TargetArgs {
 // A run that was started before.
 #[derive(Clone, Debug, Args)]
 pub struct KnownArgs {
-    /// Its local directory, or its name below runs/
+    /// The local run directory, or its name under runs/
     #[arg(value_name = "RUN")]
     pub run: PathBuf,
     #[command(flatten)]
     pub reach: ReachArgs,
-    /// End the controller that is at work in the run directory, and go on here
+    /// Stop the run's active controller and take over
     #[arg(long)]
     pub take_over: bool,
 }

@@ -22,7 +22,7 @@ pub struct StatusArgs {
 pub struct CleanArgs {
     #[command(flatten)]
     known: KnownArgs,
-    /// Also remove the programs and data that hosts keep for the next run
+    /// Also remove cached binaries and data from the hosts
     #[arg(long)]
     cache: bool,
 }

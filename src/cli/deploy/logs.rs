@@ -23,13 +23,13 @@ const LINE_MAX: usize = 16 << 10;
 pub struct LogsArgs {
     #[command(flatten)]
     known: KnownArgs,
-    /// Of which nodes: their names, their hosts, or what they are (global, local, worker, peer) [default: all]
+    /// Select nodes by name, host or role (global, local, worker, peer) [default: all]
     #[arg(value_name = "HOST|ROLE|NODE")]
     what: Option<String>,
-    /// Go on as they write
+    /// Keep printing new lines
     #[arg(short, long)]
     follow: bool,
-    /// How many of the last lines of each
+    /// Number of recent lines per node
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50)]
     lines: u32,
 }

@@ -33,31 +33,31 @@ pub struct DeployArgs {
 
 #[derive(Debug, Subcommand)]
 enum What {
-    /// Whether the hosts can take part: SSH, architecture, disk, clock, ports
+    /// Check that the hosts are ready: SSH, architecture, disk, clock and ports
     Check(TargetArgs),
-    /// Who would be where, and what would be pushed; talks to no host
+    /// Show node placement and uploads without contacting any host
     Plan(TargetArgs),
-    /// Push, start, follow, fetch, stop, clean (the same as without a word)
+    /// Upload, train, fetch the results and clean up (the default subcommand)
     Run(Box<run::RunArgs>),
-    /// Where a run stands
+    /// Show the status of a run
     Status(known::StatusArgs),
-    /// What the nodes of a run say
+    /// Show the logs of a run's nodes
     Logs(logs::LogsArgs),
     /// Stop a run; its files stay on the hosts
     Stop(KnownArgs),
     /// Stop a run and remove its files from the hosts
     Clean(known::CleanArgs),
-    /// Copy what the nodes wrote into the local run directory
+    /// Copy the nodes' output into the local run directory
     Fetch(KnownArgs),
     /// Write a pair of tokens for devices that register themselves
     Token(TokenArgs),
-    /// Write unit files, a compose file or a playbook that start the same nodes
+    /// Write systemd units, a Compose file or an Ansible playbook that starts the nodes
     Render(render::RenderArgs),
 }
 
 #[derive(Debug, Args)]
 struct TokenArgs {
-    /// Where to write controller.token, which stays here, and device.token, which every device gets
+    /// Output directory for controller.token (keep it here) and device.token (copy it to every device)
     #[arg(value_name = "DIR")]
     dir: PathBuf,
 }

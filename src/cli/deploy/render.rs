@@ -22,10 +22,10 @@ const HOME: &str = "/opt/hcddl";
 pub struct RenderArgs {
     #[command(flatten)]
     target: TargetArgs,
-    /// For whom
+    /// Output format
     #[arg(long = "target", value_enum)]
     form: Form,
-    /// Where to write; must be empty or new
+    /// Output directory; must be empty or new
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }

@@ -29,24 +29,24 @@ use std::time::SystemTime;
 pub struct RunArgs {
     #[command(flatten)]
     target: TargetArgs,
-    /// Where to write; must be empty or new [default: runs/<run>]
+    /// Output directory; must be empty or new [default: runs/<run>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Start the nodes of this run that are not running, and follow it
+    /// Restart the stopped nodes of this run and attach to it
     #[arg(long, value_name = "RUN", conflicts_with_all = [
         "file", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule"
     ])]
     resume: Option<PathBuf>,
-    /// With --resume: end the controller that is at work in the run directory, and go on here
+    /// With --resume: stop the run's active controller and take over
     #[arg(long, requires = "resume")]
     take_over: bool,
-    /// Return after the start; the run goes on without this controller
+    /// Return once the run has started and leave it running
     #[arg(long)]
     detach: bool,
-    /// As `hcddl deploy plan`
+    /// Only show the plan, like `hcddl deploy plan`
     #[arg(long)]
     dry_run: bool,
-    /// No progress and no notes
+    /// Hide progress and notes
     #[arg(short, long)]
     quiet: bool,
     /// No table at the end either.
