@@ -23,7 +23,7 @@ axes:
     different: dirichlet(0.3)
   tiers.global.aggregator:
     mean: mean
-    clipped, with noise_multiplier: {name: dp_fedavg, clip: 1.0, noise_multiplier: 0.01}
+    clipped, with noise: {name: dp_fedavg, clip: 1.0, noise_multiplier: 0.01}
     median: median
     trimmed mean: trimmed_mean(0.25)
     Krum: krum(3)
