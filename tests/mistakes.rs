@@ -130,7 +130,7 @@ const MISTAKES: &[(&str, &str, &str)] = &[
     ("latency without a unit", "network: {lan: {latency: 20}}", "network.lan.latency"),
     ("unknown latency", "network: {lan: {latency: 'normal(5ms)'}}", "network.lan.latency"),
     ("rate without a unit", "network: {lan: {rate: 100}}", "network.lan.rate"),
-    ("unknown unit", "network: {lan: {rate: 100mbps}}", "network.lan.rate"),
+    ("unknown unit", "network: {lan: {rate: 100baud}}", "network.lan.rate"),
     ("rate of zero", "network: {lan: {rate: 0mbit}}", "network.lan.rate"),
     ("certain loss", "network: {lan: {loss: 1}}", "network.lan.loss"),
     ("unknown profile", "network: {wan: {latency: 3ms}, lan: {profile: wifi}}", "network.lan.profile"),

@@ -166,7 +166,7 @@ fn a_deployed_run_is_explained_profiled_and_reported() {
     assert!(text.contains("Measured by a meter"), "energy of a meter");
     let wrong = hcddl(dir, &["report", "half", "--meter", "meter.csv"]);
     assert_eq!(wrong.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&wrong.stderr).contains("belongs to one deployed run"));
+    assert!(String::from_utf8_lossy(&wrong.stderr).contains("applies to one deployed run"));
 }
 
 #[test]
