@@ -14,17 +14,17 @@ Choice = Union[str, dict[str, Any]]
 class Seeds(TypedDict, total=False):
     """Seeds of independent sources of randomness."""
     data: Union[int, None]
-    """Partition of the data, order of the samples. Default: `seed`."""
+    """Seed for the data partition and the sample order. Default: `seed`."""
     init: Union[int, None]
-    """Initial parameters. Default: `seed`."""
+    """Seed for the initial weights. Default: `seed`."""
     interleaving: Union[int, None]
-    """Everything that moves events in time: latency, jitter, loss, client sampling. Default: `seed`."""
+    """Seed for event timing: latency, jitter, loss and client sampling. Default: `seed`."""
 
 
 class Local(TypedDict, total=False):
-    """How much a node trains before it answers: one of the two. Default: one step where gradients are sent,
-    one epoch where deltas or models are. Gradients are all taken at the model that the node got, so that more
-    steps are a larger batch there."""
+    """Local training per update, as either steps or epochs. Default: one step if workers send gradients, else
+    one epoch. Gradients that are sent are all computed at the received model, so more steps then act as a
+    larger batch."""
     steps: Union[int, None]
     """Gradient steps (batches)."""
     epochs: Union[int, None]
@@ -32,24 +32,31 @@ class Local(TypedDict, total=False):
 
 
 class OwnWork(TypedDict, total=False):
-    """What a single node does otherwise; what is not given is as for all."""
+    """Training overrides for one node. Unset values come from `training`."""
     steps: Union[int, None]
-    """Gradient steps (batches) before it answers."""
+    """Gradient steps (batches) per update."""
     epochs: Union[int, None]
-    """Passes over its shard before it answers, in the place of steps."""
+    """Epochs per update, instead of `steps`."""
+    batch_size: Union[int, None]
+    """Samples per batch. Alias: `batch`."""
     batch: Union[int, None]
-    """Samples in its batches."""
+    """Alias of `batch_size`."""
     optimizer: Union[Choice, None]
-    """Its local optimiser: a choice (`hcddl list local-optimizers`). The modelled time of its steps is that
-    with `training.optimizer`."""
+    """The node's optimiser (`hcddl list local-optimizers`). Simulated step time still follows
+    `training.optimizer`."""
 
 
 class Privacy(TypedDict, total=False):
     """What a node does to keep its samples private."""
+    max_grad_norm: float
+    """C: largest Euclidean norm of one sample's gradient; a longer one is shortened. Alias: `clip`."""
     clip: float
-    """C: largest Euclidean norm of one sample's gradient; a longer one is shortened."""
+    """Alias of `max_grad_norm`."""
+    noise_multiplier: float
+    """sigma: standard deviation of the noise on the sum of these gradients, in units of `clip`. Alias:
+    `noise`."""
     noise: float
-    """sigma: standard deviation of the noise on the sum of these gradients, in units of `clip`."""
+    """Alias of `noise_multiplier`."""
     delta: float
     """delta: how often the promise may fail; well below one by the number of samples."""
     epsilon: Union[float, None]
@@ -59,84 +66,89 @@ class Privacy(TypedDict, total=False):
 
 
 class Training(TypedDict, total=False):
-    """How long and how training goes."""
+    """Stopping criteria and local training."""
     rounds: Union[int, None]
-    """Ends the run after so many commits of the root: rounds of a synchronous server, updates of an
-    asynchronous one, rounds of every peer. Default: 100 when neither `max_time` nor `target_accuracy` is
-    given, else no limit."""
+    """Stop after this many commits of the global server: rounds if it is synchronous, updates if it is
+    asynchronous. For peers, the rounds of each peer. Default: 100, or no limit if `max_time` or
+    `target_accuracy` is set. Alias: `num_rounds`."""
+    num_rounds: Union[int, None]
+    """Alias of `rounds`."""
     max_time: Union[Union[str, float], None]
-    """Ends the run at this virtual time, a duration as in `10min`. Default: no limit."""
+    """Stop at this virtual time, such as `10min`. Default: no limit."""
     target_accuracy: Union[float, None]
-    """Ends the run when the test accuracy, from 0 to 1, reaches this at an evaluation. Default: no target."""
+    """Stop when an evaluation reaches this test accuracy, from 0 to 1. Default: no target."""
+    batch_size: int
+    """Samples per batch. In reinforcement learning, whole episodes are collected until there are this many
+    samples, and the default is 1000. Alias: `batch`."""
     batch: int
-    """Samples in a batch. In an environment a batch is whole episodes, so many that they have as many
-    samples; default there: 1000."""
+    """Alias of `batch_size`."""
     local: Local
-    """How much a node trains before it answers. Default: one step where gradients are sent, one epoch where
-    deltas or models are."""
+    """Local training per update. Default: one step if workers send gradients, one epoch if they send deltas
+    or models."""
     nodes: dict[str, OwnWork]
-    """Single nodes that train otherwise, by their names, as in `worker3: {epochs: 5, batch: 16}`."""
+    """Per-node overrides, such as `worker3: {epochs: 5, batch_size: 16}`."""
     optimizer: Choice
-    """The workers' local optimiser: a choice (`hcddl list local-optimizers`); options without a name are
-    those of `sgd`. Without effect where workers send plain gradients."""
+    """The workers' optimiser (`hcddl list local-optimizers`). A map without `name` configures `sgd`:
+    `{learning_rate: 0.05}`. Has no effect if workers send plain gradients."""
     schedule: Choice
-    """How the local optimiser's learning rate changes: a choice (`hcddl list schedules`) that gives a factor
-    for each of a node's own steps. Without effect where workers send plain gradients."""
+    """Learning-rate schedule over each node's local steps (`hcddl list schedules`). Has no effect if workers
+    send plain gradients."""
     clip_norm: Union[float, None]
-    """Largest Euclidean norm of a gradient; longer ones are shortened to it. Bounds the gradient of each
-    batch's loss, or the gradient that a worker sends. Default: no limit."""
+    """Clip gradients to this L2 norm. Applies to each batch's gradient, or to the gradient that a worker
+    sends. Default: no clipping."""
     privacy: Union[Privacy, None]
-    """Keeps single samples private by DP-SGD, as in `{clip: 1.0, noise: 1.1}`: samples are drawn anew for
-    each batch, each one's gradient is shortened, and noise is added to their sum. Default: none."""
+    """Sample-level differential privacy with DP-SGD, such as `{max_grad_norm: 1.0, noise_multiplier: 1.1}`.
+    Each batch is sampled independently, per-sample gradients are clipped, and noise is added to their sum.
+    Default: off."""
     not_finite: str
-    """What becomes of a training job whose loss or parameters are not finite: `stop` ends the run, `skip`
-    drops the update and goes on with the node's next batches."""
+    """What to do when the loss or the weights become NaN or infinite: `stop` ends the run; `skip` drops the
+    update and continues."""
     shuffle: bool
-    """Whether a node shuffles its shard anew each epoch."""
+    """Whether each node reshuffles its shard every epoch."""
     drop_last: bool
     """Whether the last, smaller batch of an epoch is dropped."""
     shard_limit: Union[int, None]
-    """Samples kept of each shard, the first ones. Default: all."""
+    """Keep only the first N samples of each shard. Default: all."""
+    proximal_mu: float
+    """The coefficient mu of FedProx's proximal term mu/2 |x - x0|^2 in the local loss; 0 disables it. Alias:
+    `proximal`."""
     proximal: float
-    """Factor mu of FedProx's proximal term mu/2 |x - x0|^2 in the local loss; 0 for none."""
+    """Alias of `proximal_mu`."""
     split: Union[Choice, None]
-    """How the model is split between workers and their server: a choice (`hcddl list splits`). A number alone
-    means split learning: so many of the first layers lie with the workers, who take turns of `local` steps.
-    The server's policy then means nothing. Default: each worker has the whole model."""
+    """Split learning or vertical federated learning (`hcddl list splits`). A number N puts the first N layers
+    on the workers, which take turns of `local` steps. The server's policy then has no effect. Default: each
+    worker holds the whole model."""
     overlap: bool
-    """Whether workers compute some layers at a time: what is ready of the gradient goes out while the layers
-    below are computed, and the next step begins when the first layers are there (P3). The weights are the
-    same. Peers of an all-reduce exchange the gradients of the last layers while they compute those of the
-    first."""
+    """Overlap computation and communication layer by layer (P3). Finished gradients are sent during the
+    backward pass, and the next step starts when the first layers arrive. All-reduce peers overlap their
+    gradient exchange with the backward pass. The resulting weights do not change."""
     init_from: Union[str, None]
     """A safetensors file to start from, relative to this file. Default: a random initialisation."""
     update: Union[str, None]
-    """What workers send: `gradient`, `delta` or `model`; for all tiers that do not set it themselves.
-    Default: as the policy needs."""
+    """What workers send: `gradient`, `delta` or `model`. A tier may override it. Default: set by the policy."""
 
 
 class Evaluation(TypedDict, total=False):
-    """What is measured, and when."""
+    """Metrics and evaluation frequency."""
     every: int
-    """Commits of the root (or rounds of the peers) between two evaluations; 0 for only the end."""
+    """Commits of the global server (or peer rounds) between evaluations; 0 disables periodic evaluation."""
     at_start: bool
     """Whether the untrained model is evaluated too."""
     metrics: list[str]
-    """What is measured: names of metrics (`hcddl list metrics`). Default in an environment: reward, loss."""
+    """The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss."""
     per_node: bool
-    """Whether each peer's own model is evaluated too, with the least, mean and greatest of their values."""
+    """Also evaluate each peer's model, and report the minimum, mean and maximum."""
     before_round: bool
-    """Whether a round is evaluated by the models that it begins with, as DiNNO does: version k is what round
-    k, counted from 0, begins with, so this adds an evaluation one version before the last."""
+    """Evaluate the models at the start of a round, as DiNNO does. Round k (from 0) starts with version k, so
+    this adds an evaluation one version before the last."""
     keep_models: bool
-    """Whether every model that is evaluated is kept, in `models/VERSION.safetensors`: a tensor for each node.
-    Simulations only."""
+    """Save every evaluated model as `models/VERSION.safetensors`, with one tensor per node. Simulation only."""
     fine_tune: int
-    """Steps that each client of a server makes from the common model, on its own samples and beside the run,
-    before the metric `clients` looks at it: what a model is worth that everybody fits to himself."""
+    """Personalisation: local fine-tuning steps that each client applies to a copy of the global model before
+    the `clients` metric evaluates it. Does not affect training."""
     best: str
-    """Which evaluated model is kept as the best one, if the data has a validation split: that of the least
-    `val_loss` or of the highest `val_accuracy`."""
+    """How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
+    `val_accuracy`."""
 
 
 class Secure(TypedDict, total=False):
@@ -154,251 +166,264 @@ class Secure(TypedDict, total=False):
 class Uplink(TypedDict, total=False):
     """What a local server pushes to its parent."""
     push: Union[Choice, None]
-    """`every(k)`: after every k-th commit. `on_request`: when the parent has sent a model and at least one
-    update has arrived since the last push. Default: `on_request` at an asynchronous local server of gradients
-    below a server with rounds (as in the older HCDDL), else `every(1)`."""
+    """When to push. `every(k)`: after every k-th commit. `on_request`: once the parent has sent a model and a
+    new update has arrived. Default: `on_request` for an asynchronous local server that receives gradients
+    under a synchronous parent, else `every(1)`."""
     send: Union[str, None]
-    """What it pushes: `gradient` (the combined gradients since the last push), `delta` (its model minus the
-    parent's) or `model`. Default: `gradient` where its children send gradients, unless it has an `optimizer`
-    or its parent's policy brings one for changes of models (`fedadam`); `model` where its parent's policy is
-    about models (`fedasync`), else `delta`."""
+    """What to push: `gradient` (aggregated since the last push), `delta` (this server's model minus the
+    parent's) or `model`. Default: `gradient` if its clients send gradients, unless it has an `optimizer` or
+    the parent's policy optimises deltas (`fedadam`); `model` if the parent's policy mixes models
+    (`fedasync`); else `delta`."""
     wait: Union[bool, None]
-    """Whether its children wait until the parent has answered a push. Default: true for a policy with rounds,
-    else false."""
+    """Whether clients wait until the parent has answered a push. Default: true for round-based policies."""
     window: Union[int, None]
-    """Pushes that may wait for an answer of the parent (its next model), 1 or more. While there are so many,
-    the server goes on and merges what it commits into the next push. Default: 1."""
+    """Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server
+    continues and merges its commits into the next push. Default: 1."""
     adopt: Union[float, None]
-    """How much of the parent's model it takes: 1 replaces its own, 0 ignores the parent's. Default: 1."""
+    """Mixing weight of the parent's model: 1 replaces the local model and 0 ignores the parent. Default: 1."""
 
 
 class Compression(TypedDict, total=False):
-    """What travels instead of raw values."""
+    """Compression of updates and models."""
     up: Union[Choice, None]
-    """Codec of updates from the children: a choice (`hcddl list codecs`). Default: raw f32."""
+    """Codec for updates from clients (`hcddl list codecs`). Default: uncompressed float32."""
     down: Union[Choice, None]
-    """Codec of models to the children: a choice (`hcddl list codecs`). Default: raw f32."""
+    """Codec for models sent to clients (`hcddl list codecs`). Default: uncompressed float32."""
 
 
 class Tier(TypedDict, total=False):
     """Settings of a server."""
     policy: Union[Choice, None]
-    """When and how it commits: a choice (`hcddl list policies`). Default: `sync`."""
+    """The training algorithm, which decides when the server commits a new model (`hcddl list policies`).
+    Default: `sync`. Alias: `strategy`."""
+    strategy: Union[Choice, None]
+    """Alias of `policy`."""
+    selector: Union[Choice, None]
+    """Client selection, for policies that set `clients` or `fraction` (`hcddl list selectors`). Default:
+    `uniform`. Alias: `select`."""
     select: Union[Choice, None]
-    """Who takes part in a round of a policy that takes only some of its children (`clients`, `fraction`): a
-    choice (`hcddl list selectors`). Default: `uniform`."""
+    """Alias of `selector`."""
+    aggregator: Union[Choice, None]
+    """How updates are aggregated (`hcddl list aggregators`). Default: set by the policy. Alias: `fold`."""
     fold: Union[Choice, None]
-    """How it combines updates: a choice (`hcddl list folds`). Default: the policy's usual one."""
+    """Alias of `aggregator`."""
     optimizer: Union[Choice, None]
-    """How it applies the combined update to its model: a choice (`hcddl list optimizers`). Default: the
-    policy's usual one; none at a local server that sends gradients, since it forwards the combined gradient
-    and leaves its model alone."""
+    """The server optimiser, which applies the aggregated update (`hcddl list optimizers`). Default: set by
+    the policy. A local server that forwards gradients has none."""
     schedule: Union[Choice, None]
-    """How its optimiser's steps change in length: a choice (`hcddl list schedules`) that gives a factor for
-    each of its commits, which count as steps and as epochs. Default: `constant`."""
+    """Learning-rate schedule of the server optimiser (`hcddl list schedules`). Each commit counts as one step
+    and one epoch. Default: `constant`."""
     update: Union[str, None]
-    """What its children send: `gradient`, `delta` or `model`. Default: as the policy needs."""
+    """What clients send: `gradient`, `delta` or `model`. Default: set by the policy."""
     max_norm: Union[float, None]
-    """Largest Euclidean norm of a child's update (of a model: of its change); a longer one is shortened to
-    it. It bounds what a broken or hostile child can do. Default: no limit; values that are not finite are
-    refused anyway."""
+    """Clip each client's update (for a model, its change) to this L2 norm, to limit the influence of faulty
+    or Byzantine clients. Non-finite updates are always rejected. Default: no clipping."""
     whole_below: Union[int, None]
-    """Where several servers hold the root's model (`servers` of the topology `flat`, `global_servers` of
-    `tree`): a tensor of fewer values lies whole at one of them, a longer one is cut between all
-    (`MXNET_KVSTORE_BIGARRAY_BOUND`, there 1000000). Default: 1000."""
+    """Sharding threshold for several parameter servers (`servers` of `flat`, `global_servers` of `tree`). A
+    tensor with fewer values is stored on one server; a larger one is split across all. Corresponds to
+    `MXNET_KVSTORE_BIGARRAY_BOUND` (1000000 in MXNet). Default: 1000."""
     secure: Union[Secure, None]
-    """Secure aggregation (Bonawitz et al. 2017), as in `{threshold: 0.67}`: the server learns the mean of its
-    workers' updates and no single one. Default: none."""
+    """Secure aggregation (Bonawitz et al. 2017), such as `{threshold: 0.67}`. The server learns only the mean
+    of its workers' updates. Default: off."""
     traffic: Union[str, None]
-    """How children get the new model: `broadcast` (the server sends it when its policy says so), `pull` (it
-    says that it is ready, and each child asks), `relay` (the server sends it to some, who pass it on) or
-    `overlay` (the same, and children add up their updates on the way to the server). Default: `broadcast`."""
+    """How clients receive a new model: `broadcast` (the server sends it), `pull` (the server announces it and
+    clients request it), `relay` (clients forward it to each other) or `overlay` (as `relay`, and clients also
+    sum updates on the way to the server). Default: `broadcast`."""
     uplink: Uplink
     """What a local server pushes to its parent."""
     compression: Compression
-    """What travels instead of raw values."""
+    """Compression of updates and models: quantisation, sparsification or low-rank approximation."""
 
 
 class Peers(TypedDict, total=False):
     """Settings of decentralised training."""
     algorithm: Choice
-    """How peers mix: a choice (`hcddl list peers`)."""
+    """The decentralised algorithm (`hcddl list peers`)."""
     mixing: Union[str, list[list[float]]]
-    """What weight a peer gives its neighbours' models: `metropolis`, `uniform`, `max_degree` or `best`, by
-    the graph; or a CSV file with a row and a column for each peer, in their order (or its rows here)."""
+    """The mixing matrix. `metropolis`, `uniform`, `max_degree` and `best` derive it from the graph. A CSV
+    file or a list of rows gives it explicitly, with one row and column per peer."""
     compression: Union[Choice, None]
-    """Codec of what peers exchange: a choice (`hcddl list codecs`). Whole models take `fp16` or `bf16`, the
-    differences of `choco` any. Default: raw f32."""
+    """Codec for messages between peers (`hcddl list codecs`). Whole models allow `fp16` or `bf16`; `choco`
+    allows any codec. Default: uncompressed float32."""
 
 
 class Link(TypedDict, total=False):
     """A kind of link. Where a profile is given, the other settings override it."""
     profile: Union[Choice, None]
-    """Where unset values come from: a choice (`hcddl list links`). Default: as the machine's network card."""
+    """A preset that supplies unset values (`hcddl list links`). Default: that of the machine's NIC."""
     latency: Union[Choice, None]
-    """One-way latency: a duration as in `20ms`, or a choice (`hcddl list latencies`)."""
+    """One-way latency: a duration such as `20ms`, or a distribution (`hcddl list latencies`)."""
+    bandwidth: Union[Union[str, float], None]
+    """Bandwidth in each direction, such as `50Mbps`. Alias: `rate`."""
     rate: Union[Union[str, float], None]
-    """Rate in both directions, as in `50mbit`."""
+    """Alias of `bandwidth`."""
     up: Union[Union[str, float], None]
-    """Rate towards the network; wins over `rate`."""
+    """Upload bandwidth. Overrides `bandwidth`."""
     down: Union[Union[str, float], None]
-    """Rate from the network; wins over `rate`."""
+    """Download bandwidth. Overrides `bandwidth`."""
     loss: Union[float, None]
-    """Probability that a packet is lost, from 0 to below 1. On a reliable lane that costs time, no message."""
+    """Packet loss probability, at least 0 and below 1. On a reliable channel, loss delays messages but does
+    not drop them."""
     shared: Union[Union[str, float], None]
-    """Rate of one line that all these links share, as in `1gbit`. Default: no shared line; in `wan`, unless
-    it has a rate or a profile, that of `lan`."""
+    """Bandwidth of a bottleneck that all these links share, such as `1Gbps`. Default: none; `wan` inherits it
+    from `lan` unless it sets a bandwidth or a profile."""
 
 
 class Line(TypedDict, total=False):
-    """The line of one machine, which all its transfers share. What is not set stays as it would be."""
+    """The access link of one machine, shared by all its transfers. Unset values are inherited."""
+    bandwidth: Union[Union[str, float], None]
+    """Bandwidth in each direction, such as `1Gbps`. Alias: `rate`."""
     rate: Union[Union[str, float], None]
-    """Rate in both directions, as in `1gbit`."""
+    """Alias of `bandwidth`."""
     up: Union[Union[str, float], None]
-    """Rate towards the network; wins over `rate`."""
+    """Upload bandwidth. Overrides `bandwidth`."""
     down: Union[Union[str, float], None]
-    """Rate from the network; wins over `rate`."""
+    """Download bandwidth. Overrides `bandwidth`."""
 
 
 class Matrix(TypedDict, total=False):
-    """A quantity between each two of a number of places, and which node is at which place."""
+    """A matrix of values between sites, and the site of each node."""
     csv: Union[str, None]
-    """The matrix in a file, relative to the scenario's: n lines of n values, with or without names in the
-    first line, the first column or both; or a line for each pair (King: `a b rtt_us`; WonderNetwork:
-    `source,destination,..,avg` in milliseconds of a round trip). The corner of the heading, or the name of
-    the column, may tell what it is: `rtt_ms`, `latency_us`, `rate_mbit`."""
+    """The matrix file, relative to the scenario. It has either n rows of n values, with optional row and
+    column names, or one row per pair (King: `a b rtt_us`; WonderNetwork: `source,destination,..,avg` in
+    round-trip milliseconds). The top-left cell or the column name may give quantity and unit: `rtt_ms`,
+    `latency_us`, `rate_mbit`."""
     unit: Union[str, None]
-    """The unit of values that have none, where the file does not say: `ms`, `mbit`."""
+    """The unit of plain numbers if the file gives none, such as `ms` or `Mbps`."""
     round_trip: Union[bool, None]
-    """Whether latencies are there and back, of which half is used; must be told unless the file says `rtt` or
+    """Whether latencies are round-trip times, which are halved. Required unless the header says `rtt` or
     `latency`."""
     by: Union[str, None]
-    """Which place a node is at, unless `assign` says so. Default: `order`, if there are enough places."""
+    """How nodes that are not in `assign` are mapped to sites. Default: `order`, if there are enough sites."""
     assign: dict[str, Any]
-    """Places of single nodes: a name of the matrix, or a number from 0."""
+    """Sites of individual nodes, by name or by index from 0."""
     names: list[str]
-    """The same here: the places' names. Default: numbers from 0."""
+    """Site names of an inline matrix. Default: indices from 0."""
     rows: list[list[Any]]
-    """The same here: from each place, in order, to each; a quantity with its unit, `null` where nothing is
-    known."""
+    """An inline matrix with one row per source site. Values have a unit; `null` means unknown."""
 
 
 class Platform(TypedDict, total=False):
-    """Machines and links as a platform file of SimGrid describes them (version 4; zones of routing `Full`,
-    `host`, `link`, `route`, `cluster`). They take the place of `hosts` and of the other links here; `devices`
-    say what else a machine is."""
+    """A SimGrid platform (version 4: zones with `Full` routing, `host`, `link`, `route`, `cluster`). It
+    replaces `hosts` and the other link settings. `devices` supplies the remaining properties of each machine."""
     file: Union[str, None]
-    """The file, relative to the scenario's."""
+    """The platform file, relative to the scenario."""
     xml: Union[str, None]
-    """The same here: its XML."""
+    """The platform as inline XML."""
     by: Union[str, None]
-    """Which host a node is on, unless `assign` says so. Default: `order`, if there are enough hosts."""
+    """How nodes that are not in `assign` are mapped to hosts. Default: `order`, if there are enough hosts."""
     assign: dict[str, Any]
-    """Hosts of single nodes: a name, or a number from 0."""
+    """Hosts of individual nodes, by name or by index from 0."""
 
 
 class LinkOverride(TypedDict, total=False):
-    """A link with settings of its own."""
+    """Overrides for one link."""
     between: list[str]
     """The two nodes: a server and its child, or two neighbouring peers."""
     latency: Union[Choice, None]
-    """One-way latency: a duration as in `20ms`, or a choice (`hcddl list latencies`)."""
+    """One-way latency: a duration such as `20ms`, or a distribution (`hcddl list latencies`)."""
+    bandwidth: Union[Union[str, float], None]
+    """Bandwidth limit of each transfer on this link, such as `50Mbps`. Alias: `rate`."""
     rate: Union[Union[str, float], None]
-    """What one transfer on this link cannot exceed, as in `50mbit`."""
+    """Alias of `bandwidth`."""
     loss: Union[float, None]
-    """Probability that a packet is lost, from 0 to below 1."""
+    """Packet loss probability, at least 0 and below 1."""
 
 
 class Network(TypedDict, total=False):
-    """Links and contention."""
+    """Bandwidth, latency, packet loss and contention."""
     contention: Choice
-    """How concurrent transfers share rates: `tcp` (queues, and windows of connections that stay open),
-    `fair_share` (all alike at each moment; `fair_share(0.35)` is unfair, by the standard deviation of the
-    logarithm of a transfer's weight), `fifo` (one after the other) or `none` (transfers do not disturb each
-    other)."""
+    """How concurrent transfers share bandwidth: `tcp` (queues and congestion windows of persistent
+    connections), `fair_share` (equal shares; `fair_share(0.35)` gives transfers log-normal weights with that
+    sigma), `fifo` (one at a time) or `none` (no contention)."""
     lan: Link
-    """Links that end in a worker or a peer, and each machine's network card."""
+    """Links to workers and peers, and each machine's NIC."""
     wan: Link
-    """Links between servers. What is not set is as in `lan`; a `rate`, `up` or `down` of its own, or a
-    `profile`, gives each local server a separate access line to its parent."""
+    """Links between servers. Unset values come from `lan`. Setting `bandwidth`, `up`, `down` or `profile`
+    gives each local server a separate access link to its parent."""
+    access_links: dict[str, Line]
+    """Per-machine bandwidth that overrides `lan`, keyed by a node on the machine: `{global: {bandwidth:
+    1Gbps}}`. Alias: `lines`."""
     lines: dict[str, Line]
-    """Machines whose line is faster or slower than that of `lan`, by the name of a node on them: `{global:
-    {rate: 1gbit}}`."""
+    """Alias of `access_links`."""
     cells: dict[str, list[str]]
-    """Cells of WiFi by name, each with the nodes whose machines are stations of it: `{attic: [worker1,
-    worker2]}`. All stations of a cell share its one medium, sending and receiving; what goes from station to
-    station crosses it twice. Default: all machines with the same kind of WiFi card are one cell."""
+    """WiFi cells and their nodes: `{attic: [worker1, worker2]}`. The stations of a cell share one medium for
+    sending and receiving, and traffic between two stations crosses it twice. Default: one cell for each type
+    of WiFi NIC."""
     latencies: Union[Matrix, None]
-    """One-way latencies between places, which take the place of those of `lan` and `wan`."""
+    """A matrix of one-way latencies between sites. Overrides `lan` and `wan`."""
+    bandwidths: Union[Matrix, None]
+    """A matrix of per-transfer bandwidth limits between sites. Alias: `rates`."""
     rates: Union[Matrix, None]
-    """What one transfer from one place to another cannot exceed."""
+    """Alias of `bandwidths`."""
     platform: Union[Platform, None]
-    """Machines and links from a platform file of SimGrid."""
+    """Machines and links from a SimGrid platform file."""
     links: list[LinkOverride]
-    """Single links with settings of their own."""
+    """Overrides for individual links."""
     reliable: Union[bool, None]
-    """Resend each message until it is acknowledged. Default: true when `faults.messages` can lose or repeat
-    messages, else false."""
+    """Retransmit each message until it is acknowledged. Default: true if `faults.messages` can drop or
+    duplicate messages."""
     resend_after: Union[str, float]
-    """First wait for an acknowledgement before a resend, a duration; doubles each time."""
+    """Initial retransmission timeout. It doubles with each attempt."""
 
 
 class ListedDevice(TypedDict, total=False):
-    """A device of a list. What is not said is as `devices` has it."""
+    """A listed device. Unset values come from `devices`."""
     id: Union[str, None]
-    """Its name, for readers."""
+    """A label for the device."""
     compute_ms: Union[float, None]
     """Milliseconds that the forward pass of one sample takes. A gradient step takes three times that for each
     sample of a batch, as in FedScale (Lai et al., ICML 2022)."""
     gflops: Union[float, None]
     """Sustained Gflop/s of training."""
+    bandwidth: Union[Union[str, float], None]
+    """Bandwidth in each direction, such as `5Mbps`. Alias: `rate`."""
     rate: Union[Union[str, float], None]
-    """Rate of its line in both directions, as in `5mbit`."""
+    """Alias of `bandwidth`."""
     up: Union[Union[str, float], None]
-    """Rate towards the network; wins over `rate`."""
+    """Upload bandwidth. Overrides `bandwidth`."""
     down: Union[Union[str, float], None]
-    """Rate from the network; wins over `rate`."""
+    """Download bandwidth. Overrides `bandwidth`."""
 
 
 class DeviceList(TypedDict, total=False):
-    """A list of devices, as FedScale has them, one for each worker or peer."""
+    """A FedScale-style device list, with one device per worker or peer."""
     file: Union[str, None]
-    """CSV with a heading, or JSON (a list of maps, or a map of them by name), relative to the scenario's
-    file: `device_id`, `compute_ms` (of one sample, as FedScale's `computation`) or `gflops`, and
-    `bandwidth_kbps` (as its `communication`), `rate_mbit`, `up_mbit`, `down_mbit`."""
+    """A CSV file with a header, or a JSON list or map of records, relative to the scenario. Fields:
+    `device_id`; `compute_ms` (per sample, FedScale's `computation`) or `gflops`; `bandwidth_kbps` (FedScale's
+    `communication`), `rate_mbit`, `up_mbit` or `down_mbit`."""
     devices: list[ListedDevice]
-    """The same here."""
+    """An inline list of devices."""
     by: Union[str, None]
-    """`order` (the first device for the first worker or peer; the default) or `random` (drawn from the
-    interleaving seed, none twice before each was drawn once)."""
+    """How devices are assigned: in `order` (the default), or at `random` with the interleaving seed, without
+    replacement until all are used."""
 
 
 class Devices(TypedDict, total=False):
     """Which devices the nodes run on."""
     default: Choice
-    """Every node's device unless said otherwise: a choice (`hcddl list devices`)."""
+    """The default device of every node (`hcddl list devices`)."""
     workers: Union[Choice, None]
     """The workers' and peers' device. Default: `default`."""
     servers: Union[Choice, None]
     """The servers' device. Default: `default`."""
     nodes: dict[str, Choice]
-    """Single nodes' devices, by the node's name."""
+    """Devices of individual nodes, by node name."""
     list: Union[DeviceList, None]
     """A list of devices from a file, one for each worker or peer."""
     heterogeneity: Choice
-    """Static differences between workers (or peers) of the same device, as a factor on each one's compute
-    time, drawn once: `none`, `uniform(1, 3)`, `lognormal(0.5)` (median 1), `some(0.1, 5)` (a tenth of them
-    five times slower)."""
+    """A fixed random factor on the compute time of each worker or peer: `none`, `uniform(1, 3)`,
+    `lognormal(0.5)` (median 1), or `some(0.1, 5)` (a tenth are stragglers, five times slower)."""
     slowdown: dict[str, float]
-    """Single nodes' factors on their compute time, by the node's name; win over `heterogeneity`."""
+    """Compute-time factors of individual nodes, by node name. Overrides `heterogeneity`."""
 
 
 class Host(TypedDict, total=False):
-    """A machine that carries several nodes: they share its cores, network card and power."""
+    """A machine whose nodes share its cores, NIC and power."""
     nodes: list[str]
-    """Names of its nodes."""
+    """The nodes on this machine."""
     device: Union[Choice, None]
-    """Its device: a choice (`hcddl list devices`). Default: the device of its first node."""
+    """The machine's device (`hcddl list devices`). Default: the device of its first node."""
 
 
 class SlowDown(TypedDict, total=False):
@@ -410,25 +435,25 @@ class SlowDown(TypedDict, total=False):
 
 
 class FaultEvent(TypedDict, total=False):
-    """One fault: a moment and exactly one of the others."""
+    """One fault: `at` and exactly one other key."""
     at: Union[str, float]
-    """When, as virtual time since the start: `10s`."""
+    """Virtual time since the start, such as `10s`."""
     crash: Union[str, None]
-    """This node loses its memory and stops."""
+    """This node stops and loses its state."""
     restart: Union[str, None]
-    """This crashed node starts again, without its memory."""
+    """This crashed node restarts without its state."""
     leave: Union[str, None]
-    """This node says good-bye and stops."""
+    """This node leaves gracefully."""
     join: Union[str, None]
-    """This node comes: back if it had left, else it was absent until now."""
+    """This node joins or rejoins. If it has not left before, it is absent until this time."""
     slow_down: Union[SlowDown, None]
-    """This node gets slower; a factor of 1 heals it."""
+    """Slow a node down. A factor of 1 restores its speed."""
     link_down: Union[Any, None]
     """Messages between these two nodes wait until the link is up again."""
     link_up: Union[Any, None]
     """The link between these two nodes is up again."""
     partition: Union[Any, None]
-    """Groups of nodes that cannot reach each other; a node named in no group reaches all."""
+    """A network partition: groups of nodes that cannot reach each other. Unlisted nodes reach all groups."""
     heal: Union[bool, None]
     """`true` ends a partition."""
 
@@ -441,35 +466,36 @@ class MessageRule(_MessageRule, total=False):
     until: Union[Union[str, float], None]
     """Active until this virtual time. Default: the end."""
     sender: Union[str, None]
-    """Only messages of this node. Default: of all."""
+    """Apply only to messages from this node. Default: any sender."""
     receiver: Union[str, None]
-    """Only messages to this node. Default: to all."""
+    """Apply only to messages to this node. Default: any receiver."""
     loss: Choice
-    """How messages get lost: a probability from 0 to 1, or a choice (`hcddl list losses`)."""
+    """Message loss: a probability from 0 to 1, or a loss model (`hcddl list losses`)."""
     duplicate: float
     """Probability that a message arrives twice, from 0 to 1."""
     delay: Union[str, float]
-    """Added to the latency, a duration."""
+    """Additional latency."""
 
 
 class Faults(TypedDict, total=False):
-    """What goes wrong, and when."""
+    """Fault injection: crashes, churn, network partitions and message loss."""
     detection: Union[str, float]
-    """How long it takes others to notice that a node is lost or back, a duration."""
+    """Time until other nodes detect that a node has failed or recovered."""
     events: list[FaultEvent]
-    """Things that happen to nodes and links at a moment, in any order."""
+    """Node and link faults at given times, in any order."""
     messages: list[MessageRule]
-    """Things that happen to messages between two moments."""
+    """Message loss, duplication and delay during given intervals."""
 
 
 class Bursts(TypedDict, total=False):
     """When a burst is on and off."""
     on: Union[str, float]
-    """How long one lasts, a duration."""
+    """Duration of a burst."""
     off: Union[str, float]
-    """How long there is none, a duration."""
+    """Time between bursts."""
     random: bool
-    """Whether both are means of exponential lengths, off first; else they alternate, on first."""
+    """If true, both durations are means of exponential distributions, and a pause comes first. Otherwise they
+    are fixed, and a burst comes first."""
 
 
 class Amount(TypedDict, total=False):
@@ -487,29 +513,29 @@ _Injection = TypedDict("_Injection", {"from": "Union[str, float]"}, total=False)
 
 
 class Injection(_Injection, total=False):
-    """Latency that is injected, or nodes that are slowed down, somewhere for a while: exactly one of `add`,
-    `scale`, `replace` and `slow_down`. A message that several concern gets their changes in their order."""
+    """Injected latency or slowdown. Set exactly one of `add`, `scale`, `replace` and `slow_down`. Injections
+    that match the same message apply in order."""
     where: Union[str, list[str]]
-    """`all`, `lan` (links that end in a worker or a peer), `wan` (links between servers), a node (all its
-    links; for `slow_down` the node itself), `random(n)` (n workers or peers, drawn once from the interleaving
-    seed), or a link: its two nodes in brackets."""
+    """The target: `all`, `lan` (links to workers and peers), `wan` (links between servers), a node (its
+    links, or the node itself for `slow_down`), `random(n)` (n workers or peers, sampled once with the
+    interleaving seed), or a link as `[a, b]`."""
     direction: Union[str, None]
-    """Only messages `up` (towards the root; of a link of peers, from the first to the second) or `down`.
-    Default: both."""
+    """Apply only to messages going `up` (towards the root, or from the first peer of a link to the second) or
+    `down`. Default: both."""
     until: Union[Union[str, float], None]
     """Active until this virtual time. Default: the end."""
     bursts: Union[Bursts, None]
-    """Within that time, active only in bursts. Default: all the time."""
+    """Apply only in bursts. Default: continuously."""
     add: Union[Union[Choice, Amount], None]
-    """This is added to the latency: a duration, a choice (`hcddl list latencies`), or a recording `{name:
-    trace, csv: FILE, repeat: false}` of the columns time_s and latency_ms, which starts at `from`."""
+    """Latency to add: a duration, a distribution (`hcddl list latencies`), or a recording `{name: trace, csv:
+    FILE, repeat: false}`. A recording has the columns `time_s` and `latency_ms` and starts at `from`."""
     scale: Union[float, None]
     """The latency is multiplied by this."""
     replace: Union[Union[Choice, Amount], None]
-    """This takes the place of the latency; written as `add`."""
+    """Latency to use instead of the link's own. Takes the same values as `add`."""
     correlation: float
-    """How much a drawn latency is like the one before it on the same link, from 0 (not at all) to below 1;
-    mean and variance stay as they are."""
+    """Autocorrelation of successive latencies on a link, at least 0 and below 1. Mean and variance do not
+    change."""
     slow_down: Union[float, None]
     """Compute times are multiplied by this."""
 
@@ -518,99 +544,104 @@ _Attack = TypedDict("_Attack", {"from": "int"}, total=False)
 
 
 class Attack(_Attack, total=False):
-    """Nodes that lie, or train on samples that they have changed."""
+    """Byzantine clients that poison their updates or their training data."""
     attack: Choice
-    """What they do: a choice (`hcddl list attacks`)."""
+    """The attack (`hcddl list attacks`)."""
     by: Union[float, str, list[str]]
-    """Who: a worker or peer, a list of them, or a part of all from 0 to 1, which is drawn from the data seed
-    among those that no attack before this one names."""
+    """The attackers: a worker or peer, a list of them, or a fraction from 0 to 1. A fraction is sampled with
+    the data seed from the nodes that no preceding attack uses."""
     samples: str
-    """What they train on."""
+    """The attackers' training data: their own shards (`dealt`), or random samples of the whole dataset
+    (`drawn`)."""
     until: Union[int, None]
-    """Until this version or round. Default: the end."""
+    """The version or round at which the attack ends. Default: the end of the run."""
 
 
 class TraceRecord(TypedDict, total=False):
-    """What holds from one moment on. All records of a trace have the same keys."""
+    """Values that apply from a given time. All records of a trace have the same keys."""
     at: Union[str, float]
-    """The moment, a duration since the trace's start. Times since 1970 count from the first record of all
-    traces."""
+    """Time since the start of the trace. Unix timestamps count from the first record of all traces."""
+    bandwidth: Union[Union[str, float], None]
+    """Bandwidth in each direction, such as `10Mbps`; 0 blocks the link. Simulation only. Alias: `rate`."""
     rate: Union[Union[str, float], None]
-    """The rate of both directions, as in `10mbit`; 0 carries nothing. Simulated only."""
+    """Alias of `bandwidth`."""
     up: Union[Union[str, float], None]
-    """The rate towards the network. Simulated only."""
+    """Upload bandwidth. Simulation only."""
     down: Union[Union[str, float], None]
-    """The rate from the network. Simulated only."""
+    """Download bandwidth. Simulation only."""
     latency: Union[Union[str, float], None]
-    """The one-way latency of all links of the nodes; deployed nodes inject it as well. It delays messages;
-    how fast transfers grow follows from the latency of the link itself."""
+    """One-way latency of all links of the nodes, also injected in deployments. It delays messages; the ramp-
+    up of transfers still follows the link's own latency."""
     available: Union[bool, None]
-    """Whether the nodes are there. Simulated only."""
+    """Whether the nodes are available. Simulation only."""
 
 
 _Trace = TypedDict("_Trace", {"from": "Union[str, float]"}, total=False)
 
 
 class Trace(_Trace, total=False):
-    """What changes over time: rates, latencies, nodes that come and go. Recorded (`csv` or `records`) or
-    generated (`rate`, `up`, `down`, `available`)."""
+    """Time-varying bandwidth, latency or availability. A trace is recorded (`csv` or `records`) or generated
+    (`bandwidth`, `up`, `down`, `available`)."""
     where: Union[str, list[str]]
-    """Whose: a node or a list of nodes, `all`, `workers` (or peers), `servers`; or, for rates alone, a line
-    that many share: `lan`, `wan` (their `shared`), a cell of `network.cells`."""
+    """The target: a node, a list of nodes, `all`, `workers` (includes peers) or `servers`. A bandwidth trace
+    may also target the `shared` bottleneck of `lan` or `wan`, or a cell of `network.cells`."""
+    link: str
+    """The link whose bandwidth changes: the machine's `nic` (also written `card`) or a local server's
+    `access` link. Alias: `line`."""
     line: str
-    """Which line of these nodes rates are of."""
+    """Alias of `link`."""
     csv: Union[str, None]
-    """Records in a file, relative to the scenario's: a heading of names with units, `time_s` and at least one
-    of `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms`, `available` (or `state`: 0, 1, up, down);
-    times grow."""
+    """A CSV file, relative to the scenario. It needs an increasing `time_s` column and at least one of
+    `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down)."""
     records: list[TraceRecord]
-    """The same here: each holds until the next one. Before the first one all is as without the trace."""
+    """Inline records. Each applies until the next, and the trace has no effect before the first."""
     repeat: bool
-    """Whether records begin again where the last one is."""
+    """Restart the trace at the time of its last record."""
     random_start: bool
-    """Whether each node begins at a moment of its own of records that repeat, drawn once from the
-    interleaving seed."""
+    """Start each node at a random offset in a repeating trace, sampled with the interleaving seed."""
+    bandwidth: Union[Choice, None]
+    """Bandwidth generator for both directions (`hcddl list bandwidths`). Simulation only. Alias: `rate`."""
     rate: Union[Choice, None]
-    """Both directions' rate: a choice (`hcddl list bandwidths`). Simulated only."""
+    """Alias of `bandwidth`."""
     up: Union[Choice, None]
-    """The rate towards the network: a choice (`hcddl list bandwidths`). Simulated only."""
+    """Upload bandwidth generator (`hcddl list bandwidths`). Simulation only."""
     down: Union[Choice, None]
-    """The rate from the network: a choice (`hcddl list bandwidths`). Simulated only."""
+    """Download bandwidth generator (`hcddl list bandwidths`). Simulation only."""
     available: Union[Choice, None]
-    """When the nodes are there: a choice (`hcddl list availabilities`). One that is not leaves as by
-    `faults.events.N.leave`, and joins again. Simulated only."""
+    """Availability model (`hcddl list availabilities`). An unavailable node leaves as with
+    `faults.events.N.leave` and rejoins later. Simulation only."""
 
 
 class Deploy(TypedDict, total=False):
-    """How a run is deployed on real devices; the simulator has no use for it."""
+    """Settings for deployment on real devices. The simulator ignores them."""
     placement: dict[str, str]
-    """Which host of the inventory carries which node: `{global: pi1, worker0: pi2}`. Several nodes may share
-    a host. Nodes named nowhere take the hosts that are left, in the order of the inventory."""
+    """The inventory host of each node: `{global: pi1, worker1: pi2}`. Nodes may share a host. Unlisted nodes
+    take the remaining hosts in inventory order."""
     port: int
-    """First TCP port; nodes of one host take consecutive ones."""
+    """First TCP port. Nodes on one host use consecutive ports."""
     data: str
-    """What is pushed to the devices: `push` (each one gets the samples that its nodes need, cached by hash),
-    or the path of a directory with the data files on every device, which then never leave it."""
+    """`push` sends each device the samples that it needs, cached by hash. An absolute path names a dataset
+    directory on every device, and the data then stays there."""
     detection: Union[str, float]
-    """A neighbour that has been silent for so long counts as lost."""
+    """Failure detection timeout: a neighbour that is silent for this long is considered lost."""
     heartbeat: Union[str, float]
-    """Time between two signs of life."""
+    """Interval between heartbeats."""
     start_timeout: Union[str, float]
-    """A node that has not been there from the start counts as lost after this."""
+    """A node that has not connected within this time is considered lost."""
     lease: Union[str, float]
-    """A run that nobody has detached stops when its controller has been silent for so long."""
+    """A run stops if its controller is silent for this long, unless the run is detached."""
     tls: bool
-    """Mutual TLS between the nodes; `false` is for benchmarks, and warned about."""
+    """Use mutual TLS between nodes. `false` is meant for benchmarks and causes a warning."""
     checkpoint_every: int
-    """Commits of the root between two checkpoints; 0 for none."""
+    """Commits of the global server between checkpoints; 0 disables them."""
     threads: int
     """Compute threads of each node; 0 for all cores of its device."""
     paced: bool
-    """Hold each job's result back until its modelled duration is over: devices shared by several nodes then
-    behave as modelled ones."""
+    """Delay each job's result until its modelled duration has passed, so that nodes on a shared machine
+    behave like the modelled devices."""
     metrics_port: int
-    """First TCP port at which servers and peers tell Prometheus their figures, at `/metrics`; those of one
-    host take consecutive ones. 0 for none."""
+    """First TCP port on which servers and peers serve Prometheus metrics at `/metrics`. Nodes on one host use
+    consecutive ports. 0 disables metrics."""
 
 
 class Expect(TypedDict, total=False):
@@ -638,71 +669,72 @@ class Expect(TypedDict, total=False):
 
 
 class Scenario(TypedDict, total=False):
-    """A scenario: which topology trains which model on which data, how, over which network, and what goes
-    wrong."""
+    """A scenario describes one training run: topology, model, dataset, algorithm, network, devices and
+    faults."""
     name: Union[str, None]
-    """Name of the run, used for its directory. Default: the file's name without its ending."""
+    """Name of the run, used for its directory. Default: the file name without its extension."""
     description: str
-    """What the scenario shows, for readers."""
+    """A free-text description of the scenario."""
     seed: Union[int, None]
     """Sets all three seeds at once. Default: 1."""
     seeds: Seeds
-    """Seeds one by one; each default is `seed`."""
+    """Individual seeds. Each defaults to `seed`."""
     topology: Choice
-    """Who reports to whom, or who mixes with whom: a choice (`hcddl list topologies`) or the path of a file
-    with one, relative to this file."""
+    """The tree of servers and workers, or the graph of peers (`hcddl list topologies`). May also be the path
+    of a topology file, relative to this file."""
     model: Choice
-    """What is trained: a choice (`hcddl list models`); `layers` is one of your own (`hcddl list layers`). It
-    must be there unless there is a `learner`."""
+    """The model to train (`hcddl list models`). Use `layers` to define your own (`hcddl list layers`).
+    Required unless `learner` is set."""
+    dataset: Choice
+    """The dataset (`hcddl list datasets`). Every dataset also takes `limit_train` and `limit_test` (keep the
+    first N samples), `long_tail` (size ratio of the first class to the last), `validation` (fraction of the
+    training samples held out for validation) and `augment` (a list from `hcddl list augmentations`). Alias:
+    `data`."""
     data: Choice
-    """What it is trained on: a choice (`hcddl list data`). Every data set also takes `limit_train` and
-    `limit_test` (keep the first so many samples), `long_tail` (the first class has so many times as many
-    samples as the last), `validation` (this share of the training samples is kept to validate on) and
-    `augment` (a list of changes of training images: `hcddl list augmentations`)."""
+    """Alias of `dataset`."""
     environment: Union[Choice, None]
-    """What its policies learn to act in, instead of data: a choice (`hcddl list environments`). The model is
-    then built twice, as actor and as critic. Every environment also takes `updates`, `gamma`, `lambda`,
-    `clip`, `value_weight` and `variance` (of PPO), and `test_episodes`. Default: none."""
+    """A reinforcement learning environment, used instead of a dataset (`hcddl list environments`). The model
+    is built twice, as actor and critic. Every environment also takes `test_episodes` and the PPO options
+    `updates`, `gamma`, `lambda`, `clip`, `value_weight` and `variance`. Default: none."""
     learner: Union[Choice, None]
-    """What trains in place of a model and data: a choice (`hcddl list learners`). Default: none."""
+    """A learner that replaces both model and dataset (`hcddl list learners`). Default: none."""
     data_dir: Union[str, None]
-    """Where data files are looked for, relative to this file. Default: the environment variable `HCDDL_DATA`,
-    else the cache of `hcddl data fetch`."""
+    """Dataset directory, relative to this file. Default: the environment variable `HCDDL_DATA`, else the
+    cache of `hcddl data fetch`."""
     partition: Choice
-    """How the training samples are split over the workers or peers: a choice (`hcddl list partitions`). Every
-    partitioner also takes `test_share`: this share of each shard is held out, and together that is the test
+    """How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`).
+    Every partitioner also takes `test_share`, the fraction of each shard that is held out to form the test
     set."""
     training: Training
-    """How long and how training goes."""
+    """Stopping criteria and local training."""
     evaluation: Evaluation
-    """What is measured, and when."""
+    """Metrics and evaluation frequency."""
     tiers: dict[str, Tier]
-    """Settings of servers. The keys are `global` (the root), `local` (every server below the root), `local-1`
-    (those one level below the root; `local-2` and so on) or a server's name; the most specific one wins,
-    setting by setting."""
+    """Server settings. The keys are `global` (the root), `local` (all other servers), `local-1`, `local-2`
+    and so on (the servers at that depth), or a server's name. For each setting, the most specific key
+    applies."""
     peers: Union[Peers, None]
-    """Settings of decentralised training, for topologies of peers."""
+    """Decentralised training, for peer-to-peer topologies."""
     network: Network
-    """Links and contention."""
+    """Bandwidth, latency, packet loss and contention."""
     devices: Devices
     """Which devices the nodes run on."""
     hosts: dict[str, Host]
-    """Machines that carry several nodes, by name; a node named nowhere has a machine of its own."""
+    """Machines shared by several nodes, by name. Every other node has its own machine."""
     faults: Faults
-    """What goes wrong, and when."""
+    """Fault injection: crashes, churn, network partitions and message loss."""
     schedule: Union[str, None]
-    """A file of delays and fates that the simulator shall take instead of drawing them, as `hcddl explore`
-    writes it; relative to this file."""
+    """A schedule file from `hcddl explore`, relative to this file. It fixes the delays and message outcomes
+    that the simulator would otherwise sample."""
     injections: list[Injection]
-    """Latency that is injected and nodes that are slowed down, in the simulator and by deployed nodes
-    themselves."""
+    """Injected latency and slowdowns. They apply to both simulated and deployed runs."""
     attacks: list[Attack]
-    """Nodes that lie about what they have computed, or train on samples that they have changed."""
+    """Byzantine clients that poison their updates or their training data."""
     traces: list[Trace]
-    """Rates, latencies and nodes' presence that change over time, recorded or generated."""
+    """Time-varying bandwidth, latency and availability, recorded or generated."""
     deploy: Deploy
     """How the run is deployed on real devices."""
     expect: Expect
-    """What must hold at the end for `hcddl test` to pass."""
+    """Conditions that `hcddl test` checks at the end of the run."""
     timing_only: bool
-    """Compute no gradients: only times, bytes, versions and staleness."""
+    """Skip training and simulate only time, traffic, versions and staleness."""
