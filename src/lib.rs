@@ -1,13 +1,15 @@
-//! hcddl: hierarchical clustered distributed deep learning, simulated under a virtual clock to the same bit
-//! every time.
+//! Federated learning and distributed training on small machines, with deterministic simulation.
 //!
-//! Servers, workers and peers are pure state machines ([`node::Node`]): an event in, effects out. The simulator hands
-//! them one event at a time, the earliest first, moves their messages over a modelled network, charges modelled
-//! device time for their jobs and computes the real gradients beside.
+//! A YAML scenario describes the topology, model, data, network and devices. hcddl runs it in a discrete-event
+//! simulator, which computes real gradients and models time, or deploys it on real hosts. Both use the same
+//! parameter servers, workers and peers: state machines that do no I/O ([`node::Node`]).
 //!
-//! # Use
+//! Most users need only the `hcddl` command or the Python package; see the README. Use this crate to run
+//! simulations from Rust or to write your own components.
 //!
-//! Most people use the program (`hcddl sim scenario.yml`, see the README). In Rust it is one call:
+//! # Run a simulation
+//!
+//! [`simulate()`] takes a scenario file, and [`simulate_text`] takes its text:
 //!
 //! ```
 //! # fn main() -> Result<(), hcddl::SimulateError> {
@@ -24,7 +26,7 @@
 //! assert_eq!(run.summary.commits, 20);
 //! assert!(run.summary.accuracy > Some(0.85));
 //!
-//! // The same scenario and seeds: the same order of events, the same weights, to the bit.
+//! // The same scenario and seeds give the same event order and bit-identical weights.
 //! let again = hcddl::simulate_text(scenario, &[], &registry, &SimOptions::default(), &mut Silent)?;
 //! assert_eq!(again.summary.trace_digest, run.summary.trace_digest);
 //! assert_eq!(again.summary.weight_digest, run.summary.weight_digest);
@@ -32,41 +34,70 @@
 //! # }
 //! ```
 //!
-//! A crate of yours can add policies, models, devices and so on: it adds rows to a [`Registry`] and hands that to
-//! `simulate`, or to `cli::main_with` for the whole program. `examples/custom_policy.rs` does both.
+//! # Add a component
 //!
-//! # What is here
+//! Add a [`domain::Row`] with the component's name, options and constructor to a [`Registry`]. Pass the registry to
+//! [`simulate()`], or to `cli::main_with` to get the whole command line with your component in it.
+//! `examples/custom_policy.rs` adds a policy. `examples/candle_model.rs` adds a model and needs the `candle` feature.
 //!
-//! - One call for each use: [`simulate()`] and [`simulate_text`], [`study`], [`deploy`], [`replay`], [`report`].
-//! - What your crate adds rows to: [`Registry`]; and what rows are made of: [`domain`] (the vocabulary), [`node`],
-//!   [`policy`], [`peer`], [`compress`], [`topology`], [`net`], [`device`], [`learn`].
-//! - What comes out: [`measure`].
+//! # Modules
 //!
-//! Everything else is public for the program, for tests and benchmarks alone, is hidden, and may change.
-//! `ARCHITECTURE.md` walks through the crates with a gradient and with a key of a scenario.
+//! | Subject | Modules |
+//! |---|---|
+//! | Loading and validating scenarios | [`scenario`], [`plan`] |
+//! | Run options, observers, metrics and summaries | [`measure`] |
+//! | Models, data sets, partitions and local optimisers | [`learn`] |
+//! | Server policies, aggregators and decentralised algorithms | [`policy`], [`peer`], [`node`] |
+//! | Compression and Byzantine attacks | [`compress`], [`attack`] |
+//! | The simulated cluster | [`topology`], [`net`], [`device`], [`trace`] |
+//! | Identifiers, units, messages and random streams | [`domain`] |
+//! | Building blocks of the commands with the same names | [`study`], [`deploy`], [`replay`], [`report`] |
+//!
+//! # Stability
+//!
+//! The documented API keeps working in later releases: a name that moves stays as a deprecated alias. `CHANGELOG.md`
+//! lists the upgrade steps. Apart from those aliases and `cli::main_with`, items that this documentation hides are
+//! internal and may change.
 
 #[doc(hidden)]
 pub mod cli;
+mod deprecated;
 #[doc(hidden)]
 pub mod fetch;
 #[doc(hidden)]
 pub mod fuzzing;
 
-pub use hcddl_core::{attack, compress, device, domain, net, node, peer, policy, topology, trace};
-pub use hcddl_deploy::{deploy, replay};
-pub use hcddl_learn as learn;
-pub use hcddl_plan::{Host, Registry, measure, plan, scenario};
-pub use hcddl_report as report;
+pub use hcddl_core::{attack, compress, peer, policy, topology, trace};
+pub use hcddl_deploy::replay;
+pub use hcddl_plan::{Host, Registry, measure, plan};
 pub use hcddl_sim::{SimulateError, simulate, simulate_text, study};
 
-// For the program's own tests, benchmarks and examples.
+// Programs get these modules with their deprecated names added. The documentation shows the originals, because a
+// glob re-export would lose each module's own page.
+#[cfg(not(doc))]
+pub use deprecated::{deploy, device, domain, learn, net, node, report, scenario};
+#[cfg(doc)]
+pub use hcddl_core::{device, domain, net, node};
+#[cfg(doc)]
+pub use hcddl_deploy::deploy;
+#[cfg(doc)]
+pub use hcddl_learn as learn;
+#[cfg(doc)]
+pub use hcddl_plan::scenario;
+#[cfg(doc)]
+pub use hcddl_report as report;
+
+// For the program's own tests, benchmarks and examples, and for programs written against release ee39709.
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use deprecated::{actor, factory, record, sim, transport};
 #[doc(hidden)]
 pub use hcddl_core::{error, inject, stats, yaml};
 #[doc(hidden)]
-pub use hcddl_deploy::{storm, transport};
+pub use hcddl_deploy::storm;
 #[doc(hidden)]
 pub use hcddl_files as files;
 #[doc(hidden)]
-pub use hcddl_plan::{factory, registry};
+pub use hcddl_plan::registry;
 #[doc(hidden)]
-pub use hcddl_sim::{explore, record, run, sim};
+pub use hcddl_sim::{explore, run};

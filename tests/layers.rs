@@ -102,7 +102,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
         ],
     ),
     ("crates/deploy", &["transport", "deploy", "profile", "replay", "storm"]),
-    (".", &["fetch", "cli"]),
+    (".", &["fetch", "cli", "deprecated"]),
 ];
 
 /// Under no rule: the crate itself, the program and its allocator, the fuzz targets' entrances.

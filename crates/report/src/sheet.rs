@@ -75,6 +75,15 @@ impl Sheet {
         }
         to.flush()
     }
+
+    /// The sheet as CSV text.
+    #[deprecated(since = "0.2.0", note = "use `write_csv`")]
+    #[must_use]
+    pub fn to_csv(&self) -> String {
+        let mut bytes = Vec::new();
+        self.write_csv(&mut bytes).expect("writing to memory cannot fail");
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
 }
 
 impl Values {

@@ -29,6 +29,17 @@ pub enum Init {
 /// Makes a scheme from its options.
 pub type BuildInit = Build<Init>;
 
+impl Init {
+    /// The built-in scheme that a scenario's `init` value names.
+    ///
+    /// # Errors
+    /// If the name or an option is invalid.
+    #[deprecated(since = "0.2.0", note = "use `Pick::<Init>::build`")]
+    pub fn from_value(value: &serde_json::Value) -> Result<Self, OptionError> {
+        scheme(&value.clone().into(), &table())
+    }
+}
+
 impl Pluggable for Init {
     type Build = BuildInit;
     const KIND: &'static str = "init";

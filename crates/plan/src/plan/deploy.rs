@@ -41,6 +41,15 @@ pub struct Settings {
     pub metrics_port: u16,
 }
 
+impl Settings {
+    /// The settings of a plan.
+    #[deprecated(since = "0.2.0", note = "use `plan.deploy.settings`")]
+    #[must_use]
+    pub fn of(plan: &super::Plan) -> Self {
+        plan.deploy.settings.clone()
+    }
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Self {

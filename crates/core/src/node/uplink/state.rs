@@ -109,7 +109,7 @@ pub(super) enum Mixing {
 
 impl UplinkState {
     /// Before the parent's first model: the children wait for that, as a server's own first model is nobody's.
-    pub(super) fn new(init: &Params) -> Self {
+    pub fn new(init: &Params) -> Self {
         Self {
             parent_version: Version(0),
             root_version: Version(0),
