@@ -35,4 +35,12 @@ mod _hcddl {
     use super::server::{Child, Event, Server, Update, Verdict};
     #[pymodule_export]
     use super::stream::RandomStream;
+    use pyo3::prelude::*;
+
+    #[pymodule_init]
+    fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
+        let wait = wrap_pyfunction!(super::thread::wait_for_native_threads, module)?;
+        module.py().import("atexit")?.call_method1("register", (wait,))?;
+        Ok(())
+    }
 }
