@@ -14,6 +14,7 @@ mod energy;
 mod explore;
 mod faults;
 mod injections;
+mod interface;
 mod invariants;
 mod kernels;
 mod lab;

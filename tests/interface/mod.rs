@@ -1,0 +1,40 @@
+//! What users wrote against a release keeps working: Rust programs, command lines and scenarios.
+//! `python/tests/test_releases.py` does the same for Python.
+//!
+//! `add_release.py` writes `releases/`. When a test here fails or does not compile, add an alias to the product;
+//! do not edit the recorded files.
+
+/// Compiles only while the struct has this public field.
+macro_rules! field {
+    ($owner:ty, $name:ident) => {
+        let _ = std::mem::offset_of!($owner, $name);
+    };
+}
+
+/// Runs an example without its `main`, which reads the command line or writes into the repository.
+macro_rules! test_example {
+    (figures) => {
+        #[test]
+        fn runs() {
+            assert!(timeline().unwrap().starts_with("<svg"));
+        }
+    };
+    (storm) => {
+        #[test]
+        fn runs() {
+            assert!(nodes(0, tempfile::tempdir().unwrap().path()).unwrap() > 0);
+        }
+    };
+    ($comparison:ident) => {
+        #[test]
+        fn runs() {
+            compare().unwrap();
+        }
+    };
+}
+
+mod deprecated;
+mod inputs;
+#[rustfmt::skip]
+#[allow(deprecated, unused, clippy::all)]
+mod releases;
