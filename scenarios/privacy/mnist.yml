@@ -1,5 +1,5 @@
 # DP-SGD on MNIST with the network of TensorFlow Privacy's tutorial: how accurate is a model at an epsilon of 3?
-name: dp_fedavg-mnist
+name: private-mnist
 topology: flat(1)
 dataset: mnist
 model:
