@@ -267,17 +267,17 @@ def simulate(
     Args:
         app: A `ClientApp`, or a `client_fn` that returns a `NumPyClient`.
         scenario: As for `hcddl.simulate`, without model and data. By default a server with `clients` workers and FedAvg.
-        clients: Workers, where there is no scenario.
+        clients: Number of clients, if no scenario is given.
         strategy: One of `flwr.serverapp.strategy`, which combines the models of each round. By default the scenario's policy does.
-        initial_arrays: The first model: an `ArrayRecord`, a list or a dictionary of arrays. By default the first NumPyClient's.
+        initial_arrays: The initial model: an `ArrayRecord`, a list or a dictionary of arrays. By default the first NumPyClient's.
         evaluate_fn: `(round, arrays) -> (loss, metrics)` on the server's own data; `round` is always 0. By default all clients evaluate.
-        config: What clients are told with each model, or a function of the round.
+        config: The configuration sent to clients with each model, or a function of the round.
         run_config: The app's own configuration.
-        set: Changes of the scenario by key.
+        set: Overrides of scenario keys.
         options: As for `hcddl.simulate`.
 
     Returns:
-        What came out.
+        The run.
     """
     learner = FlowerClients(app, initial_arrays, evaluate_fn, config or {}, run_config or {}, _weight_key(strategy))
     name = f"flower_{id(learner)}"

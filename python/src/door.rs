@@ -67,9 +67,7 @@ pub fn command(
         return Err(error);
     }
     let (Some((ending, Said { results, notes })), Ok(())) = (done, ended) else {
-        return Err(PyRuntimeError::new_err(
-            "hcddl stopped in the middle of its work: this is a bug, please report it",
-        ));
+        return Err(PyRuntimeError::new_err("hcddl stopped unexpectedly: this is a bug, please report it"));
     };
     let ending = match ending.map_err(|error| raised(py, &error))? {
         Ending::Done => "done",

@@ -47,7 +47,7 @@ pub fn write(array: &Bound<'_, PyAny>, out: &mut [f32], what: &str) -> PyResult<
 
 impl FoldRule for InPython {
     fn name(&self) -> &'static str {
-        "a fold in Python"
+        "an aggregator in Python"
     }
 
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
@@ -60,7 +60,7 @@ impl FoldRule for InPython {
     }
 
     fn fold(&self, inputs: &[Slice<'_>], base: &[f32], _: &mut [Vec<f32>], out: &mut [f32]) {
-        let doing = || format!("the fold `{}` combined {} updates", self.name, inputs.len());
+        let doing = || format!("the aggregator `{}` combined {} updates", self.name, inputs.len());
         out.fill(0.0);
         self.failure.call(doing, |py| {
             let values: Vec<f32> = inputs.iter().flat_map(|input| input.values).copied().collect();
@@ -69,7 +69,7 @@ impl FoldRule for InPython {
             let weights = PyArray1::from_iter(py, inputs.iter().map(|input| input.weight));
             let base = PyArray1::from_slice(py, base);
             let folded = self.object.bind(py).call1((updates, weights, base))?;
-            write(&folded, out, "what a fold returns")
+            write(&folded, out, "the aggregator's return value")
         });
     }
 

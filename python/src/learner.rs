@@ -81,12 +81,12 @@ pub fn build(
     };
     let learner = Python::attach(|py| read(object.bind(py)).map_err(|error| rows::told(py, &error)));
     let learner = learner.map_err(|problem| {
-        let message = format!("the learner `{}` does not begin: {problem}", choice.name);
+        let message = format!("the learner `{}` failed to initialise: {problem}", choice.name);
         OptionError::new("", message, "a class that derives from `hcddl.Learner`")
     })?;
     if setting.plan.gradients && !learner.gradients {
         let message =
-            format!("`{}` makes its steps itself, and this policy wants plain gradients", choice.name);
+            format!("`{}` runs its own training loop, but this policy needs plain gradients", choice.name);
         let hint = "choose a policy that takes models, as fedavg, fedasync or fedbuff do".to_owned();
         return Err(OptionError {
             hint,
@@ -97,7 +97,7 @@ pub fn build(
     let unused = [("proximal", rule.proximal > 0.0), ("clip_norm", rule.clip_norm.is_some())];
     if let Some((key, _)) = unused.into_iter().find(|(_, written)| *written && !learner.gradients) {
         let message =
-            format!("`{}` makes its steps itself, and `training.{key}` says how ours are made", choice.name);
+            format!("`{}` runs its own training loop, so `training.{key}` does not apply", choice.name);
         let hint = "leave it out, or do the same in `train`".to_owned();
         return Err(OptionError {
             hint,
@@ -140,8 +140,8 @@ impl InPython {
     fn whole(&self, shard: u32, job: &Train) -> Result<Trained, String> {
         if job.terms.is_some() || !job.around.beside.is_empty() || !job.around.kept.is_empty() {
             return Err(format!(
-                "`{}` makes its steps itself, and this policy corrects each of them: it needs a learner with a method \
-                 `gradient`",
+                "`{}` runs its own training loop, but this policy corrects each step: it needs a learner \
+                 with a method `gradient`",
                 self.name
             ));
         }
@@ -173,8 +173,8 @@ impl InPython {
             return Ok(skipped(job, model, job.steps, trained.samples));
         }
         Err(format!(
-            "`train` returned a model with values that are not finite (the loss is {}); `training.not_finite: skip` goes on \
-             without such updates",
+            "`train` returned a model with values that are not finite (the loss is {}); \
+             `training.not_finite: skip` skips such updates",
             trained.loss
         ))
     }
@@ -201,7 +201,7 @@ impl Learner for InPython {
 
     fn init(&self, seed: u64) -> Vec<f32> {
         let mut first = vec![0.0; self.params_len()];
-        let doing = || format!("the learner `{}` made its first model", self.name);
+        let doing = || format!("the learner `{}` created its initial model", self.name);
         self.failure.call(doing, |py| {
             let values = self.object.bind(py).call_method1(intern!(py, "first"), (seed,))?;
             write(&values, &mut first, "the first model")

@@ -35,7 +35,7 @@ pub fn build(choice: &Choice, _: &dyn Tables, shape: &DataShape) -> Result<Netwo
     });
     let (layer, loss) = made.map_err(|problem| {
         let message = format!("the model `{}` does not fit the data: {problem}", choice.name);
-        OptionError::new("", message, format!("a model that makes {} of {}", shape.output, shape.input))
+        OptionError::new("", message, format!("a model that produces {} from {}", shape.output, shape.input))
     })?;
     Ok(Network::new(vec![Box::new(layer)], *shape, loss, Init::Torch))
 }
@@ -75,7 +75,7 @@ fn read(object: &Bound<'_, PyAny>, name: &str, shape: &DataShape) -> PyResult<(I
         }
     };
     if loss.wants_classes() != matches!(shape.output, Output::Classes(_) | Output::Tags(_)) {
-        return Err(PyValueError::new_err(format!("its loss `{loss}` does not judge {}", shape.output)));
+        return Err(PyValueError::new_err(format!("its loss `{loss}` does not apply to {}", shape.output)));
     }
     let layer = InPython {
         name: name.to_owned(),
@@ -108,7 +108,7 @@ impl Layer for InPython {
 
     fn first(&self, seed: u64) -> Option<Vec<f32>> {
         let mut first = vec![0.0; self.tensors.iter().map(Tensor::len).sum()];
-        let doing = || format!("the model `{}` made its first parameters", self.name);
+        let doing = || format!("the model `{}` created its initial parameters", self.name);
         self.failure.call(doing, |py| {
             let values = self.object.bind(py).call_method1(intern!(py, "first"), (seed,))?;
             write(&values, &mut first, "the first parameters")
@@ -121,7 +121,7 @@ impl Layer for InPython {
     }
 
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
-        let doing = || format!("the model `{}` judged {} samples", self.name, pass.batch);
+        let doing = || format!("the model `{}` evaluated {} samples", self.name, pass.batch);
         let done = self.failure.call(doing, |py| {
             let (params, x) = (PyArray1::from_slice(py, params), PyArray1::from_slice(py, io.x));
             let arguments = (params, x, pass.batch, pass.steps, pass.training);

@@ -21,11 +21,7 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Partitioner>, Op
 impl Partitioner for InPython {
     fn split(&self, samples: Overview<'_>, shards: usize, seed: u64) -> Result<Vec<Vec<u32>>, OptionError> {
         let refuse = |message: String| {
-            OptionError::new(
-                "",
-                message,
-                "a list of sample numbers for each shard, none twice and none empty",
-            )
+            OptionError::new("", message, "a non-empty list of sample indices per shard, without duplicates")
         };
         let split: Vec<Vec<u32>> = Python::attach(|py| {
             let object = self.object.bind(py);
@@ -57,7 +53,9 @@ impl Partitioner for InPython {
                         let message = format!("`{}` named sample {sample} of {}", self.name, samples.len);
                         return Err(refuse(message));
                     }
-                    Some(true) => return Err(refuse(format!("`{}` dealt sample {sample} twice", self.name))),
+                    Some(true) => {
+                        return Err(refuse(format!("`{}` assigned sample {sample} twice", self.name)));
+                    }
                     Some(taken) => *taken = true,
                 }
             }

@@ -32,7 +32,7 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError
     })
     .map_err(|error: PyErr| {
         let problem = Python::attach(|py| rows::told(py, &error));
-        let message = format!("`{}` does not say what it goes with: {problem}", choice.name);
+        let message = format!("`{}` has missing or invalid attributes: {problem}", choice.name);
         OptionError::new("", message, "a class that derives from `hcddl.Policy`")
     })?;
     let update = match update.as_str() {
@@ -60,7 +60,7 @@ impl Policy for InPython {
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Answer {
         let doing = || {
             let (name, at, version) = (&self.name, view.now.seconds(), view.version.0);
-            format!("the policy `{name}` was told {event:?} at {at} s, version {version}")
+            format!("the policy `{name}` received {event:?} at {at} s, version {version}")
         };
         let answer = self.failure.call(doing, |py| {
             Server::lend(py, view, |server| {
@@ -115,7 +115,7 @@ fn check(answer: &Answer, view: &ServerView<'_>) -> PyResult<()> {
         match view.children.get(child) {
             None => return Err(PyValueError::new_err(format!("this server has no child {}", child.0))),
             Some(known) if known.busy && !answer.cancel.contains(child) => {
-                let message = format!("child {} is at work: cancel it, or wait for its update", child.0);
+                let message = format!("child {} is busy: cancel it, or wait for its update", child.0);
                 return Err(PyValueError::new_err(message));
             }
             Some(_) => {}

@@ -41,7 +41,7 @@ const KINDS: [&str; 11] = [
     "learners",
 ];
 
-/// Any options: a thing's own constructor knows which it takes.
+/// The options are the arguments of the component's constructor.
 #[derive(Deserialize, schemars::JsonSchema)]
 struct Any {
     #[serde(flatten)]
@@ -144,7 +144,7 @@ pub fn make_with(
             thing.bind(py).call((), Some(&arguments))
         });
         made.map(Bound::unbind).map_err(|error| {
-            let message = format!("`{}` cannot be made: {}", choice.name, told(py, &error));
+            let message = format!("`{}` cannot be constructed: {}", choice.name, told(py, &error));
             let hint = "the options are the arguments of its constructor in Python".to_owned();
             OptionError { hint, ..OptionError::new("", message, "") }
         })
@@ -160,8 +160,8 @@ pub fn saves(object: &Py<PyAny>, name: &str) -> Result<(), OptionError> {
         .map_err(|problem| {
             let message = format!("the state of `{name}` cannot be kept in a checkpoint: {problem}");
             let allowed =
-                "attributes that are numbers, texts, arrays, or lists, tuples, sets, dictionaries of them";
-            let hint = "or methods `save`, which returns a text, and `load`, which takes it".to_owned();
+                "attributes that are numbers, strings, arrays, or lists, tuples, sets, dictionaries of them";
+            let hint = "or methods `save`, which returns a string, and `load`, which takes it".to_owned();
             OptionError { hint, ..OptionError::new("", message, allowed) }
         })
 }

@@ -34,7 +34,7 @@ impl Selector for InPython {
         round: u64,
         view: &ServerView<'_>,
     ) -> Vec<NodeId> {
-        let doing = || format!("the selector `{}` chose {wanted} children for round {round}", self.name);
+        let doing = || format!("the selector `{}` chose {wanted} clients for round {round}", self.name);
         let chosen = self.failure.call(doing, |py| {
             let numbers: Vec<u32> = candidates.iter().map(|child| child.0).collect();
             let chosen: Vec<u32> = Server::lend(py, view, |server| {
@@ -57,7 +57,7 @@ impl Selector for InPython {
     }
 
     fn heard(&mut self, answer: &Answer) {
-        let doing = || format!("the selector `{}` heard of an update", self.name);
+        let doing = || format!("the selector `{}` was notified of an update", self.name);
         self.failure.call(doing, |py| {
             let told = PyDict::new(py);
             told.set_item("child", answer.child.0)?;

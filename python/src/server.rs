@@ -9,11 +9,11 @@ use pyo3::types::{PyBool, PyMapping};
 use std::ptr;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-/// What has happened. `kind` is `start` (the server has a model and no child has work), `update` (one arrived), `folded` (the
-/// fold that was asked for is committed), `joined`, `lost` (a child) or `timer`.
+/// A server event. `kind` is `start` (the server has a model and no child has work), `update` (one arrived), `folded` (the
+/// requested aggregation is committed), `joined`, `lost` (a child) or `timer`.
 #[pyclass(frozen, get_all, module = "hcddl")]
 pub struct Event {
-    /// Which of these.
+    /// The kind of event.
     kind: &'static str,
     /// The update that arrived.
     update: Option<u64>,
@@ -46,43 +46,43 @@ impl Event {
     }
 }
 
-/// A child of a server, as its policy knows it.
+/// A client of a server (a worker or a lower server), as seen by the policy.
 #[pyclass(frozen, get_all, module = "hcddl")]
 pub struct Child {
-    /// Its number.
+    /// Its ID.
     id: u32,
     /// Whether it can be reached.
     alive: bool,
     /// Whether it has been given a model and has not answered yet.
     busy: bool,
-    /// Updates that it has finished, as it says itself.
+    /// Number of updates that it reports having finished.
     clock: u64,
     /// Version of the model that it was given last.
     holds: u64,
 }
 
-/// An update that is neither folded nor dropped.
+/// An update that is not yet aggregated or dropped.
 #[pyclass(frozen, get_all, module = "hcddl")]
 pub struct Update {
-    /// Its number.
+    /// Its ID.
     id: u64,
-    /// Who sent it.
+    /// The sender's ID.
     child: u32,
     /// Version of the model that it was based on.
     base: u64,
-    /// Commits since then.
+    /// Number of commits since the version that it was based on.
     staleness: u64,
-    /// Gradient steps behind it.
+    /// Number of gradient steps that produced it.
     steps: u64,
-    /// Training samples behind it.
+    /// Number of training samples that produced it.
     samples: u64,
-    /// Mean training loss; NaN where nobody computes it.
+    /// Mean training loss; NaN if it is not computed.
     loss: f32,
     /// When it arrived, in virtual seconds.
     arrived: f64,
 }
 
-/// What a policy may know of its server. It can be looked at until `on` returns.
+/// A policy's read-only view of its server, valid until `on` returns.
 #[pyclass(frozen, module = "hcddl")]
 pub struct Server {
     view: AtomicPtr<ServerView<'static>>,
@@ -110,7 +110,7 @@ impl Server {
         match unsafe { view.as_ref() } {
             Some(view) => Ok(read(view)),
             None => Err(PyRuntimeError::new_err(
-                "a server can be looked at until `on` returns; keep numbers instead",
+                "the server object is valid only until `on` returns; copy the values that you need",
             )),
         }
     }
@@ -130,7 +130,7 @@ impl Server {
         self.read(|view| view.now.seconds())
     }
 
-    /// Every child, ascending by number.
+    /// All clients, ordered by ID.
     #[getter]
     fn children(&self) -> PyResult<Vec<Child>> {
         self.read(|view| {
@@ -145,7 +145,7 @@ impl Server {
         })
     }
 
-    /// Updates that are neither folded nor dropped, in order of arrival.
+    /// Updates that are not yet aggregated or dropped, in order of arrival.
     #[getter]
     fn pending(&self) -> PyResult<Vec<Update>> {
         self.read(|view| {
@@ -163,18 +163,18 @@ impl Server {
         })
     }
 
-    /// Who contributed to the last fold.
+    /// The clients that contributed to the last aggregation.
     #[getter]
     fn contributors(&self) -> PyResult<Vec<u32>> {
         self.read(|view| view.contributors.iter().map(|child| child.0).collect())
     }
 
-    /// Children that are alive and have no work.
+    /// Clients that are alive and idle.
     fn free(&self) -> PyResult<Vec<u32>> {
         self.read(|view| view.free().map(|child| child.0).collect())
     }
 
-    /// Whether any living child is at work.
+    /// Whether any live client is busy.
     fn busy(&self) -> PyResult<bool> {
         self.read(|view| view.children.values().any(|child| child.alive && child.busy))
     }
@@ -185,16 +185,16 @@ impl Server {
         found.ok_or_else(|| PyValueError::new_err(format!("update {update} is not pending")))
     }
 
-    /// This server's own random stream for a purpose; equal numbers give equal draws.
+    /// This server's own random stream for a purpose; equal arguments give equal draws.
     #[pyo3(signature = (purpose, counter = 0))]
     fn stream(&self, purpose: &str, counter: u64) -> PyResult<RandomStream> {
         self.read(|view| RandomStream { stream: view.stream(purpose, counter) })
     }
 }
 
-/// What a policy answers. `fold`: pending updates to combine now, as numbers or with weights (`{update: weight}`); `drop`: those
-/// that never will be, as numbers or with reasons (`{update: "stale"}`); `reply`: children that get the current model, or
-/// `{child: steps}`; `cancel`: children whose work is not wanted any more; `timer`: seconds until the event `timer`, `False`
+/// A policy's decision. `fold`: pending updates to aggregate now, as IDs or with weights (`{update: weight}`); `drop`: those
+/// to discard, as IDs or with reasons (`{update: "stale"}`); `reply`: clients that get the current model, or
+/// `{child: steps}`; `cancel`: clients whose jobs are cancelled; `timer`: seconds until the event `timer`, `False`
 /// stops it.
 #[pyclass(frozen, module = "hcddl")]
 pub struct Verdict {

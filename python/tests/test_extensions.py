@@ -242,7 +242,7 @@ def test_a_learner_that_steps_itself_sends_no_gradients():
 
     scenario = {"topology": "flat(3)", "training": {"rounds": 30}}
     assert hcddl.simulate(scenario, learner=Steps, policy="fedavg").loss < 1e-3
-    with pytest.raises(hcddl.ScenarioError, match="makes its steps itself"):
+    with pytest.raises(hcddl.ScenarioError, match="runs its own training loop"):
         hcddl.simulate(scenario, learner=Steps, policy="async")
 
 
