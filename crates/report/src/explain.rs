@@ -339,15 +339,15 @@ mod tests {
         insta::assert_snapshot!(as_text("tree", &plan(&tree, None)), @r#"
         `tree` is a valid scenario
 
-        nodes        1 global server, 2 local servers, 5 workers, 2 links deep
+        nodes        1 global server, 2 local servers, 5 workers, depth 2
         devices      8 x pi4; compute times x 1.00 to x 3.00
         model        mlp
         data         digits split by iid into 1 shards
-        training     1 gradient step for each job, batches of 32
+        training     1 gradient step per job, batch size 32
         ends         after 10 commits of the root
-        tier global  policy sync, fold mean, optimizer adam; children send gradients; models are sent
-        tier local   policy ssp {slack: 3}, fold mean, optimizer adam; children send gradients; models are sent
-        network      transfers share rates fairly
+        tier global  policy sync, aggregator mean, optimizer adam; clients send gradients; models are sent
+        tier local   policy ssp {slack: 3}, aggregator mean, optimizer adam; clients send gradients; models are sent
+        network      transfers share bandwidth fairly
         link wan     20 ms on average, at most 100mbit
         link lan     200 us on average
         evaluation   accuracy, loss, bytes at every version
@@ -368,10 +368,10 @@ mod tests {
         devices     4 x pi4
         model       mlp; timing only: no gradients are computed
         data        digits split by iid into 1 shards
-        training    1 gradient step for each job, batches of 32, local learning rate 0.1
+        training    1 gradient step per job, batch size 32, local learning rate 0.1
         ends        after 10 rounds of every peer, or after 90 s of virtual time
         peers       mix by dpsgd
-        network     transfers share rates fairly
+        network     transfers share bandwidth fairly
         link wan    20 ms on average, at most 100mbit
         link lan    200 us on average
         evaluation  accuracy, loss, bytes at every version

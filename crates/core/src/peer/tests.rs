@@ -206,7 +206,7 @@ fn d_psgd_all_were_started_again() {
     < timer 1 in 60 s
     > right: BLANK v0
     > timer 1
-    < end early: all peers that are there were started again, and none has a model: start the run anew
+    < end early: all remaining peers have restarted and none has a model; start the run again
     ");
 }
 
@@ -267,7 +267,7 @@ fn ring_all_reduce_ends_with_a_loss() {
     > start
     < j1 train 1 steps from batch 0 on [0.0, 0.0, 0.0]
     > right is lost
-    < end early: right is lost, and an all-reduce cannot go on without it; d_psgd and servers can
+    < end early: right is lost, and an all-reduce cannot continue without it; use d_psgd or a parameter server to tolerate failures
     ");
     let mut talk = peer("ring_all_reduce", 3, |setup| setup.restarted = true);
     talk.start();
