@@ -1,4 +1,4 @@
-"""hcddl: train over a modelled cluster under a virtual clock, with the same weights to the bit every time.
+"""Deterministic simulation of federated and distributed training, with bit-identical results on every run.
 
     import hcddl
 

@@ -26,13 +26,13 @@ _here = threading.local()
 
 
 def command(*arguments: str, text: str | None = None) -> str:
-    """Does what `hcddl ARGUMENTS..` does and returns what it would print.
+    """Runs `hcddl ARGUMENTS...` and returns its output.
 
-    Things that Python has registered can be named in it.
+    Components registered in Python can be used by name.
 
     Raises:
-        ScenarioError: A mistake in a file, with its place.
-        HcddlError: Anything else that makes the command fail.
+        ScenarioError: A file is invalid; the error gives the location.
+        HcddlError: The command failed for another reason.
     """
     ending, results = _command([str(word) for word in arguments], text)
     if ending != "done":
@@ -87,32 +87,32 @@ def simulate(
     learner: Any = None,
     dataset: Any = None,
 ) -> Run:
-    """Runs a scenario under its virtual clock.
+    """Simulates a scenario in virtual time.
 
-    The same scenario and seed give the same weights to the bit, here and with `hcddl sim`, whatever the threads.
+    The same scenario and seed give bit-identical weights, here and with `hcddl sim`, for any number of threads.
 
     Args:
         scenario: A path, YAML text, a dictionary or a `hcddl.Scenario`. Paths in a text or dictionary start from the working
             directory.
-        set: Changes of the scenario by key, as in `{"training.rounds": 5, "tiers.global.policy": "fedbuff(4)"}`.
+        set: Overrides of scenario keys, as in `{"training.rounds": 5, "tiers.global.policy": "fedbuff(4)"}`.
         seed: Sets all seeds: data, initial weights, interleaving.
         threads: Threads that compute gradients; 0 for all cores. No result depends on it.
-        out: Where the run is written, a new directory. By default it goes with the returned object.
+        out: A new directory for the run. Default: a temporary one, deleted with the returned object.
         timing_only: Compute no gradients: only times, bytes, versions and staleness.
-        timeline: Record what each node did when; leave it out to save time in long runs.
-        progress: Show a bar on a terminal.
+        timeline: Record each node's activity; disable it to save time in long runs.
+        progress: Show a progress bar on a terminal.
         policy: The root server's policy: a name as in a scenario, or a class (`hcddl.Policy`).
-        model: What is trained: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
+        model: The model: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
         dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
         data: Alias of `dataset`.
-        learner: Trains in place of a model and data: a name, or a class (`hcddl.Learner`).
+        learner: Custom training that replaces the model and dataset: a name, or a class (`hcddl.Learner`).
 
     Returns:
-        What came out. Look at `run.summary.reason`: a run may also end because training could not go on.
+        The run. Check `run.summary.reason`: a run may also end because training could not continue.
 
     Raises:
-        ScenarioError: A mistake in the scenario, with file, line and key.
-        Exception: What your own policies, models and so on raise; the note below the traceback says what they were doing.
+        ScenarioError: The scenario is invalid; the error gives the file, line and key.
+        Exception: Any exception from your own components, with a note on what they were doing.
     """
     if dataset is not None:
         if data is not None:
@@ -195,18 +195,18 @@ def study(
     timing_only: bool = False,
     progress: bool = False,
 ) -> Study:
-    """Runs a study: one scenario over levels of its keys and over seeds, on all cores.
+    """Runs a study: a sweep of one scenario over settings and seeds, on all cores.
 
     Args:
         file: The study's file.
-        set: Changes of the scenario by key, or of `seeds`, `target_accuracy` and `keep` of the study.
-        threads: Runs at the same time; 0 for one on each core.
-        out: Where it is written; a directory of the same study is continued. By default it goes with the returned object.
+        set: Overrides of scenario keys, or of `seeds`, `target_accuracy` and `keep` of the study.
+        threads: Number of parallel runs; 0 for one per core.
+        out: The output directory; an unfinished study there is resumed. Default: a temporary one.
         timing_only: Compute no gradients.
-        progress: Show a bar on a terminal.
+        progress: Show a progress bar on a terminal.
 
     Returns:
-        What came out. Runs that failed are in `runs` with that status, and told by a warning.
+        The study. Failed runs appear in `runs` with that status and trigger a warning.
     """
     kept = None
     if out is None:
@@ -234,16 +234,16 @@ def explore(
     keep_going: bool = False,
     out: str | os.PathLike | None = None,
 ) -> Exploration:
-    """Searches the orders of events that delays can bring about for the worst, and for broken laws.
+    """Searches the event orderings that delays can cause for worst cases and invariant violations.
 
     Args:
         scenario: As for `simulate`.
-        set: Changes of the scenario by key.
-        schedules: How many orders are tried.
-        seed: Names the orders that are tried.
-        threads: Runs at the same time; 0 for one on each core.
-        keep_going: Go on after a broken law.
-        out: Where schedules are written. By default they go with the returned object.
+        set: Overrides of scenario keys.
+        schedules: Number of orderings to try.
+        seed: Seed of the search.
+        threads: Number of parallel runs; 0 for one per core.
+        keep_going: Continue after a violation.
+        out: Where schedules are written. Default: a temporary directory, deleted with the returned object.
     """
     place, text = _source(scenario)
     kept = None
@@ -261,10 +261,10 @@ def explore(
 
 
 def replay(run: str | os.PathLike | Run, *, threads: int = 0) -> str:
-    """Executes a run again and compares every committed model with it, to the bit.
+    """Replays a run and checks that every committed model is bit-identical.
 
     Returns:
-        What `hcddl replay` says: a line for each digest of a simulated run, a table of models for a deployed one.
+        The output of `hcddl replay`: a line for each digest of a simulated run, a table of models for a deployed one.
 
     Raises:
         HcddlError: When a model differs.
@@ -284,10 +284,10 @@ def check(scenario: Source, *, set: Mapping[str, Any] | None = None) -> str:
 
 
 def check_repeats(scenario: Source, **options: Any) -> None:
-    """Runs a scenario twice and finds where the two part.
+    """Runs a scenario twice and reports the first difference.
 
-    Policies, models and so on in Python must be functions of what they are told: what they take from clocks, global random
-    generators or sets in random order makes runs differ.
+    Python components must depend only on their inputs. Using clocks, global random
+    generators or the iteration order of sets makes runs differ.
 
     Args:
         scenario: As for `simulate`, with its options.
@@ -309,7 +309,7 @@ def check_repeats(scenario: Source, **options: Any) -> None:
 
 
 def load(directory: str | os.PathLike) -> Run | Study:
-    """Opens the directory of a run or a study, whoever made it.
+    """Opens a run or study directory, whether written from Python or the command line.
 
     Raises:
         HcddlError: When it is neither.

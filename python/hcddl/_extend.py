@@ -109,11 +109,11 @@ class _Stateful:
 
 
 class Policy(_Stateful):
-    """Decides when a server folds which updates, and who gets the model.
+    """Decides when a server aggregates which updates, and which clients receive the model.
 
     Attributes:
-        update: What children send: `gradient`, `delta` (after local steps) or `model`.
-        fold: How updates are combined, as in a scenario.
+        update: What clients send: `gradient`, `delta` (after local steps) or `model`.
+        fold: The aggregator, as in a scenario.
         optimizer: How the result is applied to the model, as in a scenario.
         rounds: Whether it commits in rounds with a barrier; then a server of a tree waits for its parent.
     """
@@ -124,26 +124,26 @@ class Policy(_Stateful):
     rounds: bool = False
 
     def on(self, event: _hcddl.Event, server: _hcddl.Server) -> _hcddl.Verdict | None:
-        """Answers one event. It must be a function of what it is told and of its own state."""
+        """Handles one event. The result must depend only on the arguments and the policy's own state."""
         raise NotImplementedError
 
 
 class Selector(_Stateful):
-    """Decides who takes part in a round (`tiers.global.select`)."""
+    """Selects the clients of a round (`tiers.global.selector`)."""
 
     def select(self, wanted: int, candidates: list[int], round: int, server: _hcddl.Server) -> list[int]:
-        """Returns so many of the candidates, each once."""
+        """Returns the requested number of distinct candidates."""
         raise NotImplementedError
 
     def heard(self, answer: dict[str, Any]) -> None:
-        """Hears of an update: `child`, `round`, `seconds`, `samples` and `loss`."""
+        """Called for each update, with `child`, `round`, `seconds`, `samples` and `loss`."""
 
 
 class ServerOptimizer:
     """Applies a descent direction to the server's model (`tiers.global.optimizer`).
 
     Attributes:
-        slots: Vectors of state that it keeps.
+        slots: Number of state vectors that it keeps.
     """
 
     slots: int = 0
@@ -154,11 +154,11 @@ class ServerOptimizer:
 
 
 class Codec:
-    """Compresses what travels (`tiers.global.compression`).
+    """Compresses updates or models (`tiers.global.compression`).
 
     Attributes:
-        error_feedback: Whether what an encoding leaves out is added to the next one.
-        for_models: Whether it loses so little that models may travel in it (`compression.down`), and not only changes.
+        error_feedback: Whether the compression error is added to the next update.
+        for_models: Whether it is accurate enough for models (`compression.down`) as well as updates.
     """
 
     error_feedback: bool = False
@@ -178,12 +178,12 @@ class Codec:
 
 
 class Model:
-    """A network that data, losses, optimisers and policies of the simulator train; see `hcddl.torch.model` for PyTorch.
+    """A custom network, trained with the simulator's datasets, optimisers and policies; see `hcddl.torch.model` for PyTorch.
 
     Attributes:
         tensors: Name, shape and whether it is a running statistic, for each tensor in flat order; known after `begin`.
         loss: `cross_entropy`, `nll`, `binary_cross_entropy` or `mean_squared`.
-        flops: Operations of one sample's forward pass, from which devices' compute times follow.
+        flops: Operations of one sample's forward pass, used to model compute time.
     """
 
     tensors: list[tuple[str, list[int], bool]]
@@ -191,35 +191,35 @@ class Model:
     flops: float = 0.0
 
     def begin(self, shape: dict[str, Any]) -> None:
-        """Is told what samples look like: `image` (channels, height, width) or `vocabulary`, `output`, `outputs`, `sequence`."""
+        """Receives the sample format: `image` (channels, height, width) or `vocabulary`, `output`, `outputs`, `sequence`."""
 
     def first(self, seed: int) -> np.ndarray:
-        """The first parameters `[n]`."""
+        """Returns the initial parameters `[n]`."""
         raise NotImplementedError
 
     def forward(self, params: np.ndarray, x: np.ndarray, batch: int, steps: int, training: int | None) -> np.ndarray:
-        """Outputs of a batch. `training` is the key of its random numbers, `None` when evaluating."""
+        """Outputs of a batch. `training` is the random seed, or `None` when evaluating."""
         raise NotImplementedError
 
     def backward(self, dy: np.ndarray) -> np.ndarray:
-        """The gradient `[n]` for the last forward pass on this thread. At running statistics it holds their new values."""
+        """The gradient `[n]` for the last forward pass on this thread. Entries of running statistics hold their new values."""
         raise NotImplementedError
 
 
 class Learner:
-    """Trains in place of a model and data (`learner:` in a scenario).
+    """Custom training that replaces the model and dataset (`learner:` in a scenario).
 
-    It has either `gradient`, and then every policy works with it, or `train`, which makes its steps itself:
+    Implement either `gradient`, which works with every policy, or `train`, which runs its own training loop:
 
         gradient(shard, batch, params, key) -> (gradient, loss, samples)
         train(shard, version, params, steps, key) -> (params, loss, samples)
 
-    Both must be functions of their arguments; `key` seeds whatever is random.
+    Both must depend only on their arguments; seed all randomness with `key`.
 
     Attributes:
         tensors: Name and shape of each tensor in flat order; known after `begin`.
         batch: Samples in a batch.
-        flops: Operations of one sample's forward pass, from which devices' compute times follow.
+        flops: Operations of one sample's forward pass, used to model compute time.
     """
 
     tensors: list[tuple[str, list[int]]]
@@ -227,14 +227,14 @@ class Learner:
     flops: float = 0.0
 
     def begin(self, shards: int, seed: int) -> None:
-        """Is told how many nodes train, and the run's data seed."""
+        """Receives the number of training nodes and the run's data seed."""
 
     def samples(self, shard: int) -> int:
-        """Training samples of a node."""
+        """Returns a node's number of training samples."""
         return 1
 
     def first(self, seed: int) -> np.ndarray:
-        """The first parameters `[n]`."""
+        """Returns the initial parameters `[n]`."""
         raise NotImplementedError
 
     def evaluate(self, params: np.ndarray, shard: int | None) -> tuple[float, float, int]:
@@ -266,7 +266,7 @@ def add(kind: str, name: str, thing: Any, make: Callable[..., Any], summary: str
     if kind == "metrics" and name in _COLUMNS:
         raise ValueError(f"every table of evaluations has a column {name!r} already: give your metric another name")
     if _hcddl.is_built_in(kind, name):
-        raise ValueError(f"hcddl has {name!r} among its {kind}: give yours another name, as with `name=\"my_{name}\"`")
+        raise ValueError(f"{name!r} is one of the built-in {kind}: give yours another name, as with `name=\"my_{name}\"`")
     _chosen.add((kind, name))
     _add(kind, name, thing, make, summary, options)
 
@@ -315,7 +315,7 @@ def _decorator(kind: str, what: str, called: bool = False) -> Callable[..., Any]
         add(kind, name or _snake(thing.__name__), thing, *_row(thing, called))
         return thing
 
-    decorate.__doc__ = f"{what} `name` is how scenarios call it; by default its own name in lower case, with `_`."
+    decorate.__doc__ = f"{what} `name` is the name used in scenarios; the default is its own name in snake case."
     return decorate
 
 
@@ -328,12 +328,12 @@ learner = _decorator("learners", "Registers a class that derives from `Learner`.
 
 
 def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = False) -> Any:
-    """Registers a function of updates `[k, n]`, weights `[k]` and the server's model `[n]` that returns what they come to `[n]`.
+    """Registers an aggregator: a function from updates `[k, n]`, weights `[k]` and the server's model `[n]` to `[n]`.
 
     Args:
         thing: The function; its keyword-only parameters are the options that scenarios may give.
-        name: How scenarios call it; by default its own name in lower case, with `_`.
-        by_samples: Whether weights are also those by which `fedavg` counts its children: the samples that each one holds. Otherwise
+        name: The name used in scenarios. Default: its own name in snake case.
+        by_samples: Whether weights include each client's number of samples, as in `fedavg`. Otherwise
             they are only what the policy gives an update, usually 1.
     """
     if thing is None:
@@ -347,12 +347,12 @@ latency = _decorator(
 )
 partition = _decorator(
     "partitions",
-    "Registers a function of all samples' classes, the number of shards and a seed that returns the samples of each shard.",
+    "Registers a function of the labels, the number of shards and a seed that returns the sample indices of each shard.",
     called=True,
 )
 metric = _decorator(
     "metrics",
-    "Registers a function of what there is to see (`time`, `train_loss`, `models`) that returns a number, or several by name.",
+    "Registers a function of the run's state (`time`, `train_loss`, `models`) that returns a number, or several by name.",
     called=True,
 )
 
@@ -362,12 +362,12 @@ def data(name: str, train: tuple[Any, Any], test: tuple[Any, Any]) -> None:
     """Registers arrays as a dataset: `dataset: NAME` in scenarios.
 
     Args:
-        name: How scenarios call it.
+        name: The name used in scenarios.
         train: Samples `[n, ..]` and their targets `[n]` (classes) or `[n, m]` (numbers) to train on.
-        test: The same to evaluate on.
+        test: The test set, in the same format.
     """
     if _hcddl.is_built_in("data", name):
-        raise ValueError(f"hcddl has {name!r} among its data: give yours another name")
+        raise ValueError(f"{name!r} is a built-in dataset: give yours another name")
     prepared = Arrays(train, test)
     _hcddl.register("data", name, lambda: prepared, "arrays of NumPy", [])
 
