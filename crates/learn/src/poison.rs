@@ -116,7 +116,7 @@ mod tests {
             (Poison::Renamed { from: 10, to: 0 }, SHAPE(), "from"),
             (marked(10, 1), SHAPE(), "target"),
             (marked(1, 4), SHAPE(), "size"),
-            (marked(1, 1), DataShape::features(9, 10), "picture"),
+            (marked(1, 1), DataShape::features(9, 10), "needs images"),
         ] {
             let error = check(poison, &shape).unwrap_err();
             assert!(format!("{} {}", error.key, error.message).contains(part), "{error:?}");

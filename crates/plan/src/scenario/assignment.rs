@@ -76,7 +76,7 @@ mod tests {
         }
         for (text, line, part) in [
             ("0,1\n", 1, "2 values without a header"),
-            ("a,b\n0,1\n", 1, "the columns `a,b`; allowed: `sample,node`"),
+            ("a,b\n0,1\n", 1, "unexpected columns `a,b`; allowed: `sample,node`"),
             ("sample,node\n0,1\n0,2\n", 3, "sample 0 is listed twice"),
             ("sample,node\n0,1\n2,2\n", 1, "no node for the sample 1"),
             ("sample,node\n-1,1\n0,2\n", 1, "negative sample index"),

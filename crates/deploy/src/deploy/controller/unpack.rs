@@ -231,7 +231,7 @@ mod tests {
                 }
                 tar.append(&raw(header, path), io::empty()).unwrap();
             });
-            assert!(sent.result.unwrap_err().contains("refused"), "{path} {kind:?}");
+            assert!(sent.result.unwrap_err().contains("rejected"), "{path} {kind:?}");
             assert!(!sent.folder.path().join("run/nodes").exists(), "{path} {kind:?}");
         }
     }
