@@ -123,6 +123,7 @@ fn a_run_leaves_its_files_and_its_plan_repeats_it() {
         "metrics.csv",
         "model.safetensors",
         "plan.yml",
+        "provenance.json",
         "repeat.json",
         "summary.json",
         "timeline.json",

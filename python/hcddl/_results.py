@@ -19,6 +19,7 @@ import pyarrow.csv
 import pyarrow.parquet
 
 from ._errors import HcddlError
+from ._hcddl import format_problem
 
 
 def _remove(directory: str, process: int) -> None:
@@ -94,6 +95,8 @@ class _Directory:
     def __init__(self, directory: str | os.PathLike, kept: Kept | None = None) -> None:
         self.dir = Path(directory)
         self._kept = kept
+        if problem := format_problem(os.fspath(self.dir)):
+            raise HcddlError(problem)
 
     def __getstate__(self) -> dict[str, Any]:
         if self._kept is not None:

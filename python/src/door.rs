@@ -113,6 +113,12 @@ pub fn main(py: Python<'_>, arguments: Vec<String>) -> u8 {
     }
 }
 
+/// Why this release cannot read the directory of a run or a study, if it cannot.
+#[pyfunction]
+pub fn format_problem(directory: std::path::PathBuf) -> Option<String> {
+    hcddl::report::read::check_format(&directory).err().map(|error| error.to_string())
+}
+
 /// The version of the simulator.
 #[pyfunction]
 pub fn version() -> &'static str {

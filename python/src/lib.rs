@@ -28,7 +28,7 @@ use pyo3::prelude::pymodule;
 #[pymodule]
 mod _hcddl {
     #[pymodule_export]
-    use super::door::{command, main, version};
+    use super::door::{command, format_problem, main, version};
     #[pymodule_export]
     use super::rows::{forget, is_built_in, names, register};
     #[pymodule_export]

@@ -17,10 +17,10 @@ pub(super) fn execute(
     scenario: &ScenarioArgs,
     registry: &Registry,
 ) -> anyhow::Result<Ending> {
-    let written = args.dir.join(file::PLAN);
-    let session = session::load(&written, scenario, registry)?;
+    let session = session::of_run(&args.dir, scenario, registry)?;
     let other = ScenarioArgs { sets: args.sets.clone(), ..scenario.clone() };
-    let changed = (!args.sets.is_empty()).then(|| session::load(&written, &other, registry)).transpose()?;
+    let changed =
+        (!args.sets.is_empty()).then(|| session::of_run(&args.dir, &other, registry)).transpose()?;
     let plan = &session.plan;
     let until = args.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
     let order = args.order.unwrap_or(OrderArg::Kept) == OrderArg::Kept;
@@ -28,6 +28,7 @@ pub(super) fn execute(
     let keep = Keep { order, durations: clock == ClockArg::Recorded, until };
     let logs = Logs::read(&args.dir, plan)?;
     let learner = session.learner()?;
+    session.check_inputs(Some(learner.as_ref()))?;
     let options = SimOptions {
         threads: usize::from(args.threads),
         runner: RunnerKind::Direct,
@@ -37,12 +38,15 @@ pub(super) fn execute(
     let new_plan = changed.as_ref().map(|changed| &changed.plan);
     let run = |observer: &mut dyn Observer| -> Result<Again, ReplayError> {
         again(plan, new_plan, registry, &learner, &logs, &keep, &options, observer, &flag)
+            .inspect_err(|_| session.explain_difference())
     };
     let done = match &args.out {
         None => run(&mut Silent)?,
         Some(out) => {
             let dir = RunDir::create(Some(out), &plan.name)?;
-            let text = changed.as_ref().unwrap_or(&session).effective()?;
+            let variant = changed.as_ref().unwrap_or(&session);
+            variant.record_variant(&dir, learner.as_ref())?;
+            let text = variant.effective()?;
             dir.write(file::PLAN, &text)?;
             let mut recorder = Recorder::create(&dir, plan, RecorderOptions::default())?;
             let command: Vec<String> =

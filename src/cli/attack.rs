@@ -14,7 +14,6 @@ use hcddl_plan::registry::Registry;
 use hcddl_report::read::run::INVERSION;
 use hcddl_sim::eavesdrop::Eavesdropper;
 use hcddl_sim::record::RunDir;
-use hcddl_sim::record::rundir::file;
 use hcddl_sim::run::execute::Tools;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -66,7 +65,7 @@ pub fn execute(args: &AttackArgs, registry: &Registry) -> anyhow::Result<Ending>
     }
     let scenario = ScenarioArgs { data_dir: args.data_dir.clone(), ..ScenarioArgs::default() };
     let dir = RunDir::open(&args.dir)?;
-    let session = session::load(&dir.join(file::PLAN), &scenario, registry)?;
+    let session = session::of_run(dir.path(), &scenario, registry)?;
     let (worker, server) = ends(&session.plan, args.node.as_deref())?;
     let name = |node: NodeId| session.plan.nodes[node.index()].name.as_str();
     let Some((version, seen)) = listen(args, &session, registry, (worker, server))? else {

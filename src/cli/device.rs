@@ -44,8 +44,7 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     let found = calibrate::measure(passes, &mut steps);
     let took = time_taken(begin.elapsed(), found.waited);
     let speedup = calibrate::speedup(threads);
-    let mut text = serde_json::to_string(&found.efficiency)?;
-    text.push('\n');
+    let text = hcddl_plan::scenario::device_table::to_json(&found.efficiency);
     atomic::replace(path, text.as_bytes()).with_context(|| format!("cannot write `{}`", path.display()))?;
     for line in kinds(&found) {
         output::note("efficiency", &line);

@@ -88,6 +88,7 @@ pub fn execute(args: &ExploreArgs, registry: &Registry) -> anyhow::Result<Ending
     let learner = session.learner()?;
     let dir = RunDir::create(args.out.as_deref(), &format!("explore-{}", plan.name))?;
     dir.write(file::PLAN, &session.effective()?)?;
+    session.record(&dir, Some(learner.as_ref()))?;
     let options = ExploreOptions {
         schedules: args.schedules,
         strategies: args.strategy.strategies(),

@@ -49,7 +49,7 @@ use std::process::ExitCode;
 /// Federated learning and distributed training on small machines: deterministic simulation, and
 /// deployment of the same scenario to real devices.
 #[derive(Debug, Parser)]
-#[command(name = "hcddl", version, arg_required_else_help = true, max_term_width = 100)]
+#[command(name = "hcddl", version = env!("HCDDL_VERSION"), arg_required_else_help = true, max_term_width = 100)]
 pub struct Cli {
     /// What to do.
     #[command(subcommand)]
@@ -223,6 +223,7 @@ fn lacks_room(error: &anyhow::Error) -> bool {
 
 /// Does what a command line says.
 fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
+    hcddl_plan::release::set_commit(env!("HCDDL_COMMIT"));
     select_kernels(cli.kernels).and_then(|()| execute(cli.command, registry))
 }
 

@@ -181,7 +181,7 @@ fn deploy(
 impl<'a> Seen<'a> {
     /// A run that was gathered.
     fn read(dir: &Path, args: &ProfileArgs, registry: &'a Registry) -> anyhow::Result<Self> {
-        let session = session::load(&dir.join(file::PLAN), &ScenarioArgs::default(), registry)?;
+        let session = session::of_run(dir, &ScenarioArgs::default(), registry)?;
         let observed = Observed::read(dir, &session.plan);
         if observed.is_empty() {
             let text = format!(
@@ -263,7 +263,7 @@ impl<'a> Seen<'a> {
             data_dir: self.data_dir.clone(),
             ..ScenarioArgs::default()
         };
-        let session = session::load(&self.dir.join(file::PLAN), &args, registry)?;
+        let session = session::of_run(&self.dir, &args, registry)?;
         let options = SimOptions { runner: RunnerKind::Direct, ..SimOptions::default() };
         let mut watch = Watch::default();
         let interrupt = Arc::new(AtomicBool::new(false));

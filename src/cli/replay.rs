@@ -70,18 +70,28 @@ pub fn execute(args: &ReplayArgs, registry: &Registry) -> anyhow::Result<Ending>
     if args.order.is_some() || args.clock.is_some() || args.from.is_some() || args.out.is_some() {
         return super::again::execute(args, &scenario, registry);
     }
-    let session = session::load(&args.dir.join(file::PLAN), &scenario, registry)?;
+    let session = session::of_run(&args.dir, &scenario, registry)?;
     let plan = &session.plan;
     let until = args.until.as_deref().map(|text| parse_event("--until", text, plan)).transpose()?;
     let logs = Logs::read(&args.dir, plan)?;
     let learner = session.learner()?;
+    session.check_inputs(Some(learner.as_ref()))?;
     let started = Instant::now();
-    let replayed = replay(plan, registry, learner, &logs, usize::from(args.threads), until)?;
+    let replayed = replay(plan, registry, learner, &logs, usize::from(args.threads), until)
+        .inspect_err(|_| session.explain_difference())?;
     if let Some(state) = &replayed.state {
         output::result(&(state_text(state) + "\n"))?;
     }
     report(plan, &replayed, logs.end().seconds(), started.elapsed().as_secs_f64());
-    Ok(if replayed.divergence.is_none() { Ending::Done } else { Ending::Failed })
+    Ok(ending(&session, replayed.divergence.is_none()))
+}
+
+fn ending(session: &session::Session<'_>, is_reproduced: bool) -> Ending {
+    if is_reproduced {
+        return Ending::Done;
+    }
+    session.explain_difference();
+    Ending::Failed
 }
 
 /// Whether a directory is that of a deployed run.
@@ -139,6 +149,7 @@ fn simulated(args: &ReplayArgs, scenario: &ScenarioArgs, registry: &Registry) ->
                     simulated: `hcddl sim` with its plan.yml and --set tries something else";
         return Err(Usage(text.to_owned()).into());
     }
+    let session = session::of_run(dir.path(), scenario, registry)?;
     let before = summary(&dir.join(file::SUMMARY))?;
     if before.reason == Reason::Interrupted {
         let text = format!(
@@ -147,14 +158,15 @@ fn simulated(args: &ReplayArgs, scenario: &ScenarioArgs, registry: &Registry) ->
         );
         return Err(Usage(text).into());
     }
-    let session = session::load(&dir.join(file::PLAN), scenario, registry)?;
+    let learner = session.learner()?;
+    session.check_inputs(Some(learner.as_ref()))?;
     let options = SimOptions {
         threads: usize::from(args.threads),
         runner: RunnerKind::Direct,
         ..SimOptions::default()
     };
     let interrupt = Arc::new(AtomicBool::new(false));
-    let again = session.run(session.learner()?, &options, &mut Silent, interrupt, None)?.summary;
+    let again = session.run(learner, &options, &mut Silent, interrupt, None)?.summary;
     let mut equal = true;
     for (what, was, is) in [
         ("trace", &before.trace_digest, &again.trace_digest),
@@ -165,7 +177,7 @@ fn simulated(args: &ReplayArgs, scenario: &ScenarioArgs, registry: &Registry) ->
             if was == is { "the digest of the run".to_owned() } else { format!("the run had {was}") };
         output::note(what, &format!("{is}: {verdict}"));
     }
-    Ok(if equal { Ending::Done } else { Ending::Failed })
+    Ok(ending(&session, equal))
 }
 
 fn summary(path: &Path) -> anyhow::Result<Summary> {

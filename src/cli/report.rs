@@ -64,7 +64,11 @@ fn card(source: &mut Source, dir: &Path, registry: &Registry) -> Vec<(String, St
         Source::Run(_) => dir.join(file::PLAN),
         Source::Study(_) => dir.join("scenario.yml"),
     };
-    match session::load(&file, &ScenarioArgs::default(), registry) {
+    let session = match source {
+        Source::Run(_) => session::of_run(dir, &ScenarioArgs::default(), registry),
+        Source::Study(_) => session::of_study(dir, registry),
+    };
+    match session {
         Ok(session) => {
             if let Source::Run(run) = source {
                 gallery::add(run, &session);

@@ -1,5 +1,9 @@
 //! From a file to a finished run: the one place where the commands meet scenario, learning and simulation.
 
+mod recorded;
+
+pub use recorded::{of_run, of_study};
+
 use super::ScenarioArgs;
 use crate::run::RunError;
 use crate::sim::checkpoint::Checkpoint;
@@ -15,6 +19,7 @@ use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::file::ScenarioFile;
 use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Written};
+use hcddl_sim::record::provenance::Provenance;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,6 +30,7 @@ pub struct Session<'a> {
     /// What it means.
     pub plan: Plan,
     written: Written,
+    provenance: Provenance,
     registry: &'a Registry,
 }
 
@@ -41,6 +47,13 @@ pub fn load<'a>(file: &Path, args: &ScenarioArgs, registry: &'a Registry) -> Res
 /// # Errors
 /// As [`load`].
 pub fn of<'a>(base: &Base, args: &ScenarioArgs, registry: &'a Registry) -> Result<Session<'a>, UserError> {
+    let written = written(base, args, registry)?;
+    let plan = scenario::resolve(&written, registry)?;
+    Ok(Session { plan, written, provenance: Provenance::current(), registry })
+}
+
+/// A scenario with the options of the command line applied.
+fn written(base: &Base, args: &ScenarioArgs, registry: &Registry) -> Result<Written, UserError> {
     let mut written = base.with(|source, value| source.apply_sets(value, &sets(args)))?;
     if let Some(seed) = args.seed {
         written.file.seed = Some(seed);
@@ -62,8 +75,7 @@ pub fn of<'a>(base: &Base, args: &ScenarioArgs, registry: &'a Registry) -> Resul
         scenario::load::load_schedule(&mut written, schedule)?;
     }
     written.keep_custom_names(registry);
-    let plan = scenario::resolve(&written, registry)?;
-    Ok(Session { plan, written, registry })
+    Ok(written)
 }
 
 /// The options that change a scenario, as `--set` has them: what a topology takes from the data depends on these.

@@ -116,11 +116,13 @@ impl HowArgs {
 
 pub fn execute(args: &SimArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let scenario = match (&args.file, &args.resume) {
-        (_, Some(dir)) => RunDir::open(dir)?.join(file::PLAN),
-        (Some(file), None) => file.clone(),
+        (_, Some(dir)) => {
+            return run(args, &session::of_run(RunDir::open(dir)?.path(), &args.scenario, registry)?, None);
+        }
+        (Some(file), None) => file,
         (None, None) => return Err(Usage("name a scenario file".to_owned()).into()),
     };
-    let base = Base::read(&scenario)?;
+    let base = Base::read(scenario)?;
     if let Some(parts) = base.parts()? {
         return each(args, base.name(), &parts, registry);
     }
@@ -175,7 +177,7 @@ fn run(args: &SimArgs, session: &session::Session<'_>, out: Option<&Path>) -> an
     }
     let resume: Option<Checkpoint> =
         args.resume.is_some().then(|| checkpoint::read(dir.path())).transpose()?;
-    let (mut recorder, mut repeat) = open(args, session, &dir, resume.as_ref())?;
+    let (mut recorder, mut repeat) = open(args, session, learner.as_ref(), &dir, resume.as_ref())?;
     let options = SimOptions {
         checkpoint_dir: Some(dir.path().to_owned()),
         checkpoint_every: args
@@ -226,6 +228,7 @@ fn run(args: &SimArgs, session: &session::Session<'_>, out: Option<&Path>) -> an
 fn open(
     args: &SimArgs,
     session: &session::Session<'_>,
+    learner: &dyn Learner,
     dir: &RunDir,
     resume: Option<&Checkpoint>,
 ) -> anyhow::Result<(Recorder, Repeat)> {
@@ -241,12 +244,16 @@ fn open(
                 UserError::in_file(&file, message, "undo that, or run it as a scenario of its own").into()
             );
         }
+        session.check_inputs(Some(learner))?;
+        session.explain_difference();
         (Recorder::resume_at(dir, plan, recording, &checkpoint.observer)?, text)
     } else {
         let text = session.effective()?;
         dir.write(file::PLAN, &text)?;
         (Recorder::create(dir, plan, recording)?, text)
     };
+    // Before repeat.json is replaced, which is all that identifies a release without a provenance.
+    session.record(dir, Some(learner))?;
     let command = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let seeds = [plan.seeds.data, plan.seeds.init, plan.seeds.interleaving];
     let repeat = Repeat::new(command, dir.path(), &text, seeds);

@@ -96,7 +96,9 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
     let dir = args.data_dir.as_ref().map(std::path::absolute).transpose()?;
     let dir = dir.map(|dir| format!("data_dir={}", serde_json::Value::from(dir.display().to_string())));
     let sets: Vec<String> = args.sets.iter().cloned().chain(dir).collect();
-    let study = Study::new(hcddl_sim::study::file::read(path, &sets)?, options, registry)?;
+    let mut study = Study::new(hcddl_sim::study::file::read(path, &sets)?, options, registry)?;
+    let out = args.out.clone().unwrap_or_else(|| default_dir(&study.name, args.shard));
+    study.continue_in(&out)?;
     if !args.quiet {
         study.warnings.iter().for_each(|warning| output::note("warning", warning));
     }
@@ -104,10 +106,10 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
         output::result(&plan(&study))?;
         return Ok(Ending::Done);
     }
-    let out = args.out.clone().unwrap_or_else(|| default_dir(&study.name, args.shard));
     let base = base(&study, registry).unwrap_or_else(|| study.written.base_text.clone());
     let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
     let mut dir = StudyDir::open(&out, StudyJson::of(&study, args.shard), &copies)?;
+    study.record(&dir)?;
     let pending = dir.pending();
     let (all, left) = (dir.json.numbers().len() as u64, pending.len() as u64);
     if !args.quiet {

@@ -31,6 +31,7 @@ use super::tables::LearnError;
 use super::team::Sharing;
 use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
 use crate::plan::LearningPlan;
+use hcddl_core::domain::digest::Digest;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Tables};
@@ -389,6 +390,10 @@ impl Learner for Engine {
 
     fn statistics(&self) -> Vec<std::ops::Range<usize>> {
         self.network.statistics().iter().map(|statistic| statistic.range.clone()).collect()
+    }
+
+    fn data_fingerprint(&self) -> Option<Digest> {
+        Some(self.data.fingerprint())
     }
 
     fn names(&self) -> Names {

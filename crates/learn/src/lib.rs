@@ -198,6 +198,10 @@ pub trait Learner: Send + Sync {
     fn statistics(&self) -> Vec<std::ops::Range<usize>> {
         Vec::new()
     }
+    /// A digest of the samples, by which a resumed run detects changed data; `None` if they are unknown.
+    fn data_fingerprint(&self) -> Option<hcddl_core::domain::digest::Digest> {
+        None
+    }
     /// What the numbers of classes and tokens stand for.
     fn names(&self) -> data::Names {
         data::Names::default()

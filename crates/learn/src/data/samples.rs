@@ -1,5 +1,7 @@
 //! Samples in memory, and how batches are made of them.
 
+mod fingerprint;
+
 use super::{Places, Scale};
 use crate::batch::{Batch, IGNORE};
 use hcddl_kernels::cache::prefetch;

@@ -4,7 +4,7 @@ use super::load::read as text_of;
 use super::matrix::{self, Of, Told};
 use super::platform::Platform;
 use super::table::Lines;
-use super::{Source, assignment, columns, devices, graphs, robots, traces};
+use super::{Source, assignment, columns, device_table, devices, graphs, robots, traces};
 use hcddl_core::error::UserError;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -300,13 +300,17 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
             let name = map["efficiency"].as_str().unwrap_or_default().to_owned();
             let path = below("efficiency");
             let text = text(source, &path, folder, &name, "table")?;
-            let table: Value = serde_json::from_str(&text).map_err(|problem| {
+            let mut table: Value = serde_json::from_str(&text).map_err(|problem| {
                 let message = format!("the table in `{}`: {problem}", folder.join(&name).display());
                 let allowed = "a file that `hcddl profile --device` wrote";
                 source.error(&path, message, allowed, "measure it again with `hcddl profile --device`")
             })?;
+            device_table::open(&folder.join(&name), &mut table)?;
             map.insert("efficiency".to_owned(), table);
             Ok(())
+        }
+        Value::Object(_) if path.strip_suffix(".efficiency").is_some_and(is_device) => {
+            device_table::open(Path::new(&source.file), value)
         }
         Value::Object(map) => {
             map.iter_mut().try_for_each(|(key, value)| read_samples(source, value, &below(key), folder))

@@ -8,6 +8,10 @@ mod assignment;
 mod columns;
 pub mod compat;
 pub mod data_files;
+#[doc(hidden)]
+pub mod defaults;
+#[doc(hidden)]
+pub mod device_table;
 mod devices;
 pub mod draw;
 pub mod file;

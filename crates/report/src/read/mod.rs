@@ -12,6 +12,9 @@ pub use run::Run;
 pub use study::Study;
 
 use hcddl_core::error::UserError;
+use hcddl_sim::record::provenance::Provenance;
+use hcddl_sim::study::StudyError;
+use hcddl_sim::study::dir::read_json;
 use std::path::Path;
 
 /// A directory that can be reported.
@@ -34,6 +37,7 @@ impl Source {
             let next = "name the directory of a run (`hcddl sim` prints it) or of a study";
             return Err(UserError::in_file(&name, "it is not a directory", next));
         }
+        check_format(dir)?;
         if dir.join(study::HEAD).is_file() {
             return Ok(Self::Study(Box::new(Study::read(dir)?)));
         }
@@ -62,6 +66,18 @@ impl Source {
             Self::Run(run) => &run.summary.name,
             Self::Study(study) => &study.head.name,
         }
+    }
+}
+
+/// Refuses the directory of a run or a study from a newer release.
+///
+/// # Errors
+/// [`UserError`] with the file and both versions; also for a damaged provenance.json.
+pub fn check_format(dir: &Path) -> Result<(), UserError> {
+    match read_json(dir) {
+        Err(StudyError::User(error)) => Err(error),
+        // Other damage is left to the reader of the file.
+        _ => Provenance::read(dir).map(drop),
     }
 }
 

@@ -95,6 +95,7 @@ impl Run {
     /// # Errors
     /// [`UserError`] when a file is missing or damaged.
     pub fn read(dir: &Path) -> Result<Self, UserError> {
+        super::check_format(dir)?;
         let timeline = dir.join(file::TIMELINE);
         let repeat = dir.join(file::REPEAT);
         Ok(Self {

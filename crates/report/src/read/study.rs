@@ -181,6 +181,7 @@ impl Study {
     /// # Errors
     /// [`UserError`] when a file is missing or damaged, or holds no run.
     pub fn read(dir: &Path) -> Result<Self, UserError> {
+        super::check_format(dir)?;
         complete_tables(dir)?;
         let head: Head = super::json(&dir.join(HEAD), NEXT_STEP)?;
         let settings = settings(&head.axes);

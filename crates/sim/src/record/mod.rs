@@ -3,6 +3,7 @@
 //! | file | content | written by |
 //! |---|---|---|
 //! | `plan.yml` | the scenario as it was run, `--set` included | [`rundir`] |
+//! | `provenance.json` | format, version, resolved defaults, fingerprints of the data | [`provenance`] |
 //! | `metrics.csv` | a row for each evaluation | [`table`] |
 //! | `commits.csv` | a row for each commit | [`table`] |
 //! | `timeline.json` | Chrome trace events, opens in Perfetto | [`timeline`] |
@@ -14,6 +15,7 @@
 pub mod checkpoint;
 pub mod order;
 pub mod pace;
+pub mod provenance;
 pub mod recorder;
 pub mod repeat;
 pub mod rundir;

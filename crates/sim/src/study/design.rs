@@ -1,15 +1,19 @@
 //! The design of a study: how many runs there are, and the plan of each.
 
+pub(super) mod continued;
+
 use super::StudyError;
 use super::axis::{Axis, Level, axes};
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
+use crate::record::provenance::{Inputs, Provenance, fingerprints};
 use hcddl_core::domain::digest::of_bytes;
 use hcddl_core::domain::{NodeId, Seeds};
 use hcddl_core::error::UserError;
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::defaults::{self, Defaults};
 use hcddl_plan::scenario::{self, Written};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +45,11 @@ pub struct Study<'a> {
     pub written: StudyWritten,
     /// For each level combination, which learner it needs for a data seed.
     classes: Vec<u32>,
+    /// Defaults and data of each level combination, with the first seeds.
+    inputs: Vec<Inputs>,
+    /// For each level combination, the defaults that have changed since the study began; empty if none has.
+    restored: Vec<Defaults>,
+    provenance: Provenance,
     registry: &'a Registry,
 }
 
@@ -111,35 +120,41 @@ impl<'a> Study<'a> {
             digest: String::new(),
             warnings: Vec::new(),
             classes: Vec::new(),
+            inputs: Vec::new(),
+            restored: Vec::new(),
+            provenance: Provenance::current(),
             written,
             registry,
         };
-        study.check_combinations(options)?;
+        study.check_combinations()?;
         Ok(study)
     }
 
     /// Resolves each level combination with the first seeds.
-    fn check_combinations(&mut self, options: StudyOptions) -> Result<(), UserError> {
-        self.timing_only |= options.timing_only;
+    fn check_combinations(&mut self) -> Result<(), UserError> {
+        let (mut inputs, mut prints) = (Vec::new(), Vec::new());
         let (mut warnings, mut texts, mut targets) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
         let each = self.runs_of_combination();
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
-            let written = self.scenario(&cell)?;
-            let plan = self.plan_of(&cell, &written)?;
+            let mut written = self.scenario(&cell)?;
+            texts.push(identity(&written, &mut contents));
+            let plan = self.resolve(&cell, &mut written)?;
             warnings.extend(plan.warnings.iter().cloned());
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
             timing_only &= plan.timing_only;
-            texts.push(identity(&written, &mut contents));
             let next = known.len() as u32;
             let class = *known.entry(learner_class(&plan, &written)).or_insert(next);
             if class == next {
                 let learner = written.learner(&plan, self.registry).map_err(|e| self.at(&cell, e))?;
                 self.check_keep(learner.as_ref())?;
+                prints.push(fingerprints(&written, Some(learner.as_ref())));
             }
             classes.push(class);
+            let defaults = defaults::resolved(&written, &plan, self.registry);
+            inputs.push(Inputs { fingerprints: prints[class as usize].clone(), defaults });
         }
         let lowest = targets.iter().flatten().map(|bits| f64::from_bits(*bits)).reduce(f64::min);
         if let (Some(own), Some(lowest)) = (self.target_accuracy, lowest)
@@ -155,17 +170,23 @@ impl<'a> Study<'a> {
         self.timing_only = timing_only;
         self.classes = classes;
         self.warnings = warnings.into_iter().collect();
+        self.inputs = inputs;
+        self.digest = self.digest_of(&texts);
+        Ok(())
+    }
+
+    fn digest_of(&self, texts: &[Value]) -> String {
         let seeds = [&self.seeds.data.0, &self.seeds.init.0, &self.seeds.interleaving.0];
         let mut axes = self.axes_json();
         for (index, axis) in self.axes.iter().enumerate() {
             axes[index]["name"] = axis.stored_name(&texts[0][0]).into();
         }
+        // The version stays at that of the first studies, so that an upgrade changes no digest.
         let meaning = json!({
-            "hcddl": env!("CARGO_PKG_VERSION"), "axes": axes, "seeds": seeds, "scenarios": texts,
+            "hcddl": "0.1.0", "axes": axes, "seeds": seeds, "scenarios": texts,
             "target_accuracy": self.target_accuracy, "keep": self.keep, "timing_only": self.timing_only,
         });
-        self.digest = of_bytes(meaning.to_string().as_bytes()).to_string();
-        Ok(())
+        of_bytes(meaning.to_string().as_bytes()).to_string()
     }
 
     fn check_keep(&self, learner: &dyn Learner) -> Result<(), UserError> {
@@ -249,7 +270,15 @@ impl<'a> Study<'a> {
     /// # Errors
     /// What the scenario refuses, with the level that it comes from.
     pub fn plan_of(&self, cell: &Cell<'_>, written: &Written) -> Result<Plan, UserError> {
-        scenario::resolve(written, self.registry).map_err(|error| self.at(cell, error))
+        self.resolve(cell, &mut written.clone())
+    }
+
+    fn resolve(&self, cell: &Cell<'_>, written: &mut Written) -> Result<Plan, UserError> {
+        let plan = match self.restored.get(cell.combination as usize) {
+            Some(defaults) => defaults.resolve(written, self.registry).map(|(plan, _)| plan),
+            None => scenario::resolve(written, self.registry),
+        };
+        plan.map_err(|error| self.at(cell, error))
     }
 
     /// The tables that a scenario can name.

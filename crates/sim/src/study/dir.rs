@@ -6,7 +6,9 @@
 use super::design::Study;
 use super::outcome::{Finished, Status};
 use super::{StudyError, tables};
+use crate::record::provenance::Provenance;
 use crate::record::rundir::file_name;
+use hcddl_plan::release;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -333,10 +335,13 @@ pub fn read_json(path: &Path) -> Result<Option<StudyJson>, StudyError> {
         StudyError::dir(path, format!("is damaged: {}: {error}; delete the directory", file::STUDY))
     };
     let value: Value = serde_json::from_str(&text).map_err(damaged)?;
-    if value["format"] != FORMAT {
-        let problem = format!("was made by another version of hcddl (format {})", value["format"]);
-        return Err(StudyError::dir(path, problem));
-    }
+    let origin = Provenance::read(path)?.map(|provenance| provenance.origin());
+    release::check_format(
+        &file,
+        value["format"].as_u64().unwrap_or_default(),
+        FORMAT.into(),
+        origin.as_deref(),
+    )?;
     serde_json::from_value(value).map(Some).map_err(damaged)
 }
 

@@ -1,9 +1,11 @@
 //! What the runs of a study are a function of: scenarios without what differs between machines or changes no run, and with the
 //! contents of the files that they name in the place of their paths.
 
+use hcddl_core::domain::Pick;
 use hcddl_core::domain::digest::of_bytes;
 use hcddl_plan::plan::Expect;
-use hcddl_plan::scenario::file::{DeployFile, SeedsFile};
+use hcddl_plan::scenario::defaults::Revision;
+use hcddl_plan::scenario::file::{DeployFile, NetworkFile, ScenarioFile, SeedsFile};
 use hcddl_plan::scenario::{Written, data_files};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -61,8 +63,59 @@ pub(super) fn identity(written: &Written, files: &mut Contents) -> Value {
     if let Some(data) = data_files::map_own_files(&file.data, |name| files.of(Path::new(name))) {
         file.data = data;
     }
-    let topology = written.topology.as_ref().map(|(value, _)| value);
-    json!([file, topology])
+    serialised(&file, written, Revision::SECOND)
+}
+
+/// The first release counted names and expectations, and knew files by their names alone.
+pub(super) fn identity_in_first_release(written: &Written) -> Value {
+    let mut file = written.file.clone();
+    (file.data_dir, file.seeds) = (None, SeedsFile::default());
+    file.training.init_from = file.training.init_from.and_then(|path| path.file_name().map(Into::into));
+    if file.network.contention == NetworkFile::default().contention
+        && !written.source.has("network.contention")
+    {
+        file.network.contention = Pick::text("fair_share");
+    }
+    for rule in &mut file.faults.messages {
+        rule.loss = json!(rule.loss.value().as_f64()).into();
+    }
+    serialised(&file, written, Revision::FIRST)
+}
+
+/// Keys that were added after a revision, with their defaults in JSON; `*` is any name. A stored digest must survive new keys,
+/// so they count only where they have another value.
+const ADDED: &[(Revision, &str, &[&str])] = &[
+    (Revision::FIRST, "null", &["environment", "training.privacy", "training.split", "peers.compression"]),
+    (Revision::FIRST, "null", &["tiers.*.select", "tiers.*.schedule", "tiers.*.max_norm"]),
+    (Revision::FIRST, "null", &["tiers.*.whole_below", "tiers.*.secure", "tiers.*.uplink.window"]),
+    (Revision::FIRST, "null", &["network.latencies", "network.rates", "network.platform"]),
+    (Revision::FIRST, "null", &["devices.list", "expect.reward_min"]),
+    (Revision::FIRST, "false", &["training.overlap", "evaluation.before_round", "evaluation.keep_models"]),
+    (Revision::FIRST, "{}", &["training.nodes", "network.lines", "network.cells"]),
+    (Revision::FIRST, "[]", &["attacks", "traces"]),
+    (Revision::FIRST, "0", &["evaluation.fine_tune"]),
+    (Revision::FIRST, "\"metropolis\"", &["peers.mixing"]),
+];
+
+/// A scenario and its topology as a revision serialised them.
+fn serialised(file: &ScenarioFile, written: &Written, revision: Revision) -> Value {
+    let mut file = json!(file);
+    for (_, default, paths) in ADDED.iter().filter(|(after, ..)| revision <= *after) {
+        let default: Value = default.parse().expect("the table holds JSON");
+        paths.iter().for_each(|path| remove(&mut file, path, &default));
+    }
+    json!([file, written.topology.as_ref().map(|(value, _)| value)])
+}
+
+fn remove(value: &mut Value, path: &str, default: &Value) {
+    let Some(map) = value.as_object_mut() else { return };
+    match path.split_once('.') {
+        None => map.retain(|key, value| key != path || value != default),
+        Some((first, rest)) => {
+            let below = map.iter_mut().filter(|(key, _)| first == "*" || *key == first);
+            below.for_each(|(_, value)| remove(value, rest, default));
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Joins the directories of a study's shards.
 
 use super::StudyError;
-use super::dir::{StudyDir, StudyJson, file, read_json};
+use super::dir::{StudyDir, StudyJson, file, read_json, replace};
 use super::outcome::{Finished, Status};
+use crate::record::provenance::{self, Provenance};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -41,7 +42,11 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
     let (copy, scenario) = (read(file::COPY)?, read(file::SCENARIO)?);
     let whole = StudyJson { shard: None, complete: false, ..json.clone() };
     let copies = [(file::COPY, copy.as_str()), (file::SCENARIO, scenario.as_str())];
+    let provenance = common_provenance(parts.iter().map(PathBuf::as_path).chain([out]))?;
     let mut merged = StudyDir::open(out, whole, &copies)?;
+    if let Some(provenance) = provenance {
+        replace(&out.join(provenance::FILE), hcddl_files::json(&provenance).as_bytes())?;
+    }
     let mut from: BTreeMap<u64, (Finished, PathBuf)> = BTreeMap::new();
     merged.each(|finished| {
         from.insert(finished.run, (finished.timeless(), out.to_owned()));
@@ -71,6 +76,26 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
     }
     merged.write_tables()?;
     Ok(merged)
+}
+
+/// The provenance of the directories that have one; they must agree.
+fn common_provenance<'p>(dirs: impl Iterator<Item = &'p Path>) -> Result<Option<Provenance>, StudyError> {
+    let mut common: Option<(&Path, Provenance)> = None;
+    for dir in dirs {
+        let Some(own) = Provenance::read(dir)? else { continue };
+        let (first, other) = common.get_or_insert_with(|| (dir, own.clone()));
+        if !own.agrees_with(other) {
+            let problem = format!(
+                "by hcddl {} and `{}` by hcddl {} used different defaults or data; run all shards with one version and the \
+                 same data",
+                own.origin(),
+                first.display(),
+                other.origin()
+            );
+            return Err(StudyError::dir(dir, problem));
+        }
+    }
+    Ok(common.map(|(_, provenance)| provenance))
 }
 
 fn same_place(a: &Path, b: &Path) -> bool {

@@ -22,6 +22,8 @@ pub mod tables;
 pub mod watch;
 
 pub use design::Study;
+#[doc(hidden)]
+pub use design::continued::provenance;
 pub use dir::StudyDir;
 
 use std::path::PathBuf;

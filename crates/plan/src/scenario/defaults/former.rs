@@ -1,0 +1,134 @@
+//! Defaults of earlier releases that their runs did not record.
+
+use super::Revision;
+use super::derived::component;
+use crate::plan::{NodePlan, Plan, Role, TierPlan};
+use crate::registry::Registry;
+use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
+use crate::scenario::{Written, resolve};
+use hcddl_core::domain::Pick;
+use hcddl_core::domain::work::UpdateKind;
+use hcddl_core::error::UserError;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// Writes a former default into a scenario that leaves the setting open. The plan is that of the scenario so far.
+type RestoreSetting = fn(&mut Written, &Plan, &Registry);
+/// Restores a former default that no setting can express.
+type RestorePlan = fn(&ScenarioFile, &mut Plan);
+
+/// Each former default with the last revision that had it, in the order in which they are restored.
+const SETTINGS: &[(Revision, RestoreSetting)] = &[
+    (Revision::FIRST, fair_share_contention),
+    (Revision::FIRST, devices_at_peak_speed),
+    (Revision::FIRST, a_wifi_cell_per_host),
+    (Revision::FIRST, uplinks_ignore_the_parent_policy),
+    (Revision::FIRST, unbounded_uplink_window),
+];
+
+const PLANS: &[(Revision, RestorePlan)] = &[(Revision::FIRST, wan_bypasses_the_shared_lan)];
+
+pub(super) fn restore_settings(
+    revision: Revision,
+    written: &mut Written,
+    registry: &Registry,
+) -> Result<Plan, UserError> {
+    let mut plan = resolve(written, registry)?;
+    for (_, restore) in SETTINGS.iter().filter(|(last, _)| revision <= *last) {
+        restore(written, &plan, registry);
+        plan = resolve(written, registry)?;
+    }
+    Ok(plan)
+}
+
+pub(super) fn restore_plan(revision: Revision, file: &ScenarioFile, plan: &mut Plan) {
+    PLANS.iter().filter(|(last, _)| revision <= *last).for_each(|(_, restore)| restore(file, plan));
+}
+
+fn fair_share_contention(written: &mut Written, _: &Plan, _: &Registry) {
+    let contention = &mut written.file.network.contention;
+    if *contention == NetworkFile::default().contention && !written.source.has("network.contention") {
+        *contention = Pick::text("fair_share");
+    }
+}
+
+/// There was no table of kernel efficiencies, and the Jetson Nano's power included its GPU.
+fn devices_at_peak_speed(written: &mut Written, _: &Plan, registry: &Registry) {
+    let ScenarioFile { devices, hosts, .. } = &mut written.file;
+    let of_roles = [&mut devices.default].into_iter().chain(&mut devices.workers).chain(&mut devices.servers);
+    let of_hosts = hosts.values_mut().filter_map(|host| host.device.as_mut());
+    let built_in = hcddl_core::device::table();
+    for pick in of_roles.chain(devices.nodes.values_mut()).chain(of_hosts) {
+        let Ok((_, mut device)) = pick.resolve(registry) else { continue };
+        if built_in.get(&device.name).is_ok() {
+            device.options.entry("efficiency").or_insert(json!(1));
+        }
+        if device.name == "jetson-nano" {
+            device.options.entry("idle_watts").or_insert(json!(2));
+            device.options.entry("load_watts").or_insert(json!(10));
+        }
+        *pick = component(&device).into();
+    }
+}
+
+fn a_wifi_cell_per_host(written: &mut Written, plan: &Plan, _: &Registry) {
+    let cells = &mut written.file.network.cells;
+    if cells.is_empty() {
+        let hosted = plan.nodes.iter().map(|node| (&plan.hosts[node.host.index()], node));
+        let stations = hosted.filter(|(host, _)| host.airtime > 0.0);
+        cells.extend(stations.map(|(host, node)| (host.name.clone(), vec![node.name.to_string()])));
+    }
+}
+
+/// A local server forwarded gradients unless it had an optimiser, and sent deltas otherwise.
+fn uplinks_ignore_the_parent_policy(written: &mut Written, plan: &Plan, _: &Registry) {
+    let tiers = &mut written.file.tiers;
+    let before = tiers.clone();
+    let mut received = BTreeMap::new();
+    // Children follow their parents, so this goes from the bottom up.
+    for (index, node, tier) in local_servers(plan).rev() {
+        let update = received.get(&index).copied().unwrap_or(tier.update);
+        let forwards = update == UpdateKind::Gradient
+            && sections(&before, node).all(|section| section.optimizer.is_none());
+        let default = if forwards { UpdateKind::Gradient } else { UpdateKind::Delta };
+        let send = sections(&before, node).find_map(|section| section.uplink.send).unwrap_or(default);
+        received.extend(node.parent.map(|parent| (parent.index(), send)));
+        if *tiers.entry(tier.name.clone()).or_default().uplink.send.get_or_insert(send) != send {
+            tiers.entry(node.name.to_string()).or_default().uplink.send = Some(send);
+        }
+    }
+}
+
+fn unbounded_uplink_window(written: &mut Written, plan: &Plan, _: &Registry) {
+    let tiers = &mut written.file.tiers;
+    for (_, node, tier) in local_servers(plan) {
+        if sections(tiers, node).all(|section| section.uplink.window.is_none()) {
+            tiers.entry(tier.name.clone()).or_default().uplink.window = Some(u32::MAX.into());
+        }
+    }
+}
+
+/// Any setting below `wan` took the links between servers off `lan.shared`.
+fn wan_bypasses_the_shared_lan(file: &ScenarioFile, plan: &mut Plan) {
+    let wan = &file.network.wan;
+    if *wan != LinkFile::default() && wan.shared.is_none() {
+        let links: Vec<u16> = local_servers(plan).map(|(_, node, _)| node.link).collect();
+        links.into_iter().for_each(|link| plan.network.links[usize::from(link)].segments.clear());
+    }
+}
+
+fn local_servers(plan: &Plan) -> impl DoubleEndedIterator<Item = (usize, &NodePlan, &TierPlan)> {
+    plan.nodes.iter().enumerate().filter_map(|(index, node)| match node.role {
+        Role::Server(tier) if node.parent.is_some() => Some((index, node, &plan.tiers[usize::from(tier)])),
+        _ => None,
+    })
+}
+
+/// The sections of `tiers` that apply to a local server, the most specific first.
+fn sections<'t>(
+    tiers: &'t BTreeMap<String, TierFile>,
+    node: &NodePlan,
+) -> impl Iterator<Item = &'t TierFile> {
+    let keys = [node.name.to_string(), format!("local-{}", node.depth), "local".to_owned()];
+    keys.into_iter().filter_map(|key| tiers.get(&key))
+}

@@ -1,0 +1,87 @@
+//! Continues a study with the defaults and data that it began with.
+
+use super::Study;
+use crate::record::provenance::{self, Provenance};
+use crate::study::StudyError;
+use crate::study::dir::{StudyDir, file, read_json, replace};
+use crate::study::identity::identity_in_first_release;
+use hcddl_core::error::UserError;
+use hcddl_plan::release;
+use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// The provenance of a study's directory of any release, for readers that lack the study's own files.
+///
+/// # Errors
+/// As [`Provenance::read`].
+pub fn provenance(dir: &Path) -> Result<Provenance, UserError> {
+    Ok(Provenance::read(dir)?.unwrap_or_else(|| {
+        // The second release added rewards to the curves.
+        let curves = std::fs::read_to_string(dir.join(file::FINISHED)).unwrap_or_default();
+        let is_first = curves.contains("\"curve\":[{") && !curves.contains("\"reward\":");
+        Provenance::unrecorded(if is_first { Revision::FIRST } else { Revision::SECOND })
+    }))
+}
+
+impl Study<'_> {
+    /// Adopts the defaults of the runs in `dir`, if it holds this study. Call it before [`StudyDir::open`].
+    ///
+    /// # Errors
+    /// When the directory is damaged or from a newer release, or the data have changed.
+    pub fn continue_in(&mut self, dir: &Path) -> Result<(), StudyError> {
+        let Some(json) = dir.is_dir().then(|| read_json(dir)).transpose()?.flatten() else { return Ok(()) };
+        let revision = if json.digest == self.digest {
+            Revision::SECOND
+        } else if json.digest == self.digest_in_first_release()? {
+            Revision::FIRST
+        } else {
+            // Another study, which opening the directory reports.
+            return Ok(());
+        };
+        self.provenance = Provenance::read(dir)?.unwrap_or_else(|| Provenance::unrecorded(revision));
+        self.restore_defaults(dir)?;
+        self.digest = json.digest;
+        for (index, inputs) in self.inputs.iter().enumerate() {
+            self.provenance.check(&dir.display().to_string(), index, &inputs.fingerprints)?;
+        }
+        Ok(())
+    }
+
+    /// Writes the version, the defaults and the fingerprints of the data into the study's directory.
+    ///
+    /// # Errors
+    /// A full disk.
+    pub fn record(&self, dir: &StudyDir) -> Result<(), StudyError> {
+        let text = hcddl_files::json(&self.provenance.clone().running(self.inputs.clone()));
+        replace(&dir.path().join(provenance::FILE), text.as_bytes())
+    }
+
+    fn restore_defaults(&mut self, dir: &Path) -> Result<(), UserError> {
+        let (mut restored, mut corrected) = (Vec::new(), BTreeSet::new());
+        for index in 0..self.inputs.len() {
+            let cell = self.cell(index as u64 * self.runs_of_combination());
+            let resolved =
+                self.provenance.defaults(dir, index)?.resolve(&mut self.scenario(&cell)?, self.registry);
+            let (plan, defaults) = resolved.map_err(|error| self.at(&cell, error))?;
+            corrected.extend(corrections(self.provenance.revision(), &plan));
+            restored.push(defaults);
+        }
+        if !restored.iter().all(Defaults::are_current) {
+            self.restored = restored;
+            self.check_combinations()?;
+        }
+        let (origin, own) = (self.provenance.origin(), release::describe());
+        self.warnings.extend(corrected.into_iter().map(|correction| {
+            format!("hcddl {origin} began this study; runs by hcddl {own} can differ by a correction: {correction}")
+        }));
+        Ok(())
+    }
+
+    fn digest_in_first_release(&self) -> Result<String, UserError> {
+        let cells = (0..self.inputs.len() as u64).map(|index| self.cell(index * self.runs_of_combination()));
+        let scenarios =
+            cells.map(|cell| self.scenario(&cell).map(|written| identity_in_first_release(&written)));
+        Ok(self.digest_of(&scenarios.collect::<Result<Vec<_>, _>>()?))
+    }
+}

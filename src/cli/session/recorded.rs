@@ -1,0 +1,98 @@
+//! The session of an earlier run, with the defaults and data that it recorded.
+
+use super::{Session, written};
+use crate::cli::{ScenarioArgs, output};
+use hcddl_core::error::UserError;
+use hcddl_learn::Learner;
+use hcddl_plan::registry::Registry;
+use hcddl_plan::release;
+use hcddl_plan::scenario::defaults;
+use hcddl_plan::scenario::load::Base;
+use hcddl_sim::record::provenance::{self, Inputs, Provenance, fingerprints};
+use hcddl_sim::record::rundir::file;
+use hcddl_sim::record::{RecordError, RunDir};
+use std::path::Path;
+
+/// The scenario of a run directory, resolved with the run's own defaults.
+///
+/// # Errors
+/// When the directory is damaged or from a newer release, or `args` are wrong.
+pub fn of_run<'a>(dir: &Path, args: &ScenarioArgs, registry: &'a Registry) -> Result<Session<'a>, UserError> {
+    let provenance = Provenance::of_run(dir)?;
+    let mut defaults = provenance.defaults(dir, 0)?;
+    let base = Base::read(&dir.join(file::PLAN))?;
+    if !args.sets.is_empty() {
+        let unchanged = ScenarioArgs { sets: Vec::new(), ..args.clone() };
+        defaults = defaults.resolve(&mut written(&base, &unchanged, registry)?, registry)?.1;
+    }
+    let mut written = written(&base, args, registry)?;
+    let (plan, _) = defaults.resolve(&mut written, registry)?;
+    Ok(Session { plan, written, provenance, registry })
+}
+
+/// The base scenario of a study's directory, resolved with the defaults of the study's release.
+///
+/// # Errors
+/// As [`of_run`].
+pub fn of_study<'a>(dir: &Path, registry: &'a Registry) -> Result<Session<'a>, UserError> {
+    // The recorded values belong to the levels, not to the base.
+    let provenance = hcddl_sim::study::provenance(dir)?.derived();
+    let base = Base::read(&dir.join(hcddl_sim::study::dir::file::SCENARIO))?;
+    let mut written = written(&base, &ScenarioArgs::default(), registry)?;
+    let (plan, _) = provenance.defaults(dir, 0)?.resolve(&mut written, registry)?;
+    Ok(Session { plan, written, provenance, registry })
+}
+
+impl Session<'_> {
+    /// Writes provenance.json of a run that begins or resumes.
+    ///
+    /// # Errors
+    /// When it cannot be written.
+    pub fn record(&self, dir: &RunDir, learner: Option<&dyn Learner>) -> Result<(), RecordError> {
+        self.write(self.provenance.clone(), dir, learner)
+    }
+
+    /// As [`Session::record`], for a new run that varies the recorded one.
+    ///
+    /// # Errors
+    /// As [`Session::record`].
+    pub fn record_variant(&self, dir: &RunDir, learner: &dyn Learner) -> Result<(), RecordError> {
+        self.write(self.provenance.derived(), dir, Some(learner))
+    }
+
+    fn write(
+        &self,
+        begun: Provenance,
+        dir: &RunDir,
+        learner: Option<&dyn Learner>,
+    ) -> Result<(), RecordError> {
+        let inputs = Inputs {
+            fingerprints: fingerprints(&self.written, learner),
+            defaults: defaults::resolved(&self.written, &self.plan, self.registry),
+        };
+        dir.write(provenance::FILE, &hcddl_files::json(&begun.running(vec![inputs])))
+    }
+
+    /// Compares the data with those that the run began with.
+    ///
+    /// # Errors
+    /// When they have changed.
+    pub fn check_inputs(&self, learner: Option<&dyn Learner>) -> Result<(), UserError> {
+        self.provenance.check(&self.written.source.file, 0, &fingerprints(&self.written, learner))
+    }
+
+    /// Names both versions and the corrections between them, if another version made the run.
+    pub fn explain_difference(&self) {
+        let (mut origin, own) = (self.provenance.origin(), release::describe());
+        for other in self.provenance.continued_by() {
+            origin += &format!(" and continued by {}", other.escape_debug());
+        }
+        if origin == own {
+            return;
+        }
+        output::note("version", &format!("the run was made by hcddl {origin}; this is hcddl {own}"));
+        for correction in defaults::corrections(self.provenance.revision(), &self.plan) {
+            output::note("corrected since", correction);
+        }
+    }
+}
