@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 NEUTRAL_FOLDER = b"/nonexistent/work"
 NEUTRAL_PROGRAM = b"/nonexistent/bin/hcddl"
 TEXT_SUFFIXES = {".json", ".jsonl", ".yml", ".txt", ".csv"}
-DEPLOYED_SCENARIOS = ("sync", "async_tree")
+DEPLOYED_SCENARIOS = ("sync", "async_tree", "async_under_sync")
 # Paced steps leave time to stop a run between its first checkpoint and its end.
 DEPLOYED_SETTINGS = (
     "training.rounds=30",

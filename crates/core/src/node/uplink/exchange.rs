@@ -2,7 +2,7 @@
 
 use super::state::{Arriving, Merging, Mixing, Pushing};
 use super::unpushed::input;
-use super::{Answer, Below, Push, Uplink, combination};
+use super::{Answer, Below, Push, Uplink, UplinkPlan, combination};
 use crate::domain::planted::Planted;
 use crate::domain::{Data, Head, Message, Params, Progress};
 use crate::node::kinds::UPDATE;
@@ -40,7 +40,10 @@ impl Uplink {
     /// Not each with the next, as they come: a merge is a job that costs time, and most pushes need none.
     fn merge(&mut self, below: &mut Below<'_>, out: &mut Effects) {
         let commits = &mut self.state.commits;
-        if !commits.are_many() || self.state.merging.is_some() {
+        if !commits.are_many()
+            || self.config.plan.window == UplinkPlan::UNBOUNDED
+            || self.state.merging.is_some()
+        {
             return;
         }
         let (updates, samples) = commits.behind();

@@ -21,6 +21,12 @@ pub struct UplinkPlan {
     pub adopt_permille: u16,
 }
 
+impl UplinkPlan {
+    /// The window of an uplink that neither holds pushes back nor merges waiting aggregates. The first release had only such
+    /// uplinks, and its runs replay to the same bits only with them.
+    pub const UNBOUNDED: u64 = u32::MAX as u64;
+}
+
 /// When a local server pushes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Push {

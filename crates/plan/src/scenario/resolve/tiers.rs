@@ -318,7 +318,7 @@ impl Written {
             Push::Every(1)
         });
         let (wait, window) = (self.wait.unwrap_or(rounds), self.window.unwrap_or(WINDOW));
-        if above.rounds && window > 1 {
+        if above.rounds && window > 1 && window != UplinkPlan::UNBOUNDED {
             let path = self.path("uplink.window");
             let message =
                 format!("the parent takes one push of each server in a round, found a window of {window}");
