@@ -1,6 +1,8 @@
 //! Files that the programs of earlier releases wrote still open. `store.py` writes the folder of a release.
 
 mod checkpoints;
+mod runs;
+mod studies;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 
 use super::Revision;
 use super::derived::component;
-use crate::plan::{NodePlan, Plan, Role, TierPlan};
+use crate::plan::{NodePlan, Plan, Role, TierPlan, UplinkPlan};
 use crate::registry::Registry;
 use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
 use crate::scenario::{Written, resolve};
@@ -103,7 +103,7 @@ fn unbounded_uplink_window(written: &mut Written, plan: &Plan, _: &Registry) {
     let tiers = &mut written.file.tiers;
     for (_, node, tier) in local_servers(plan) {
         if sections(tiers, node).all(|section| section.uplink.window.is_none()) {
-            tiers.entry(tier.name.clone()).or_default().uplink.window = Some(u32::MAX.into());
+            tiers.entry(tier.name.clone()).or_default().uplink.window = Some(UplinkPlan::UNBOUNDED);
         }
     }
 }

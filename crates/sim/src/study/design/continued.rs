@@ -1,13 +1,15 @@
 //! Continues a study with the defaults and data that it began with.
 
-use super::Study;
+use super::{Cell, Study};
 use crate::record::provenance::{self, Provenance};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::identity_in_first_release;
 use hcddl_core::error::UserError;
+use hcddl_core::yaml;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -79,9 +81,27 @@ impl Study<'_> {
     }
 
     fn digest_in_first_release(&self) -> Result<String, UserError> {
-        let cells = (0..self.inputs.len() as u64).map(|index| self.cell(index * self.runs_of_combination()));
-        let scenarios =
-            cells.map(|cell| self.scenario(&cell).map(|written| identity_in_first_release(&written)));
-        Ok(self.digest_of(&scenarios.collect::<Result<Vec<_>, _>>()?))
+        let mut scenarios = Vec::new();
+        for index in 0..self.inputs.len() as u64 {
+            let cell = self.cell(index * self.runs_of_combination());
+            let mut written = self.scenario(&cell)?;
+            // That release left the paths of data files as they were written.
+            if let Some(data) = self.data_as_written(&cell) {
+                written.file.data = data.into();
+            }
+            scenarios.push(identity_in_first_release(&written));
+        }
+        Ok(self.digest_of(&scenarios))
+    }
+
+    fn data_as_written(&self, cell: &Cell<'_>) -> Option<Value> {
+        let mut scenario = self.written.base.value().clone();
+        for set in &self.written.sets {
+            yaml::set(&mut scenario, set).ok()?;
+        }
+        for (path, value) in cell.levels.iter().flat_map(|level| &level.sets) {
+            yaml::put(&mut scenario, path, value.clone()).ok()?;
+        }
+        scenario.get("data").cloned()
     }
 }
