@@ -20,8 +20,57 @@ const CORRECTIONS: &[Correction] = &[
     },
     Correction {
         until: Revision::FIRST,
-        affects: |plan| plan.loses_somebody() || !plan.faults.messages.is_empty(),
-        text: "a failure voids the messages in flight at both ends, and transfers pause while their link is down",
+        affects: |plan| plan.loses_somebody() || !plan.faults.rules.is_empty(),
+        text: "failures void messages in flight, transfers pause on a cut link, and resends wait for the transfer",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| !plan.codecs.is_empty(),
+        text: "decompression time follows the size of the decoded tensor",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.timing_only,
+        text: "a timing-only run charges each worker for its own shard, not for the whole data set",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.tiers.iter().any(|tier| tier.policy.name == "fedbuff"),
+        text: "`fedbuff` leaves the averaging to its aggregator, which is now `mean`",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| {
+            plan.tiers
+                .iter()
+                .any(|tier| tier.fold.name == "delay_compensated" && tier.update != UpdateKind::Gradient)
+        },
+        text: "delay compensation of deltas has the right sign",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.tiers.iter().any(|tier| tier.policy.options.get("cancel") == Some(&true.into())),
+        text: "stragglers are cancelled before the aggregation, not after it",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| {
+            plan.tiers
+                .iter()
+                .filter_map(|tier| tier.uplink)
+                .any(|uplink| !uplink.wait && uplink.send != UpdateKind::Gradient)
+        },
+        text: "what a local server commits during an exchange with its parent counts exactly once",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.hosts.len() < plan.nodes.len(),
+        text: "nodes on one host share its memory bandwidth",
+    },
+    Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.hosts.iter().any(|host| host.device.slow_phase.is_some()),
+        text: "the slow phases of a device do not depend on how often it computes",
     },
     Correction {
         until: Revision::SECOND,
