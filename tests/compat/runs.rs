@@ -35,7 +35,14 @@ fn finished_runs_replay_to_their_digests_and_report() {
     for release in RELEASES {
         for name in names(release, "finished") {
             let run = Restored::new(release, &format!("finished/{name}"));
-            run.succeeds(&["replay", "run", "--threads", "1"]);
+            let replay = ["replay", "run", "--threads", "1"];
+            match (release, name.as_str()) {
+                ("ee39709", "compressed_tree" | "residuals") => {
+                    assert_mentions(&run.fails(&replay), &["decompression time", "the digest of the run"])
+                }
+                ("ee39709", "outage") => assert_mentions(&run.fails(&replay), &["cut link"]),
+                _ => drop(run.succeeds(&replay)),
+            }
             run.succeeds(&["report", "run"]);
             run.succeeds(&["export", "run", "--format", "jsonl"]);
         }
@@ -81,8 +88,8 @@ fn a_run_records_its_version_and_the_defaults_of_keys_and_components() {
 fn recorded_defaults_win_over_those_of_today() {
     const TREE: &str = "topology: {name: tree, fanout: [2, 2]}\n";
     for (written, left, key, value) in [
-        ("evaluation: {every: 0}\nseed: 5", "evaluation: {every: 0}", "seed", json!(5)),
-        ("network: {contention: fifo}", "", "network.contention", json!({"name": "fifo"})),
+        ("seed: 5", "", "seed", json!(5)),
+        ("tiers: {global: {traffic: pull}}", "", "tiers.global.traffic", json!("pull")),
         ("tiers: {local: {uplink: {send: delta}}}", "", "tiers.local.uplink.send", json!("delta")),
         (
             "devices: {default: {name: pc, gflops: 1}}",
