@@ -73,6 +73,11 @@ const CORRECTIONS: &[Correction] = &[
         text: "the slow phases of a device do not depend on how often it computes",
     },
     Correction {
+        until: Revision::FIRST,
+        affects: |plan| plan.tiers.len() > 1 && plan.tiers.iter().any(|tier| tier.policy.name == "deadline"),
+        text: "`deadline` keeps a local server's timely push even if it holds older updates",
+    },
+    Correction {
         until: Revision::SECOND,
         affects: |plan| plan.learning.learner.is_some(),
         text: "Flower clients are weighted by the number of examples that they report",
