@@ -412,7 +412,7 @@ fn mistakes_on_the_command_line_and_in_directories() {
     refused(dir, &with(&["--out", "a", "--shard", "1/2"]), &["the whole study", "shard 1/2"]);
     refused(dir, &with(&["--out", "a", "--set", "training.rounds=3"]), &["before it was changed"]);
     refused(dir, &with(&["--out", "a", "--timing-only"]), &["before it was changed"]);
-    refused(dir, &["study", "merge", "a", "--out", "a"], &["is where the parts are to go"]);
+    refused(dir, &["study", "merge", "a", "--out", "a"], &["is also the output directory"]);
     refused(dir, &["study", "merge", "a", "b", "--out", "c"], &["`b`", "no study.json"]);
     done(dir, &with(&["--out", "b", "--timing-only"]));
     refused(dir, &["study", "merge", "a", "b", "--out", "c"], &["different studies"]);

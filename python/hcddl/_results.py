@@ -37,7 +37,7 @@ class Kept:
 
 
 class Summary(SimpleNamespace):
-    """The end of a run in numbers: what `summary.json` has. Times are virtual unless they are called wall."""
+    """The final results of a run, as in `summary.json`. Times are virtual unless their name contains `wall`."""
 
     name: str
     reason: str | dict[str, str]
@@ -101,7 +101,7 @@ class _Directory:
     def __getstate__(self) -> dict[str, Any]:
         if self._kept is not None:
             what = type(self).__name__
-            raise TypeError(f"the files of this {what} go with this process: give `out`, a directory, to send it to another one")
+            raise TypeError(f"the files of this {what} are temporary: give `out`, a directory, to send it to another process")
         return self.__dict__
 
     def report(self, out: str | os.PathLike | None = None) -> Path:
@@ -122,7 +122,7 @@ class Run(_Directory):
 
     @cached_property
     def summary(self) -> Summary:
-        """The end of the run in numbers."""
+        """The final results of the run."""
         path = self.dir / "summary.json"
         if not path.is_file():
             raise HcddlError(f"`{self.dir}` has no summary.json: the run has not ended")
@@ -145,7 +145,7 @@ class Run(_Directory):
 
     @cached_property
     def commits(self) -> pa.Table:
-        """A row for each commit: who, which version, when, and what went in."""
+        """A row for each commit: its node, version, time and contributors."""
         return _table(self.dir / "commits.csv")
 
     @cached_property
@@ -168,7 +168,7 @@ class Run(_Directory):
 
     @cached_property
     def weights(self) -> dict[str, np.ndarray]:
-        """The final model: an array for each tensor, which shares the file's memory."""
+        """The final model: an array for each tensor, memory-mapped from the file."""
         return _safetensors(self.dir / "model.safetensors")
 
     @property
@@ -216,7 +216,7 @@ class Study(_Directory):
 
     @cached_property
     def runs(self) -> pa.Table:
-        """A row for each run: the levels, the seeds and what came out."""
+        """A row for each run: the levels, the seeds and the results."""
         return _table(self.dir / "runs.csv")
 
     @cached_property
@@ -248,7 +248,7 @@ class Study(_Directory):
 
 
 class Exploration(_Directory):
-    """What a search among orders of events has found."""
+    """The results of a search over event orderings."""
 
     def __init__(self, found: dict[str, Any], directory: str | os.PathLike, kept: Any = None) -> None:
         super().__init__(directory, kept)
@@ -256,7 +256,7 @@ class Exploration(_Directory):
 
     @property
     def findings(self) -> list[dict[str, Any]]:
-        """Broken laws, each with the shortest schedule that breaks it."""
+        """Invariant violations, each with the shortest schedule found that triggers it."""
         return self.found.get("findings", [])
 
     def __repr__(self) -> str:

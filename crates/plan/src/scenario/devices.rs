@@ -28,7 +28,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Value>, Problem> {
         false => csv(text)?,
     };
     if devices.is_empty() {
-        return Err((1, "a list without devices".to_owned()));
+        return Err((1, "the list has no devices".to_owned()));
     }
     Ok(devices)
 }
@@ -38,7 +38,7 @@ fn csv(text: &str) -> Result<Vec<Value>, Problem> {
     let Some(heading) = &lines.heading else {
         return Err((
             1,
-            format!("expected a heading such as `device_id,compute_ms,bandwidth_kbps`; columns: {ALLOWED}"),
+            format!("expected a header such as `device_id,compute_ms,bandwidth_kbps`; columns: {ALLOWED}"),
         ));
     };
     let at = |problem| (lines.heading_line, problem);
@@ -55,7 +55,7 @@ fn csv(text: &str) -> Result<Vec<Value>, Problem> {
             let (key, value) =
                 cell(*column, field).map_err(|problem| (line, format!("`{name}`: {problem}")))?;
             if device.insert(key.to_owned(), value).is_some() {
-                return Err((lines.heading_line, format!("`{name}` says what another column says")));
+                return Err((lines.heading_line, format!("`{name}` duplicates another column")));
             }
         }
         Ok(device.into())
@@ -83,7 +83,7 @@ fn json(text: &str) -> Result<Vec<Value>, Problem> {
             let column = column(&key).map_err(at)?;
             let (to, value) = cell(column, &field).map_err(|problem| at(format!("`{key}`: {problem}")))?;
             if found.insert(to.to_owned(), value).is_some() && to != "id" {
-                return Err(at(format!("`{key}` says what another key says")));
+                return Err(at(format!("`{key}` duplicates another key")));
             }
         }
         Ok(found.into())
@@ -119,7 +119,7 @@ fn column(name: &str) -> Result<Column<'_>, String> {
     };
     let unit = rate_unit(unit);
     if format!("1{unit}").parse::<Rate>().is_err() {
-        return Err(format!("`{name}` needs a unit of rates; for example `bandwidth_kbps`"));
+        return Err(format!("`{name}` needs a bandwidth unit; for example `bandwidth_kbps`"));
     }
     Ok(Column::Rate(key, unit))
 }
@@ -178,17 +178,17 @@ mod tests {
     #[test]
     fn mistakes_have_their_lines() {
         for (text, line, part) in [
-            ("p1,52\n", 1, "expected a heading"),
+            ("p1,52\n", 1, "expected a header"),
             ("id,colour\np1,red\n", 1, "unknown column `colour`"),
             ("id,compute\np1,3\n", 1, "`compute` needs a unit of time"),
-            ("id,bandwidth_furlong\np1,3\n", 1, "needs a unit of rates"),
+            ("id,bandwidth_furlong\np1,3\n", 1, "needs a bandwidth unit"),
             ("id,compute_ms\np1,3\np2,-3\n", 3, "negative"),
             ("id,compute_ms\np1,3\np2,0\n", 3, "expected more than 0"),
             ("id,gflops\np1,3\np2,\n", 3, "no value for the column `gflops`"),
             ("id,gflops\np1,3\np2\n", 3, "1 values for 2 columns"),
             ("id,gflops\np1,fast\n", 2, "expected a number"),
-            ("rate_mbit,bandwidth_kbps\n1,2\n", 1, "says what another column says"),
-            ("id,gflops\n", 1, "a list without devices"),
+            ("rate_mbit,bandwidth_kbps\n1,2\n", 1, "duplicates another column"),
+            ("id,gflops\n", 1, "the list has no devices"),
             ("{\"p1\": 3}", 1, "device `p1`: expected a map"),
             ("[{\"speed\": 3}]", 1, "device `0`: unknown column `speed`"),
             ("[1,\n2", 2, "is not JSON"),

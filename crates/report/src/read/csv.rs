@@ -144,7 +144,7 @@ impl Csv {
         if field.is_empty() {
             return Ok(None);
         }
-        field.parse().map(Some).map_err(|_| self.mistake(row, column, "a number or nothing"))
+        field.parse().map(Some).map_err(|_| self.mistake(row, column, "a number or an empty cell"))
     }
 
     /// A whole number that must be there.
@@ -164,7 +164,7 @@ impl Csv {
             allowed: allowed.to_owned(),
             ..UserError::in_file(
                 &self.file,
-                format!("`{}` does not belong there", self.text(row, column)),
+                format!("unexpected value `{}`", self.text(row, column)),
                 NEXT_STEP,
             )
         }

@@ -86,7 +86,7 @@ impl Meter {
                     return Err(UserError::in_file(
                         &file,
                         message,
-                        "give seconds since the run's begin instead",
+                        "give seconds since the start of the run instead",
                     ));
                 }
                 (false, _) => at,
@@ -98,11 +98,11 @@ impl Meter {
             by_host.into_iter().map(|(host, readings)| (host, integral(readings, seconds))).collect();
         let covered_s = parts.values().map(|part| part.1).fold(f64::INFINITY, f64::min);
         if parts.is_empty() || covered_s <= 0.0 {
-            let message = format!("no two of its readings fall into the {seconds:.1} s of the run");
+            let message = format!("fewer than two of its readings fall within the {seconds:.1} s of the run");
             return Err(UserError::in_file(
                 &file,
                 message,
-                "its times are seconds since 1970 or since the run's begin",
+                "its times are seconds since 1970 or since the start of the run",
             ));
         }
         let joules = parts.into_iter().map(|(host, part)| (host, part.0)).collect();
@@ -160,9 +160,9 @@ mod tests {
         let said = |text: &str| read(text, None).unwrap_err().to_string();
         assert!(said("time,power_w\n1,2\n").contains("column of times"));
         assert!(said("time_s,current_a\n1,2\n").contains("column of powers"));
-        assert!(said("time_s,power_w\n100,2\n101,2\n").contains("fall into"));
-        assert!(said("time_s,power_w\n1,x\n").contains("does not belong there"));
-        assert!(said("time_s,power_w\n1,-4\n").contains("does not belong there"));
+        assert!(said("time_s,power_w\n100,2\n101,2\n").contains("fall within"));
+        assert!(said("time_s,power_w\n1,x\n").contains("unexpected value"));
+        assert!(said("time_s,power_w\n1,-4\n").contains("unexpected value"));
         assert!(said("time_s,power_w\n1764345600,2\n").contains("does not say when it began"));
     }
 }

@@ -42,12 +42,12 @@ pub struct Level {
 
 /// Keys of a scenario that no axis may set, and why.
 const REFUSED: [(&str, &str); 6] = [
-    ("seed", "seeds are crossed under `seeds`"),
-    ("seeds", "seeds are crossed under `seeds`"),
-    ("name", "it changes no run"),
-    ("description", "it changes no run"),
-    ("expect", "it changes no run"),
-    ("deploy", "it changes no simulated run"),
+    ("seed", "vary seeds under `seeds`"),
+    ("seeds", "vary seeds under `seeds`"),
+    ("name", "it does not affect results"),
+    ("description", "it does not affect results"),
+    ("expect", "it does not affect results"),
+    ("deploy", "it does not affect simulated runs"),
 ];
 
 /// The axes of a study; `sets` are `--set` options for the scenario.
@@ -97,7 +97,7 @@ impl Keys {
             let near = nearest(first, self.0.iter().map(String::as_str));
             let next_step = match near {
                 Some(near) => format!("did you mean `{}`?", path.replacen(first, near, 1)),
-                None => "an axis with a name of its own has named levels: `near: {network.lan.latency: 1ms}`"
+                None => "an axis that is not a scenario key needs named levels: `near: {network.lan.latency: 1ms}`"
                     .to_owned(),
             };
             let message = format!("a scenario has no key `{path}`");
@@ -181,11 +181,11 @@ fn named_level(
     for key in sets.keys() {
         keys.check(source, &format!("{at}.{key}"), key)?;
         if let Some(other) = sets.keys().find(|other| *other != key && within(key, other)) {
-            let message = format!("`{other}` and `{key}`, of which one would replace the other");
+            let message = format!("`{other}` and `{key}` overlap, so one would replace the other");
             return Err(source.error(
                 &at,
                 message,
-                "keys that do not lie in each other",
+                "keys that are not nested in each other",
                 "write one of them",
             ));
         }
@@ -205,7 +205,7 @@ fn distinct(source: &Source, at: &str, levels: &[Level]) -> Result<(), UserError
             let message = if first.label == level.label {
                 format!("the level `{}` occurs twice", level.label)
             } else {
-                format!("the levels `{}` and `{}` set the same", first.label, level.label)
+                format!("the levels `{}` and `{}` set the same values", first.label, level.label)
             };
             return Err(source.error(&level.path, message, "levels that differ", "leave one out"));
         }
@@ -234,14 +234,14 @@ fn set_once(source: &Source, axes: &[Axis], sets: &[String]) -> Result<(), UserE
             if let Some((_, other)) = clash {
                 let message = format!("the axes `{other}` and `{}` both set `{key}`", axis.name);
                 let at = format!("axes.{}", axis.name);
-                return Err(source.error(&at, message, "", "let each axis set keys of its own"));
+                return Err(source.error(&at, message, "", "set each key in only one axis"));
             }
             if let Some(path) = set.iter().find(|path| within(path, key) || within(key, path)) {
                 return Err(UserError {
                     file: format!("--set {path}"),
                     path: path.clone(),
                     message: format!("the axis `{}` sets `{key}`", axis.name),
-                    next_step: "leave the option out, or the axis".to_owned(),
+                    next_step: "remove either the option or the axis".to_owned(),
                     ..UserError::default()
                 });
             }

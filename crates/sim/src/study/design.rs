@@ -194,12 +194,12 @@ impl<'a> Study<'a> {
             return Ok(());
         }
         let fail = |message: String| {
-            Err(self.written.source.error("keep", message, "models of classes", "leave `keep` out"))
+            Err(self.written.source.error("keep", message, "classification models", "leave `keep` out"))
         };
         match learner.classes() {
             None => fail("this model predicts no classes".to_owned()),
             Some(classes) if classes > CLASSES_MAX => {
-                fail(format!("predictions of {classes} classes; {CLASSES_MAX} is the most"))
+                fail(format!("cannot keep predictions of {classes} classes; the maximum is {CLASSES_MAX}"))
             }
             Some(_) => Ok(()),
         }

@@ -27,13 +27,13 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
         if same_place(part, out) {
             return Err(StudyError::dir(
                 part,
-                "is where the parts are to go; name another directory with --out",
+                "is also the output directory; name another directory with --out",
             ));
         }
         opened.push((part.clone(), json));
     }
     let Some((first, json)) = opened.first() else {
-        return Err(StudyError::dir(out, "would be made of no parts; name them"));
+        return Err(StudyError::dir(out, "has no inputs; name the study directories to merge"));
     };
     let read = |name: &str| {
         let path = first.join(name);

@@ -88,7 +88,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
         header.extend([SCORES[score], "quartiles"].map(str::to_owned));
     }
     if let Some(target) = json.target_accuracy.filter(|_| !json.timing_only) {
-        header.extend([format!("reached {target}"), "time to it".to_owned()]);
+        header.extend([format!("reached {target}"), "time to target".to_owned()]);
     }
     header.extend(names.iter().cloned());
     header.push("virtual time".to_owned());
