@@ -47,22 +47,22 @@ class OwnWork(TypedDict, total=False):
 
 
 class Privacy(TypedDict, total=False):
-    """What a node does to keep its samples private."""
+    """Sample-level differential privacy (DP-SGD)."""
     max_grad_norm: float
-    """C: largest Euclidean norm of one sample's gradient; a longer one is shortened. Alias: `clip`."""
+    """Per-sample gradients are clipped to this L2 norm (C). Alias: `clip`."""
     clip: float
     """Alias of `max_grad_norm`."""
     noise_multiplier: float
-    """sigma: standard deviation of the noise on the sum of these gradients, in units of `clip`. Alias:
-    `noise`."""
+    """Noise multiplier (sigma): the standard deviation of the noise on the gradient sum, divided by `clip`.
+    Alias: `noise`."""
     noise: float
     """Alias of `noise_multiplier`."""
     delta: float
-    """delta: how often the promise may fail; well below one by the number of samples."""
+    """The delta of differential privacy. Choose it well below 1/N for N samples."""
     epsilon: Union[float, None]
-    """The budget: the run ends before the metric `epsilon` of any node exceeds it. Default: no limit."""
+    """The privacy budget: the run ends before the metric `epsilon` of any node exceeds it. Default: no limit."""
     accountant: str
-    """How epsilon is worked out: `rdp`, or `pld`, which allows for more steps and takes longer."""
+    """The privacy accountant: `rdp`, or `pld`, which is tighter but slower."""
 
 
 class Training(TypedDict, total=False):
@@ -152,15 +152,14 @@ class Evaluation(TypedDict, total=False):
 
 
 class Secure(TypedDict, total=False):
-    """Secure aggregation: a server learns the mean of its children's updates and no single one."""
+    """Secure aggregation: the server learns the mean of its clients' updates, but no individual update."""
     threshold: float
-    """The part of the children that must answer for a sum to be unmasked, above 0.5 to 1. Fewer are needed
-    where many get lost, more where some may side with the server."""
+    """Fraction of the clients that must respond to unmask the sum, in (0.5, 1]. Lower values tolerate more
+    dropouts; higher values tolerate more collusion with the server."""
     range: float
-    """Values of an update beyond this are cut: sums are of whole numbers, whose steps are as fine as this
-    allows."""
+    """Update values are clipped to this magnitude before quantisation. A smaller range gives finer precision."""
     scheme: str
-    """How the server gets rid of the masks: `pairwise` or `coded`."""
+    """The masking scheme: `pairwise` or `coded`."""
 
 
 class Uplink(TypedDict, total=False):
@@ -501,11 +500,11 @@ class Bursts(TypedDict, total=False):
 class Amount(TypedDict, total=False):
     """Keys of a scenario."""
     csv: Union[str, None]
-    """A file of the columns time_s and latency_ms, relative to the scenario's."""
+    """A CSV file with the columns time_s and latency_ms, relative to the scenario file."""
     records: list[list[Any]]
-    """The same here: pairs of a time and a latency."""
+    """Inline records instead of a file: pairs of a time and a latency."""
     repeat: bool
-    """Whether it begins again after its last record."""
+    """Whether the trace restarts after its last record."""
     name: str
 
 
@@ -657,11 +656,11 @@ class Expect(TypedDict, total=False):
     virtual_time_s_max: Union[float, None]
     """The run ends within this virtual time, in seconds."""
     commits_min: Union[int, None]
-    """At least so many commits."""
+    """The run makes at least this many commits."""
     staleness_mean_max: Union[float, None]
     """Mean staleness is at most this."""
     no_lost_update: bool
-    """Every update that was sent is in exactly one commit, dropped by the policy, or on its way at the end."""
+    """Every update that was sent is in exactly one commit, dropped by the policy, or in flight at the end."""
     weight_digest: Union[str, None]
     """The weight digest is this (32 hexadecimal digits)."""
     trace_digest: Union[str, None]
