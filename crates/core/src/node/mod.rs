@@ -245,6 +245,26 @@ pub enum NodeState {
 }
 
 impl NodeState {
+    /// The model of a server or peer. `None` for other nodes, and for a root that shares its model with other servers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn model(&self) -> Option<Params> {
+        match self {
+            Self::Server(server) => Some(server.model()),
+            Self::Holder(holder) => Some(holder.model()),
+            Self::Split(split) => split.model(),
+            Self::Peer(peer) => peer::Memory::of((**peer).clone()).map(|memory| memory.model),
+            Self::Parts(both) if matches!(both.0, parts::PartsState::Lead(_)) => None,
+            Self::Parts(both) => both.1.model(),
+            Self::Reliable(both) => both.1.model(),
+            Self::Secure(both) => both.1.model(),
+            Self::Relay(both) => both.1.model(),
+            Self::Lossy(both) => both.1.model(),
+            Self::Sliced(both) => both.1.model(),
+            Self::Worker(_) | Self::Layered(_) | Self::Custom(_) => None,
+        }
+    }
+
     /// Updates that the node has and that are neither folded nor dropped yet.
     #[must_use]
     pub fn waiting(&self) -> u64 {

@@ -68,6 +68,12 @@ pub struct HolderState {
     jobs: Jobs,
 }
 
+impl HolderState {
+    pub(in crate::node) fn model(&self) -> Params {
+        self.model.clone()
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Update {
     /// Nothing, if it was of no use.

@@ -52,6 +52,10 @@ impl ServerState {
         (self.pending.len() + queued + folding + self.decoding.len()) as u64
     }
 
+    pub(in crate::node) fn model(&self) -> Params {
+        self.model.clone()
+    }
+
     /// The saved state of its policy.
     pub fn policy_state(&self) -> &str {
         &self.policy

@@ -29,6 +29,12 @@ pub struct ColumnsState {
     finished: bool,
 }
 
+impl ColumnsState {
+    pub(super) fn model(&self) -> Params {
+        joined(self.parts.iter().chain([&self.top]))
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Round {
     top: Half,
@@ -178,7 +184,7 @@ impl Columns {
         let contributors = done.iter().map(contribution).collect();
         (state.top, state.cursor, state.version) = (top.params, state.cursor + steps, base.next());
         state.parts = done.into_values().map(|(_, layers)| layers).collect();
-        let model = joined(state.parts.iter().chain([&state.top]));
+        let model = state.model();
         out.push(Effect::Commit(Commit { version: state.version, contributors, model }));
         if self.config.rounds.is_some_and(|rounds| state.version.0 >= rounds) {
             state.finished = true;

@@ -65,6 +65,17 @@ pub enum SplitState {
     Columns(ColumnsState),
 }
 
+impl SplitState {
+    pub(super) fn model(&self) -> Option<Params> {
+        match self {
+            Self::Server(state) => Some(state.model()),
+            Self::Together(state) => Some(state.model()),
+            Self::Columns(state) => Some(state.model()),
+            Self::Client(_) => None,
+        }
+    }
+}
+
 /// What a server is told once.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {

@@ -29,6 +29,12 @@ pub struct TogetherState {
     finished: bool,
 }
 
+impl TogetherState {
+    pub(super) fn model(&self) -> Params {
+        joined([&self.front, &self.top])
+    }
+}
+
 /// A client's copies of the layers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Copies {

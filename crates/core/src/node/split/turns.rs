@@ -28,6 +28,12 @@ pub struct ServerState {
     finished: bool,
 }
 
+impl ServerState {
+    pub(super) fn model(&self) -> Params {
+        joined([&self.front, &self.top.params].into_iter().chain(&self.end))
+    }
+}
+
 /// See the module.
 pub struct Server {
     config: ServerConfig,
@@ -126,7 +132,7 @@ impl Server {
         let base = state.version;
         state.version = base.next();
         let contributors = vec![Contribution { node: client, base, weight: 1.0, samples, loss }];
-        let model = joined([&state.front, &state.top.params].into_iter().chain(&state.end));
+        let model = state.model();
         out.push(Effect::Commit(Commit { version: state.version, contributors, model }));
         if self.config.rounds.is_some_and(|rounds| state.version.0 >= rounds) {
             state.finished = true;

@@ -9,6 +9,7 @@ use hcddl_core::domain::Time;
 use hcddl_plan::plan::Plan;
 use hcddl_sim::record::rundir::file;
 use hcddl_sim::record::table::{COMMIT_COLUMNS, FIXED};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Columns of a table of a device at most.
@@ -97,6 +98,7 @@ fn merge<'a>(
     warnings: &mut Vec<String>,
 ) -> Table {
     let (mut header, mut rows) = (String::new(), Vec::new());
+    let mut evaluated = BTreeSet::new();
     for (life, dir, last) in dirs {
         let Ok(text) = read_bounded(&dir.join(name)) else { continue };
         let mut lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
@@ -120,6 +122,8 @@ fn merge<'a>(
             let version =
                 version.and_then(|column| line.trim_end().split(',').nth(column)?.parse::<u64>().ok());
             line.matches(',').count() + 1 == fields && version.is_none_or(|version| version <= last)
+                // A resumed node evaluates the version of its checkpoint again.
+                && (name != file::METRICS || version.is_none_or(|version| evaluated.insert(version)))
         };
         for line in lines.filter(counts) {
             let own: f64 = line.trim_end().split(',').nth(column).and_then(|t| t.parse().ok()).unwrap_or(0.0);

@@ -93,7 +93,34 @@ impl<'a> Books<'a> {
         self.probe.state = saved.probe;
         self.version = saved.version;
         self.progress.commits = saved.version.0;
+        if saved.version > Version(0) {
+            self.progress.staleness = Some(account.staleness().mean);
+            let model = saved.model.or_else(|| saved.state.model()).or_else(|| self.model_written_before());
+            self.model = model.unwrap_or_else(|| {
+                tracing::warn!(
+                    "the checkpoint holds one shard of the model: no model is written before the next commit"
+                );
+                Params::absent(0)
+            });
+        }
+        // A checkpoint does not wait for the evaluation of its version, so the metrics and the best model may be older.
+        if self.probe.has_evaluated(self.version) {
+            self.evaluate(self.probe.state.committed, account);
+        }
         saved.state
+    }
+
+    /// The model that an earlier incarnation wrote when it was stopped at this version. Checkpoints of 0.1.0 lack it where
+    /// the node's state does not hold it.
+    fn model_written_before(&self) -> Option<Params> {
+        let mut dirs = (0..self.place.life).rev().map(|life| self.place.own.join(format!("life{life}")));
+        let dir = dirs.find(|dir| dir.is_dir())?;
+        let result: NodeResult =
+            serde_json::from_slice(&std::fs::read(dir.join(NodeResult::FILE)).ok()?).ok()?;
+        let model =
+            Params::new(safetensors::load(&dir.join(file::MODEL), &self.tools.learner.tensors()).ok()?);
+        // `self.model` is still the initial one, which 0.1.0 wrote by mistake after a resume.
+        (result.version == self.version.0 && model != self.model).then_some(model)
     }
 
     /// Steps that former lives of this node have made or begun, where samples are private.
@@ -136,7 +163,8 @@ impl<'a> Books<'a> {
         account: &Account,
     ) -> Saved {
         let (account, probe) = (account.clone(), self.probe.state.clone());
-        Saved { number, now, state, version: self.version, account, probe }
+        let model = (state.model().as_ref() != Some(&self.model)).then(|| self.model.clone());
+        Saved { number, now, state, version: self.version, account, probe, model }
     }
 
     /// This life begins, at this moment of its clock.
@@ -210,6 +238,9 @@ impl<'a> Books<'a> {
 
     /// Evaluates the last model; waits for the result only if a target hangs on it.
     pub fn evaluate(&mut self, now: Time, account: &Account) -> bool {
+        if self.model.is_empty() {
+            return false;
+        }
         let models = BTreeMap::from([(self.place.me, self.model.clone())]);
         let learner = Arc::clone(&self.tools.learner);
         self.probe.begin(&mut self.pool, self.version, &models, account, now, learner.as_ref());

@@ -1,7 +1,7 @@
 //! Checkpoints of the root server: its state after a commit, written beside the run and replaced as a whole.
 
 use super::Place;
-use hcddl_core::domain::{Time, Version};
+use hcddl_core::domain::{Params, Time, Version};
 use hcddl_core::node::NodeState;
 use hcddl_plan::measure::account::Account;
 use hcddl_sim::record::checkpoint::{CheckpointError, Content};
@@ -20,6 +20,9 @@ pub(crate) struct Saved {
     pub version: Version,
     pub account: Account,
     pub probe: ProbeState,
+    /// The last committed model, unless it is the one in `state`.
+    #[serde(default)]
+    pub model: Option<Params>,
 }
 
 /// The last checkpoint of a node that was started before; none before the first.
