@@ -4,7 +4,8 @@
 //! whole set.
 
 use super::columns;
-use super::data::{DataSet, Samples};
+use super::data::{Average, DataSet, Order, Samples};
+use super::model::DataShape;
 use super::plan::LearningPlan;
 use super::split::{Holdings, pipeline};
 use super::tables::LearnError;
@@ -12,7 +13,8 @@ use hcddl_core::domain::{OptionError, Tables};
 use hcddl_files::bytes;
 use serde::{Deserialize, Serialize};
 
-/// Version of the file; a reader refuses any other.
+/// Format of the file, in its first four bytes. The encoding is positional: a new stored field of [`DataSet`] or [`Samples`]
+/// needs a new format, and a reader for this one.
 const PORTION_VERSION: u32 = 3;
 
 /// See the module.
@@ -24,6 +26,29 @@ pub struct Portion {
     shards: Vec<Vec<u32>>,
     /// Samples on each shard of the run: servers choose and weigh their children by them.
     sizes: Vec<u32>,
+}
+
+/// The layout of format 1.
+#[derive(Deserialize)]
+struct Format1 {
+    _version: u32,
+    shape: DataShape,
+    train: Samples,
+    validation: Option<Samples>,
+    test: Samples,
+    order: Order,
+    average: Average,
+    shards: Vec<Vec<u32>>,
+}
+
+impl Format1 {
+    /// The shards of other devices get the size 0, which a server takes for unknown.
+    fn migrate(self) -> Portion {
+        let Self { shape, train, validation, test, order, average, shards, .. } = self;
+        let data = DataSet { validation, order, average, ..DataSet::new(shape, train, test) };
+        let sizes = shards.iter().map(|shard| shard.len() as u32).collect();
+        Portion { version: PORTION_VERSION, data, shards, sizes }
+    }
 }
 
 impl Portion {
@@ -72,12 +97,19 @@ impl Portion {
     /// # Errors
     /// A message that says what is wrong with the bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
-        let portion: Self = bytes::from_bytes(bytes, bytes.len() as u64)
-            .map_err(|error| format!("is not a data portion: {error}"))?;
-        if portion.version != PORTION_VERSION {
-            return Err(format!("has format {}, this program reads {PORTION_VERSION}", portion.version));
-        }
-        Ok(portion)
+        let limit = bytes.len() as u64;
+        let read = match bytes.first_chunk().copied().map(u32::from_le_bytes) {
+            Some(1) => bytes::from_bytes(bytes, limit).map(Format1::migrate),
+            Some(PORTION_VERSION) | None => bytes::from_bytes(bytes, limit),
+            Some(format) => {
+                return Err(format!(
+                    "has format {format}, and hcddl {} reads formats 1 and {PORTION_VERSION}: it is from a newer release or \
+                     damaged; upgrade hcddl on this host, or deploy again",
+                    env!("CARGO_PKG_VERSION")
+                ));
+            }
+        };
+        read.map_err(|error| format!("is not a data portion: {error}"))
     }
 
     /// The holdings of a device, with the changes of images that the plan asks for.

@@ -70,8 +70,7 @@ impl Keys {
 /// What every host gets: who is where, and the scenario (with every option of the command line in it).
 #[must_use]
 pub fn common(deployment: &Deployment, scenario: &str) -> Vec<BundleFile> {
-    let text = serde_json::to_string_pretty(deployment).expect("plain data");
-    vec![BundleFile::open("deployment.json", text), BundleFile::open("scenario.yml", scenario)]
+    vec![BundleFile::open(Deployment::FILE, deployment.to_json()), BundleFile::open("scenario.yml", scenario)]
 }
 
 /// The samples that a node needs, when they are pushed; `None` for one that only aggregates.

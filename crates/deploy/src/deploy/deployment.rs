@@ -1,16 +1,19 @@
 //! What the processes of a deployed run are told, and what they tell.
 
+use super::versioned::{self, VersionedError};
 use hcddl_core::domain::{NodeId, NodeName};
+use hcddl_core::error::UserError;
 use hcddl_core::node::Reason;
 use hcddl_plan::plan::Settings;
 use serde::{Deserialize, Serialize};
+use std::path::Path;
 
 /// `deployment.json`: the same on every host.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Deployment {
     /// Name of the run: `<UTC>-<scenario>-<random>`; also the name of its directories.
     pub run: String,
-    /// Version of the program; another one is refused.
+    /// Version of the program that the hosts were given.
     pub version: String,
     /// Every node, in order of [`NodeId`].
     pub nodes: Vec<Placed>,
@@ -34,6 +37,35 @@ pub struct Placed {
 }
 
 impl Deployment {
+    /// Name of the file.
+    pub const FILE: &'static str = "deployment.json";
+    const FORMAT: u64 = 1;
+
+    /// Reads the file of a run directory.
+    ///
+    /// # Errors
+    /// When it is missing, damaged or from a newer release.
+    pub fn read(dir: &Path) -> Result<Self, UserError> {
+        let path = dir.join(Self::FILE);
+        let error =
+            |message: String, next: &str| UserError::in_file(&path.display().to_string(), message, next);
+        let bytes = std::fs::read(&path).map_err(|cause| {
+            error(format!("cannot be read: {cause}"), "name the directory of a deployed run")
+        })?;
+        versioned::from_json(&path, &bytes, Self::FORMAT).map_err(|cause| match cause {
+            VersionedError::Newer(newer) => newer,
+            VersionedError::Damaged(cause) => {
+                error(format!("is damaged: {cause}"), "restore it; the controller and every host have a copy")
+            }
+        })
+    }
+
+    /// The text of the file, with its format and this release.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        versioned::to_json(Self::FORMAT, self)
+    }
+
     /// The node of this name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<NodeId> {

@@ -29,6 +29,7 @@ pub mod remote;
 pub mod result;
 pub mod trace;
 mod undone;
+mod versioned;
 
 pub use deployment::{Deployment, NodeProgress, NodeState, Placed};
 
@@ -44,6 +45,8 @@ pub mod node_file {
     pub const LIVES: &str = "births";
     /// Steps on private samples that it has made or begun: a number.
     pub const SPENT: &str = "spent";
+    /// The fingerprint of the samples that the node began with.
+    pub(crate) const DATA: &str = "data.txt";
     /// The latest checkpoint of a root server.
     pub const CHECKPOINT: &str = "checkpoint.bin";
 }

@@ -138,7 +138,16 @@ impl World<'_> {
 
     fn call(&mut self, pair: Pair, purpose: Purpose, connection: u64, standing: Standing) {
         let (wire, run, (from, to)) = (WIRE_VERSION, RUN.to_owned(), pair);
-        let hello = Hello { wire, run, from, to, purpose, connection, standing };
+        let hello = Hello {
+            wire,
+            run,
+            from,
+            to,
+            purpose,
+            connection,
+            standing,
+            release: hcddl_plan::release::describe(),
+        };
         self.transmit(pair, 0, connection, CONTROL, Content::Call(Box::new(hello)));
     }
 

@@ -167,6 +167,7 @@ async fn call(process: &Process, node: NodeId, address: &str, connection: u64) -
         purpose: Purpose::Bulk,
         connection,
         standing: Standing { life: process.life, losses: 0 },
+        release: hcddl_plan::release::describe(),
     };
     say(&mut write, &hello).await.map_err(|error| error.to_string())?;
     write.finish().map_err(|error| error.to_string())?;

@@ -30,7 +30,9 @@ pub fn frame(bytes: &[u8]) {
 /// The first words of a connection, by both ends.
 pub fn hello(bytes: &[u8]) {
     if let Ok(hello) = hcddl_files::bytes::from_bytes::<Hello>(bytes, HELLO_BYTES_MAX as u64) {
-        assert_eq!(hcddl_files::bytes::to_bytes(&hello).expect("what was read can be written"), bytes);
+        let written = hcddl_files::bytes::to_bytes(&hello).expect("what was read can be written");
+        // A hello of 0.1.0 gains its release when it is read.
+        assert!(written == bytes || hello.release == "0.1.0");
         let _ = hello.refusal("run", hcddl_core::domain::NodeId(0));
     }
     let _ = hcddl_files::bytes::from_bytes::<Answer>(bytes, HELLO_BYTES_MAX as u64);

@@ -5,6 +5,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{SinkExt, StreamExt};
 use hcddl_core::domain::NodeId;
 pub(crate) use hcddl_core::node::bond::Standing;
+use hcddl_plan::release;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -43,6 +44,14 @@ pub(crate) struct Hello {
     pub connection: u64,
     /// Where the caller stands.
     pub standing: Standing,
+    /// Version and commit of the caller's program.
+    #[serde(deserialize_with = "release_or_first")]
+    pub release: String,
+}
+
+/// The hello of 0.1.0 ends before this field. Reading it all the same lets the caller learn why it is refused.
+fn release_or_first<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    String::deserialize(from).or_else(|_| Ok("0.1.0".to_owned()))
 }
 
 /// What the accepting end says.
@@ -57,7 +66,13 @@ pub(crate) enum Answer {
 impl Hello {
     /// Why this hello must be refused, whoever says it: a kind of reason, and the words.
     pub fn refusal(&self, run: &str, me: NodeId) -> Option<(&'static str, String)> {
-        if self.wire != WIRE_VERSION {
+        if self.release.split(' ').next() != Some(release::VERSION) {
+            let (theirs, ours) = (&self.release, release::describe());
+            Some((
+                "version",
+                format!("it runs hcddl {theirs}, this is hcddl {ours}; run the same hcddl everywhere"),
+            ))
+        } else if self.wire != WIRE_VERSION {
             let (theirs, ours) = (self.wire, WIRE_VERSION);
             let next = "run the same hcddl everywhere";
             Some(("version", format!("it speaks wire format {theirs}, this program {ours}; {next}")))
@@ -135,6 +150,7 @@ mod tests {
             purpose: Purpose::Control,
             connection: 7,
             standing: Standing { life: 0, losses: 0 },
+            release: release::describe(),
         }
     }
 
@@ -154,6 +170,23 @@ mod tests {
         assert!(hello().refusal("r", NodeId(2)).unwrap().1.contains("wants node"));
         let old = Hello { wire: 0, ..hello() };
         assert!(old.refusal("r", NodeId(0)).unwrap().1.contains("wire format 0"));
+    }
+
+    #[test]
+    fn another_release_is_refused_by_name_and_another_commit_is_not() {
+        let refusal = |release: String| Hello { release, ..hello() }.refusal("r", NodeId(0));
+        let (_, why) = refusal("9.0.0 (abc1234)".to_owned()).unwrap();
+        assert!(why.contains("hcddl 9.0.0 (abc1234)") && why.contains(release::VERSION), "{why}");
+        assert_eq!(refusal(release::label(release::VERSION, Some("abc1234"))), None);
+    }
+
+    #[test]
+    fn a_hello_without_a_release_is_of_the_first_one() {
+        let Hello { wire, run, from, to, purpose, connection, standing, .. } = hello();
+        let bytes =
+            hcddl_files::bytes::to_bytes(&(wire, run, from, to, purpose, connection, standing)).unwrap();
+        let heard: Hello = hcddl_files::bytes::from_bytes(&bytes, HELLO_BYTES_MAX as u64).unwrap();
+        assert_eq!(heard, Hello { release: "0.1.0".to_owned(), ..hello() });
     }
 
     #[tokio::test]

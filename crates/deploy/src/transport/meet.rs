@@ -101,6 +101,7 @@ pub(super) async fn dial(
         purpose,
         connection,
         standing: ours,
+        release: hcddl_plan::release::describe(),
     };
     let (control, standing, early) = call(process, node, address, hello(Purpose::Control)).await?;
     if !early.is_empty() {
@@ -142,6 +143,10 @@ pub(super) async fn welcome(
 ) -> Result<Meeting, String> {
     let limit = process.handshake_timeout;
     let Hello { from: node, connection, standing, .. } = caller.hello;
+    let (theirs, own) = (&caller.hello.release, hcddl_plan::release::describe());
+    if *theirs != own {
+        process.warn(node, "commit", &format!("it runs hcddl {theirs}, this is {own}: a replay may diverge"));
+    }
     process.control.gone(node, limit).await;
     if !caller.early.is_empty() {
         return Err("it sent an unexpected handshake message".to_owned());

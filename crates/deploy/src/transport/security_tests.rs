@@ -49,7 +49,16 @@ impl Log {
 fn hello(run: &str) -> Hello {
     let standing = Standing { life: 0, losses: 0 };
     let (from, to, purpose) = (NodeId(1), NodeId(0), Purpose::Control);
-    Hello { wire: WIRE_VERSION, run: run.to_owned(), from, to, purpose, connection: 1, standing }
+    Hello {
+        wire: WIRE_VERSION,
+        run: run.to_owned(),
+        from,
+        to,
+        purpose,
+        connection: 1,
+        standing,
+        release: hcddl_plan::release::describe(),
+    }
 }
 
 async fn dial(tls: &Tls, root: SocketAddr) -> std::io::Result<Stream> {

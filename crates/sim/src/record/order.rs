@@ -10,14 +10,17 @@
 //! | 12 | 4 | another node |
 //! | 16 | 24 | three words, by kind |
 //!
+//! The head's first word is the format. The other two hold the version of the program as text, zeros for 0.1.0.
+//!
 //! Each record is handed to the operating system before the node's effects are carried out, so what a killed process
 //! has sent is in its log.
 
 use super::RecordError;
 use hcddl_core::domain::{Digest, JobId, NodeId, Time, Token, Version};
 use hcddl_core::node::Reason;
+use hcddl_plan::release;
 use std::fs::{File, OpenOptions};
-use std::io::Write;
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 /// Bytes of a record.
@@ -147,6 +150,15 @@ fn record(first: u64, kind: u8, node: u32, words: [u64; 3]) -> [u8; RECORD_BYTES
     bytes
 }
 
+/// Where the head names the version of the program.
+const WRITER_AT: usize = 24;
+
+fn head(node: NodeId) -> [u8; RECORD_BYTES] {
+    let mut head = record(MAGIC, 0, node.0, [ORDER_VERSION, 0, 0]);
+    head[WRITER_AT..].iter_mut().zip(release::VERSION.bytes()).for_each(|(at, byte)| *at = byte);
+    head
+}
+
 /// Writes a node's log.
 #[derive(Debug)]
 pub struct OrderLog {
@@ -158,17 +170,25 @@ impl OrderLog {
     /// Opens the log of a node; a later life of the node goes on where the former ended.
     ///
     /// # Errors
-    /// [`RecordError::Io`].
+    /// [`RecordError::Io`]; [`RecordError::Order`] for a log of another format, which stays as it is.
     pub fn open(path: &Path, node: NodeId) -> Result<Self, RecordError> {
         let io = RecordError::io("create", path);
-        let mut file = OpenOptions::new().create(true).append(true).open(path).map_err(io)?;
+        let mut file = OpenOptions::new().create(true).read(true).append(true).open(path).map_err(io)?;
         let io = |error| RecordError::io("write", path)(error);
         let len = file.metadata().map_err(&io)?.len();
         // A power cut may have left part of a record, or of the head.
         let whole = len - len % RECORD_BYTES as u64;
+        if whole > 0 {
+            let mut head = [0; RECORD_BYTES];
+            file.read_exact(&mut head).map_err(RecordError::io("read", path))?;
+            // A head that a power cut has zeroed must not keep the node from training.
+            if head.starts_with(&MAGIC.to_le_bytes()) {
+                parse(path, &head)?;
+            }
+        }
         file.set_len(whole).map_err(&io)?;
         if whole == 0 {
-            file.write_all(&record(MAGIC, 0, node.0, [ORDER_VERSION, 0, 0])).map_err(&io)?;
+            file.write_all(&head(node)).map_err(&io)?;
         }
         Ok(Self { file, path: path.to_owned() })
     }
@@ -210,6 +230,15 @@ pub fn parse(path: &Path, bytes: &[u8]) -> Result<(NodeId, Vec<Entry>), RecordEr
     let word = |at: usize| u64::from_le_bytes(head[at..at + 8].try_into().expect("eight bytes"));
     if word(0) != MAGIC || head[8] != 0 {
         return Err(damaged("is not an order log of hcddl".to_owned()));
+    }
+    if word(16) > ORDER_VERSION {
+        let writer = String::from_utf8_lossy(&head[WRITER_AT..]);
+        return Err(damaged(format!(
+            "has format {} of a newer release, hcddl {}; hcddl {} reads format {ORDER_VERSION}: upgrade hcddl to open it",
+            word(16),
+            writer.trim_end_matches('\0').escape_debug(),
+            release::describe()
+        )));
     }
     if word(16) != ORDER_VERSION {
         return Err(damaged(format!("has format {}, this program reads {ORDER_VERSION}", word(16))));

@@ -22,7 +22,10 @@ impl Counting {
     pub fn of(&self, sender: NodeId, behind: u64) -> u64 {
         match self {
             Self::Alike => 1,
-            Self::Held(held) if behind > 0 => held.get(&sender).copied().unwrap_or(behind),
+            // A sender that has trained holds samples, so 0 means unknown: pushed data of format 1 has no shard sizes.
+            Self::Held(held) if behind > 0 => {
+                held.get(&sender).copied().filter(|held| *held > 0).unwrap_or(behind)
+            }
             Self::Held(_) | Self::Behind => behind,
         }
     }

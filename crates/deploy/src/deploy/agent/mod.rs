@@ -75,10 +75,7 @@ impl Agent {
     /// [`AgentError`].
     pub fn open(dir: &Path) -> Result<Self, AgentError> {
         let mut status = AgentStatus::read(dir).map_err(io_error(&dir.join(status::FILE)))?;
-        let file = dir.join("deployment.json");
-        let deployment: Deployment = std::fs::read(&file)
-            .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
-            .map_err(io_error(&file))?;
+        let deployment = Deployment::read(dir).map_err(io::Error::other).map_err(io_error(dir))?;
         let path = Lock::path(dir);
         let lock = Lock::take(&path, &deployment.run).map_err(|held| match held {
             Ok(run) => AgentError::Held(run),

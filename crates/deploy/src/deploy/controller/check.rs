@@ -66,7 +66,7 @@ pub async fn program(remote: &Remote, path: &str) -> Result<Option<String>, Remo
     let output = remote.run("ask for the version", &format!("{} --version", quote(path)), b"").await?;
     let (said, own) = (String::from_utf8_lossy(&output.stdout), env!("CARGO_PKG_VERSION"));
     Ok(match (output.code, said.trim().strip_prefix("hcddl ")) {
-        (Some(0), Some(version)) if version == own => None,
+        (Some(0), Some(version)) if version.split(' ').next() == Some(own) => None,
         (Some(0), Some(version)) => Some(format!("`{path}` is hcddl {version}, this is {own}")),
         _ => Some(format!("`hcddl_program`: expected hcddl at `{path}`, found another program or none")),
     })

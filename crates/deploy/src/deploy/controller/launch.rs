@@ -4,7 +4,8 @@ use super::binary::build_step;
 use super::parcel::{LAST, Parcel};
 use super::record::HostRecord;
 use crate::deploy::agent::{AgentStatus, Order};
-use crate::deploy::remote::{Program, Remote, RemoteError, quote};
+use crate::deploy::bundle::BundleFile;
+use crate::deploy::remote::{Program, Remote, RemoteError, quote, sha256};
 
 /// What was brought to a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,13 +27,7 @@ pub async fn launch(
     program: Option<&Program>,
     parcel: &Parcel,
 ) -> Result<Launched, RemoteError> {
-    let mut launched = Launched::default();
-    if let Some(program) = program {
-        launched.program = remote.push_program(&host.program, program).await?;
-    }
-    if program.is_some() || host.host.program.is_some() {
-        runs_there(remote, host, machine).await?;
-    }
+    let mut launched = Launched { program: install(remote, host, machine, program).await?, data: 0 };
     for (hash, bytes) in parcel.data_of(&host.host.name) {
         let path = format!("{}/data/{hash}", host.base);
         launched.data += usize::from(remote.push(&path, &bytes, &hash).await?);
@@ -40,6 +35,43 @@ pub async fn launch(
     let archive = parcel.archive(&host.host.name);
     remote.unpack(&host.run_dir(&parcel.deployment.run), &archive, LAST).await?;
     Ok(launched)
+}
+
+/// Gives the host of a stopped run another program, and replaces `files` in the run's directory. The nodes keep their own.
+///
+/// # Errors
+/// [`RemoteError`]; also when the program does not run there.
+#[doc(hidden)]
+pub async fn upgrade(
+    remote: &Remote,
+    (host, run): (&HostRecord, &str),
+    machine: &str,
+    program: Option<&Program>,
+    files: &[BundleFile],
+) -> Result<(), RemoteError> {
+    install(remote, host, machine, program).await?;
+    for file in files {
+        let path = format!("{}/{}", host.run_dir(run), file.path);
+        remote.push(&path, &file.bytes, &sha256(&file.bytes)).await?;
+    }
+    Ok(())
+}
+
+/// Makes sure that a host has a program of this version; returns whether it was pushed.
+async fn install(
+    remote: &Remote,
+    host: &HostRecord,
+    machine: &str,
+    program: Option<&Program>,
+) -> Result<bool, RemoteError> {
+    let pushed = match program {
+        Some(program) => remote.push_program(&host.program, program).await?,
+        None => false,
+    };
+    if program.is_some() || host.host.program.is_some() {
+        runs_there(remote, host, machine).await?;
+    }
+    Ok(pushed)
 }
 
 /// A program of the right architecture may still not run: it may need a newer libc.
@@ -50,7 +82,8 @@ async fn runs_there(remote: &Remote, host: &HostRecord, machine: &str) -> Result
         Ok(output) if output.code == Some(0) => {
             let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
             let mine = concat!("hcddl ", env!("CARGO_PKG_VERSION"));
-            if said == mine {
+            // The commit that follows may differ: a build for another architecture need not know its own.
+            if said.split(" (").next() == Some(mine) {
                 return Ok(());
             }
             format!("it is `{said}`, and this is `{mine}`; name another one with --binary")

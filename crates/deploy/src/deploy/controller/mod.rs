@@ -22,7 +22,7 @@ pub use fetch::fetch;
 pub use fleet::{ControlDir, Fleet, each};
 pub use follow::{Follower, follow};
 pub use hold::{Hold, HoldError, Holder};
-pub use launch::{Launched, clean, launch, order, start, status, stop, sweep};
+pub use launch::{Launched, clean, launch, order, start, status, stop, sweep, upgrade};
 pub use parcel::{NodeParcel, Parcel, RunFile, random_hex};
 pub use probe::Probe;
 pub use record::{FILE as RECORD, HostRecord, Record};

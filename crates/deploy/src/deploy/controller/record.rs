@@ -1,6 +1,7 @@
 //! `deploy.json` in the local run directory: what is needed to find a run again.
 
 use crate::deploy::inventory::Host;
+use crate::deploy::versioned;
 use hcddl_files::atomic;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -8,6 +9,7 @@ use std::path::Path;
 
 /// Name of the file.
 pub const FILE: &str = "deploy.json";
+const FORMAT: u64 = 1;
 
 /// A run and its hosts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -54,9 +56,10 @@ impl Record {
     /// Reads the record of a local run directory.
     ///
     /// # Errors
-    /// When it is missing or damaged.
+    /// When it is missing or damaged; of the kind `Unsupported` when it is from a newer release.
     pub fn read(dir: &Path) -> io::Result<Self> {
-        serde_json::from_slice(&std::fs::read(dir.join(FILE))?).map_err(io::Error::from)
+        let path = dir.join(FILE);
+        Ok(versioned::from_json(&path, &std::fs::read(&path)?, FORMAT)?)
     }
 
     /// Writes it into a local run directory.
@@ -64,7 +67,7 @@ impl Record {
     /// # Errors
     /// When it cannot be written.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
-        let text = serde_json::to_string_pretty(self).expect("plain data") + "\n";
+        let text = versioned::to_json(FORMAT, self);
         atomic::replace(&dir.join(FILE), text.as_bytes())
     }
 

@@ -29,8 +29,15 @@ pub(super) enum Expected<'a> {
 }
 
 /// Files in the directory of a node.
-const OF_NODE: [&str; 5] =
-    [node_file::PROGRESS, node_file::LOG, node_file::ORDER, node_file::LIVES, node_file::CHECKPOINT];
+const OF_NODE: [&str; 7] = [
+    node_file::PROGRESS,
+    node_file::LOG,
+    node_file::ORDER,
+    node_file::LIVES,
+    node_file::CHECKPOINT,
+    node_file::SPENT,
+    node_file::DATA,
+];
 /// Files in the directory of a life of a node.
 const OF_LIFE: [&str; 7] =
     [NodeResult::FILE, file::METRICS, file::COMMITS, file::SUMMARY, trace::FILE, file::MODEL, file::BEST];

@@ -1,9 +1,12 @@
 //! Tokens: what a device or a controller shows, as one file each.
 
+use crate::deploy::versioned::{self, VersionedError};
 use crate::transport::Identity;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+
+const FORMAT: u64 = 1;
 
 /// Certificate of the authority, own certificate and key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,13 +27,15 @@ impl Token {
     /// Reads a token of the controller or of devices.
     ///
     /// # Errors
-    /// When the file is missing, is not a token, or is that of the other end.
+    /// When the file is missing, is not a token, is from a newer release, or is that of the other end.
     pub fn read(path: &Path, of: &str) -> anyhow::Result<Self> {
         let next = "`hcddl deploy token DIR` makes a pair";
         let text = std::fs::read_to_string(path)
             .with_context(|| format!("cannot read the token `{}`; {next}", path.display()))?;
-        let token: Self = serde_json::from_str(&text)
-            .with_context(|| format!("`{}` is not a token; {next}", path.display()))?;
+        let token: Self = match versioned::from_json(path, text.as_bytes(), FORMAT) {
+            Err(VersionedError::Newer(error)) => return Err(error.into()),
+            read => read.with_context(|| format!("`{}` is not a token; {next}", path.display()))?,
+        };
         anyhow::ensure!(
             token.of == of,
             "`{}` is the token of a {}, not of a {of}; take the other file of the pair",
@@ -66,8 +71,8 @@ pub fn write_tokens(dir: &Path) -> anyhow::Result<()> {
             .mode(0o600)
             .open(&path)
             .with_context(context)?;
-        let text = serde_json::to_string(&Token::new(of, identity))?;
-        std::fs::write(&path, text + "\n").with_context(context)?;
+        let text = versioned::to_json(FORMAT, &Token::new(of, identity));
+        std::fs::write(&path, text).with_context(context)?;
     }
     Ok(())
 }

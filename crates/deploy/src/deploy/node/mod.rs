@@ -69,7 +69,7 @@ const GATHER: Duration = Duration::from_secs(3);
 /// # Errors
 /// Files that are missing or do not fit, an address that is in use, a full disk.
 pub fn run(dir: &Path, name: &str, registry: &Registry, interrupt: Arc<AtomicBool>) -> anyhow::Result<bool> {
-    let deployment = read_deployment(dir)?;
+    let deployment = Deployment::read(dir)?;
     let me =
         deployment.find(name).with_context(|| format!("the run {} has no node `{name}`", deployment.run))?;
     let own = dir.join("nodes").join(name);
@@ -172,21 +172,6 @@ fn metrics_address(
     let ip =
         placed.bind.parse().with_context(|| format!("expected an IP address, found `{}`", placed.bind))?;
     Ok(Some(std::net::SocketAddr::new(ip, port)))
-}
-
-fn read_deployment(dir: &Path) -> anyhow::Result<Deployment> {
-    let path = dir.join("deployment.json");
-    let text = fs::read_to_string(&path)
-        .with_context(|| format!("cannot read `{}`; name the directory of a deployed run", path.display()))?;
-    let deployment: Deployment =
-        serde_json::from_str(&text).with_context(|| format!("`{}` is damaged", path.display()))?;
-    let own = env!("CARGO_PKG_VERSION");
-    anyhow::ensure!(
-        deployment.version == own,
-        "the run was made by hcddl {}, this is {own}: push the same binary to every host",
-        deployment.version
-    );
-    Ok(deployment)
 }
 
 /// The number that a file holds; zero if there is no such file. One that cannot be read is an error, since zero would let a node
