@@ -21,6 +21,7 @@ mod controller;
 mod hostile;
 mod led;
 mod observed;
+mod resumed;
 mod rows;
 mod strangers;
 

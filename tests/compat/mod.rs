@@ -1,6 +1,7 @@
 //! Files that the programs of earlier releases wrote still open. `store.py` writes the folder of a release.
 
 mod checkpoints;
+mod deployed;
 mod runs;
 mod studies;
 

@@ -9,6 +9,10 @@ use hcddl_deploy::deploy::controller::{self, Closing, Fleet, Hold, HostRecord, H
 use hcddl_plan::registry::Registry;
 use std::path::{Path, PathBuf};
 
+/// Marks a run that `hcddl deploy clean` ended. Its fetched files may be older than the hosts' were, so that resuming from them
+/// could spend a privacy budget twice.
+pub const DISCARDED: &str = "discarded";
+
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     #[command(flatten)]
@@ -45,7 +49,10 @@ pub fn find(run: &Path) -> anyhow::Result<PathBuf> {
 /// The record of a run.
 pub fn read(dir: &Path) -> anyhow::Result<Record> {
     let path = dir.join(RECORD);
-    Ok(Record::read(dir).map_err(|error| Usage(format!("`{}` is damaged: {error}", path.display())))?)
+    Ok(Record::read(dir).map_err(|error| match error.kind() {
+        std::io::ErrorKind::Unsupported => Usage(error.to_string()),
+        _ => Usage(format!("`{}` is damaged: {error}", path.display())),
+    })?)
 }
 
 async fn connect(record: &Record, reach: &ReachArgs) -> anyhow::Result<Fleet> {
@@ -135,6 +142,9 @@ pub async fn stop(args: &KnownArgs) -> anyhow::Result<Ending> {
 pub async fn clean(args: &CleanArgs) -> anyhow::Result<Ending> {
     let _hold = Hold::take(&find(&args.known.run)?, args.known.take_over)?;
     let (dir, mut record, fleet) = open(&args.known).await?;
+    if !record.cleaned {
+        hcddl_files::atomic::replace(&dir.join(DISCARDED), b"")?;
+    }
     let stopped: Vec<bool> = stop_all(&fleet, &record).await.iter().map(Option::is_some).collect();
     let cleaned = clean_all(&fleet, &record, args.cache, &stopped).await;
     fleet.close().await;

@@ -47,7 +47,7 @@ pub fn execute(args: &RenderArgs, registry: &Registry) -> anyhow::Result<Ending>
     let addresses: Vec<_> = target.hosts.iter().map(|host| address(host, &Probe::default())).collect();
     let deployment =
         placement::deployment(&run, &target.session.plan, &target.seats, &target.hosts, &addresses);
-    let parcel = supplies::parcel(&target, deployment, false, None)?;
+    let parcel = supplies::parcel(&target.session, deployment, false, None)?;
     let occupied = fs::read_dir(&args.out).is_ok_and(|mut entries| entries.next().is_some());
     if occupied {
         return Err(

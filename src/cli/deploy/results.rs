@@ -7,13 +7,12 @@ use hcddl_deploy::deploy::gather::{self, Gathered};
 use hcddl_deploy::deploy::node_file;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::registry::Registry;
-use hcddl_sim::record::rundir::file;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
 pub fn gather(dir: &Path, registry: &Registry) -> anyhow::Result<Gathered> {
-    let session = session::load(&dir.join(file::PLAN), &ScenarioArgs::default(), registry)?;
+    let session = session::of_run(dir, &ScenarioArgs::default(), registry)?;
     // The digest of several peers' models needs to know their tensors, and what a process that was killed has spent of its samples'
     // privacy how many it has.
     let plan = &session.plan;

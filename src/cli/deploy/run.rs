@@ -1,5 +1,6 @@
 //! `hcddl deploy run`
 
+mod restore;
 mod resume;
 
 use super::args::TargetArgs;
@@ -12,8 +13,10 @@ use hcddl_deploy::deploy::agent::Ended;
 use hcddl_deploy::deploy::controller::{
     self, End, Fleet, Hold, HostRecord, HostState, Parcel, Probe, RECORD, Record, follow, random_hex,
 };
-use hcddl_deploy::deploy::placement;
+use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::remote::Program;
+use hcddl_deploy::deploy::{Deployment, placement};
+use hcddl_learn::Learner;
 use hcddl_plan::measure::metrics::Metric;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::registry::Registry;
@@ -135,10 +138,9 @@ fn warn_of_what_is_left_out(target: &Target, registry: &Registry) {
 
 async fn deploy(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let target = Target::load(&args.target, registry)?;
-    if target.session.plan.deploy.settings.data_on_device.is_none() {
-        // What is wrong with data or model is found before anything is pushed.
-        target.session.learner()?;
-    }
+    // What is wrong with data or model is found before anything is pushed.
+    let has_data = target.session.plan.deploy.settings.data_on_device.is_none();
+    let learner = has_data.then(|| target.session.learner()).transpose()?;
     warn_of_what_is_left_out(&target, registry);
     let interrupt = interrupt::flag();
     let reach = &args.target.reach;
@@ -152,8 +154,8 @@ async fn deploy(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
         // Where somebody reached its shell tells nothing about where it came here from.
         probes.iter_mut().for_each(|probe| probe.own_address = None);
     }
-    let programs = programs(args, &target, &probes)?;
-    let (dir, record, parcel) = prepare(args, &target, &probes, &programs)?;
+    let programs = programs(args, args.target.local, &target.hosts, &probes)?;
+    let (dir, record, parcel) = prepare(args, &target, learner, &probes, &programs)?;
     let hold = Hold::take(&dir, false)?;
     let run = Run { args, dir, record, fleet, interrupt, _hold: hold };
     let started = run.start(&probes, &programs, &parcel).await;
@@ -179,14 +181,15 @@ async fn deploy(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
 /// The program for each host; `None` where this very file can be used, or the host has one.
 fn programs(
     args: &RunArgs,
-    target: &Target<'_>,
+    is_local: bool,
+    hosts: &[Host],
     probes: &[Probe],
 ) -> anyhow::Result<Vec<Option<Arc<Program>>>> {
     let binaries = args.target.binaries()?;
     let mut read: BTreeMap<PathBuf, Arc<Program>> = BTreeMap::new();
     let mut programs = Vec::new();
-    for (host, probe) in target.hosts.iter().zip(probes) {
-        if args.target.local || host.program.is_some() {
+    for (host, probe) in hosts.iter().zip(probes) {
+        if is_local || host.program.is_some() {
             programs.push(None);
             continue;
         }
@@ -201,10 +204,17 @@ fn programs(
     Ok(programs)
 }
 
+/// Where a host finds its program: as the inventory says, where it is pushed to, or `own`.
+fn program_path(host: &Host, base: &str, pushed: Option<&Program>, own: &str) -> String {
+    let pushed = pushed.map(|program| format!("{base}/bin/{}/hcddl", program.hash()));
+    host.program.clone().or(pushed).unwrap_or_else(|| own.to_owned())
+}
+
 /// Names the run and makes its local directory, complete but for the results.
 fn prepare(
     args: &RunArgs,
     target: &Target<'_>,
+    learner: Option<Arc<dyn Learner>>,
     probes: &[Probe],
     programs: &[Option<Arc<Program>>],
 ) -> anyhow::Result<(PathBuf, Record, Parcel)> {
@@ -224,8 +234,7 @@ fn prepare(
                 true => dir.join("local").display().to_string(),
                 false => format!("{}/.hcddl", probe.home.trim_end_matches('/')),
             };
-            let pushed = program.as_ref().map(|program| format!("{base}/bin/{}/hcddl", program.hash()));
-            let program = host.program.clone().or(pushed).unwrap_or(own.clone());
+            let program = program_path(host, &base, program.as_deref(), &own);
             HostRecord { host: host.clone(), base, program, nodes: target.nodes_of(index) }
         });
     let record = Record {
@@ -238,13 +247,16 @@ fn prepare(
         hosts: hosts.collect(),
     };
     dir.write(file::PLAN, &target.session.effective()?)?;
+    target.session.record(&dir, learner.as_deref())?;
+    // The parcel holds the data once more.
+    drop(learner);
     let scenario = std::path::absolute(args.target.file()?)?;
     controller::checkout::record(scenario.parent().unwrap_or(Path::new("/")), dir.path())?;
-    dir.write("deployment.json", &serde_json::to_string_pretty(&deployment)?)?;
+    dir.write(Deployment::FILE, &deployment.to_json())?;
     record
         .write(dir.path())
         .map_err(|error| anyhow::anyhow!("cannot write `{}`: {error}", dir.join(RECORD).display()))?;
-    let parcel = supplies::parcel(target, deployment, !args.detach, args.node_program.clone())?;
+    let parcel = supplies::parcel(&target.session, deployment, !args.detach, args.node_program.clone())?;
     Ok((dir.path().to_owned(), record, parcel))
 }
 

@@ -1,6 +1,6 @@
 //! What the hosts are given: who is where, the scenario, identities and samples.
 
-use super::target::Target;
+use crate::cli::session::Session;
 use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::bundle::{self, BundleFile, Keys};
 use hcddl_deploy::deploy::controller::{NodeParcel, Parcel, RunFile};
@@ -9,15 +9,15 @@ use std::path::PathBuf;
 
 /// Puts together what a run needs on its hosts.
 pub fn parcel(
-    target: &Target<'_>,
+    session: &Session<'_>,
     deployment: Deployment,
     attached: bool,
     node_program: Option<PathBuf>,
 ) -> anyhow::Result<Parcel> {
-    let (plan, keys) = (&target.session.plan, Keys::new(&deployment.run)?);
-    let scenario = target.session.effective()?;
+    let (plan, keys) = (&session.plan, Keys::new(&deployment.run)?);
+    let scenario = session.effective()?;
     let common = bundle::common(&deployment, &scenario).into_iter().chain(keys.common());
-    let holdings = plan.pushes_samples().then(|| target.session.holdings()).transpose()?;
+    let holdings = plan.pushes_samples().then(|| session.holdings()).transpose()?;
     let mut nodes = Vec::new();
     for (i, node) in deployment.nodes.iter().enumerate() {
         let identity = keys.of(&node.name)?.into_iter().map(named).collect();

@@ -1,11 +1,16 @@
 //! `hcddl deploy run --resume RUN`
 
-use super::{Run, RunArgs, all, succeeded};
+use super::{Run, RunArgs, all, restore, succeeded};
 use crate::cli::deploy::{known, results};
+use crate::cli::session::{self, Session};
 use crate::cli::{Ending, interrupt};
+use hcddl_core::node::Reason;
+use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::{self, Fleet, Hold, HostState, Record};
 use hcddl_plan::registry::Registry;
+use hcddl_plan::release;
+use hcddl_sim::record::RunDir;
 use hcddl_sim::record::rundir::file;
 use std::path::Path;
 
@@ -24,23 +29,60 @@ fn dir_has_results(dir: &Path) -> bool {
     dir.join(file::SUMMARY).is_file()
 }
 
-/// The algorithm of a run whose peers cannot be started again.
-fn without_return(dir: &Path, registry: &Registry) -> anyhow::Result<Option<String>> {
-    let session = crate::cli::session::load(&dir.join(file::PLAN), &Default::default(), registry)?;
-    let Some(peers) = &session.plan.peers else { return Ok(None) };
+/// Refuses a run whose peers cannot be started again.
+fn check_peers(session: &Session<'_>, registry: &Registry) -> anyhow::Result<()> {
+    let Some(peers) = &session.plan.peers else { return Ok(()) };
     let (row, choice) = registry.peers.resolve(&peers.algorithm)?;
-    let takes_back = (row.build)(&choice, registry)?.takes_back();
-    Ok((!takes_back).then(|| peers.algorithm.name.clone()))
+    anyhow::ensure!(
+        (row.build)(&choice, registry)?.takes_back(),
+        "the peers of `{}` cannot go on once one of them has stopped: start the run anew; `hcddl deploy fetch` brings what \
+         there is",
+        peers.algorithm.name
+    );
+    Ok(())
+}
+
+/// Refuses changed data, and records that this release continues the run.
+fn check_inputs(session: &Session<'_>, dir: &Path) -> anyhow::Result<()> {
+    // Hosts that still have their samples need none here, and each node checks its own.
+    let has_data = session.plan.deploy.settings.data_on_device.is_none();
+    let learner = has_data.then(|| session.learner().ok()).flatten();
+    session.check_inputs(learner.as_deref())?;
+    session.record(&RunDir::open(dir)?, learner.as_deref())?;
+    Ok(())
+}
+
+/// Continues a run of which the hosts have nothing, if it was interrupted; else shows its results.
+async fn from_fetched(
+    mut run: Run<'_>,
+    session: &Session<'_>,
+    deployment: Deployment,
+    registry: &Registry,
+) -> anyhow::Result<Ending> {
+    let gathered = results::gather(&run.dir, registry)?;
+    let is_current = run.record.cleaned && !run.dir.join(known::DISCARDED).exists();
+    if gathered.summary.reason == Reason::Interrupted && is_current {
+        check_peers(session, registry)?;
+        check_inputs(session, &run.dir)?;
+        run.relaunch(session, deployment).await?;
+        return run.follow(registry).await;
+    }
+    run.note("run", "its files on the hosts are gone; this is what was fetched before");
+    results::show(&gathered)?;
+    Ok(if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed })
 }
 
 /// Starts what is not running of a run that was started before.
 pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> anyhow::Result<Ending> {
     let dir = known::find(dir)?;
     let hold = Hold::take(&dir, args.take_over)?;
-    let record = known::read(&dir)?;
+    let mut record = known::read(&dir)?;
+    let deployment = Deployment::read(&dir)?;
+    let session = session::of_run(&dir, &Default::default(), registry)?;
+    restore::relocate(&mut record, &dir)?;
     let reach = &args.target.reach;
     let fleet = Fleet::connect(record.pool(), reach.timeout(), reach.forks.into()).await?;
-    let run = Run { args, dir, record, fleet, interrupt: interrupt::flag(), _hold: hold };
+    let mut run = Run { args, dir, record, fleet, interrupt: interrupt::flag(), _hold: hold };
     let told = run.fleet.each(|index, remote| {
         let (host, name) = (run.record.hosts[index].clone(), run.record.run.clone());
         async move { controller::status(&remote, &host, &name).await }
@@ -51,24 +93,25 @@ pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> a
         return run.follow(registry).await;
     }
     if told.iter().all(|status| *status == Some(None)) && dir_has_results(&run.dir) {
-        run.note("run", "its files on the hosts are gone; this is what was fetched before");
-        let gathered = results::gather(&run.dir, registry)?;
-        results::show(&gathered)?;
-        return Ok(if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed });
+        return from_fetched(run, &session, deployment, registry).await;
     }
     // A host that says nothing now may well be at work.
     let has_lost_one = |status: &Option<AgentStatus>| match status {
         None => true,
         Some(status) => status.nodes.iter().any(|node| node.pid.is_none() && !node.succeeded()),
     };
-    if told.iter().flatten().any(has_lost_one)
-        && let Some(algorithm) = without_return(&run.dir, registry)?
-    {
-        anyhow::bail!(
-            "the peers of `{algorithm}` cannot go on once one of them has stopped: start the run anew; `hcddl deploy fetch` \
-             brings what there is"
-        );
+    let was_stopped = |status: &Option<Option<AgentStatus>>| matches!(status, Some(Some(status)) if status.ended.is_some_and(|ended| ended != Ended::Finished));
+    if told.iter().flatten().any(has_lost_one) {
+        check_peers(&session, registry)?;
     }
+    if told.iter().any(|status| status.as_ref().is_none_or(has_lost_one) || was_stopped(status)) {
+        check_inputs(&session, &run.dir)?;
+        if deployment.version != release::VERSION {
+            check_peers(&session, registry)?;
+            run.upgrade(&session, deployment).await?;
+        }
+    }
+    run.record.write(&run.dir)?;
     let told = &told;
     let started = run.fleet.each(|index, remote| {
         let (host, name) = (run.record.hosts[index].clone(), run.record.run.clone());
