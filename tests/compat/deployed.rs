@@ -37,7 +37,10 @@ fn interrupted(release: &str, name: &str) -> Restored {
 fn assert_replays(run: &Restored) {
     let text = run.succeeds(&["replay", "run", "--threads", "1"]);
     let summary = run.json("summary.json");
-    assert!(text.contains(summary["weight_digest"].as_str().unwrap()) && !text.contains("not executed"), "{text}");
+    assert!(
+        text.contains(summary["weight_digest"].as_str().unwrap()) && !text.contains("not executed"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -47,7 +50,7 @@ fn finished_runs_are_replayed_reported_and_gathered_again() {
             let run = Restored::new(release, &format!("deployed/finished/{name}"));
             assert_replays(&run);
             run.succeeds(&["report", "run"]);
-            assert!(fs::read_to_string(run.dir.join("report.html")).unwrap().contains("<svg"));
+            assert!(fs::read_to_string(run.dir.join("report/report.html")).unwrap().contains("<svg"));
             assert!(run.succeeds(&["deploy", "status", "run"]).contains("finished"));
             let before = run.json("summary.json");
             run.succeeds(&["deploy", "fetch", "run"]);
@@ -88,9 +91,16 @@ fn nodes_without_a_controller_keep_the_defaults_of_their_release() {
         let host = on_host(&run.dir);
         let start = |node: &Value| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
-            command.arg("node").arg(&host).arg(node["name"].as_str().unwrap()).stderr(Stdio::null()).spawn().unwrap()
+            command
+                .arg("node")
+                .arg(&host)
+                .arg(node["name"].as_str().unwrap())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap()
         };
-        let mut nodes: Vec<_> = run.json("deployment.json")["nodes"].as_array().unwrap().iter().map(start).collect();
+        let mut nodes: Vec<_> =
+            run.json("deployment.json")["nodes"].as_array().unwrap().iter().map(start).collect();
         let root = end_of(&mut nodes[0]);
         for mut node in nodes {
             node.kill().unwrap();
@@ -99,7 +109,10 @@ fn nodes_without_a_controller_keep_the_defaults_of_their_release() {
         assert!(root.unwrap().success(), "{release}");
         fs::rename(host.join("nodes"), run.dir.join("nodes")).unwrap();
         let result = run.json("nodes/global/life1/result.json");
-        assert!(run.succeeds(&["replay", "run"]).contains(result["weight_digest"].as_str().unwrap()), "{release}");
+        assert!(
+            run.succeeds(&["replay", "run"]).contains(result["weight_digest"].as_str().unwrap()),
+            "{release}"
+        );
     }
 }
 
@@ -109,7 +122,8 @@ fn pushed_data_holds_the_samples_of_its_shard() {
         let host = on_host(&stored(release, "deployed/interrupted/sync"));
         let case = scenario(&host.join("scenario.yml"), &[]);
         let mut bytes = fs::read(host.join("data/worker1.bin")).unwrap();
-        let holdings = Portion::from_bytes(&bytes).unwrap().holdings(&case.plan.learning, &case.registry.learn).unwrap();
+        let holdings =
+            Portion::from_bytes(&bytes).unwrap().holdings(&case.plan.learning, &case.registry.learn).unwrap();
         let samples = case.learner.shard_len(hcddl::domain::NodeId(1));
         assert_eq!((holdings.data.train.len(), holdings.sizes[0] as usize), (samples, samples), "{release}");
         assert!((0..bytes.len()).all(|len| Portion::from_bytes(&bytes[..len]).is_err()));
@@ -140,10 +154,10 @@ fn files_of_a_newer_release_are_refused_by_name_and_kept() {
     let join = ["node", "--join", "127.0.0.1:0", "--token", "run/device.token"];
     for (file, bytes, args) in [
         ("deploy.json", &newer, &["deploy", "clean", "run"][..]),
-        ("deployment.json", &newer, &["deploy", "--resume", "run"]),
-        ("deployment.json", &newer, &["node", "run", "global"]),
-        ("nodes/global/order.log", &log, &["replay", "run"]),
-        ("device.token", &newer, &join),
+        ("deployment.json", &newer, &["deploy", "--resume", "run"][..]),
+        ("deployment.json", &newer, &["node", "run", "global"][..]),
+        ("nodes/global/order.log", &log, &["replay", "run"][..]),
+        ("device.token", &newer, &join[..]),
     ] {
         let run = Restored::new("8a7e745", "deployed/finished/sync");
         fs::write(run.dir.join(file), bytes).unwrap();

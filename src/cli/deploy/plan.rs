@@ -66,7 +66,7 @@ fn pushed(target: &Target<'_>) -> Vec<String> {
     let deploy = &target.session.plan.deploy.settings;
     let mut pushed = vec![
         "the program for its architecture, unless it is there already".to_owned(),
-        "deployment.json, scenario.yml, a secret of this run".to_owned(),
+        "deployment.json, scenario.yml, provenance.json, a secret of this run".to_owned(),
     ];
     if deploy.tls {
         pushed.push("certificates of its nodes, made for this run".to_owned());

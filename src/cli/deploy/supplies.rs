@@ -16,7 +16,8 @@ pub fn parcel(
 ) -> anyhow::Result<Parcel> {
     let (plan, keys) = (&session.plan, Keys::new(&deployment.run)?);
     let scenario = session.effective()?;
-    let common = bundle::common(&deployment, &scenario).into_iter().chain(keys.common());
+    let common =
+        bundle::common(&deployment, &scenario).into_iter().chain(keys.common()).chain([provenance(session)]);
     let holdings = plan.pushes_samples().then(|| session.holdings()).transpose()?;
     let mut nodes = Vec::new();
     for (i, node) in deployment.nodes.iter().enumerate() {
@@ -25,6 +26,12 @@ pub fn parcel(
         nodes.push(NodeParcel::new(identity, data.transpose()?.map(|file| file.bytes)));
     }
     Ok(Parcel { deployment, common: common.map(named).collect(), nodes, attached, node_program })
+}
+
+/// The defaults of the run, for nodes that a later release restarts. Each node keeps the fingerprint of its own data.
+pub fn provenance(session: &Session<'_>) -> BundleFile {
+    let path = hcddl_sim::record::provenance::FILE.to_owned();
+    BundleFile { path, bytes: session.provenance_json().into_bytes(), secret: false }
 }
 
 /// On the hosts all files are readable by their owner alone.

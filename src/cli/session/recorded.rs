@@ -66,11 +66,20 @@ impl Session<'_> {
         dir: &RunDir,
         learner: Option<&dyn Learner>,
     ) -> Result<(), RecordError> {
+        dir.write(provenance::FILE, &self.json(begun, learner))
+    }
+
+    /// The text of provenance.json for the hosts of a deployment.
+    pub fn provenance_json(&self) -> String {
+        self.json(self.provenance.clone(), None)
+    }
+
+    fn json(&self, begun: Provenance, learner: Option<&dyn Learner>) -> String {
         let inputs = Inputs {
             fingerprints: fingerprints(&self.written, learner),
             defaults: defaults::resolved(&self.written, &self.plan, self.registry),
         };
-        dir.write(provenance::FILE, &hcddl_files::json(&begun.running(vec![inputs])))
+        hcddl_files::json(&begun.running(vec![inputs]))
     }
 
     /// Compares the data with those that the run began with.

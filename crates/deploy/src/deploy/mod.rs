@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `deployment.json` | [`Deployment`]: who is where, and how processes behave |
 //! | `scenario.yml` | the scenario, complete: options applied, paths absolute |
+//! | `provenance.json` | the release that began the run, and its defaults |
 //! | `tls/ca.pem`, `tls/<node>.pem`, `tls/<node>.key`, `tls/secret` | identities, made for this run; keys and secret have mode 0600 |
 //! | `data/<node>.bin` | the samples that a node needs, when they are pushed: a link into the cache |
 //! | `agent.json`, `agent.log`, `agent.sock` | the supervisor of this host |

@@ -204,5 +204,10 @@ fn is_of_first_release(dir: &Path) -> bool {
     let mut nodes = fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();
     lacks(file::REPEAT, "", "plan_digest")
         || lacks("deploy.json", "/hosts/0/host", "program")
-        || nodes.any(|node| node.path().join("life0").join(file::TIMELINE).is_file())
+        || nodes.any(|node| {
+            // Later releases do not fetch the timeline, but all their nodes write a trace.
+            let has = |name: &str| node.path().join("life0").join(name).is_file();
+            has(file::TIMELINE)
+                || has(file::COMMITS) && !has("trace.csv") && dir.join("deploy.json").is_file()
+        })
 }

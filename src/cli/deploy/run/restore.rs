@@ -48,7 +48,8 @@ impl Run<'_> {
             async move { controller::stop(&remote, &host, &run).await }
         });
         all(stopped.await)?;
-        let files = bundle::common(&deployment, &session.effective()?);
+        let mut files = bundle::common(&deployment, &session.effective()?);
+        files.push(supplies::provenance(session));
         let upgraded =
             self.fleet.each(|index, remote| {
                 let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());

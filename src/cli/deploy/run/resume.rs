@@ -10,8 +10,8 @@ use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::{self, Fleet, Hold, HostState, Record};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::release;
-use hcddl_sim::record::RunDir;
 use hcddl_sim::record::rundir::file;
+use hcddl_sim::record::{RunDir, provenance};
 use std::path::Path;
 
 /// Whether every supervisor has ended by itself, and the nodes that count have done well.
@@ -100,16 +100,19 @@ pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> a
         None => true,
         Some(status) => status.nodes.iter().any(|node| node.pid.is_none() && !node.succeeded()),
     };
-    let was_stopped = |status: &Option<Option<AgentStatus>>| matches!(status, Some(Some(status)) if status.ended.is_some_and(|ended| ended != Ended::Finished));
     if told.iter().flatten().any(has_lost_one) {
         check_peers(&session, registry)?;
     }
-    if told.iter().any(|status| status.as_ref().is_none_or(has_lost_one) || was_stopped(status)) {
-        check_inputs(&session, &run.dir)?;
-        if deployment.version != release::VERSION {
-            check_peers(&session, registry)?;
-            run.upgrade(&session, deployment).await?;
-        }
+    let is_at_work = |status: &Option<AgentStatus>| {
+        let ended = status.as_ref().and_then(|status| status.ended);
+        !has_lost_one(status) && ended.is_none_or(|ended| ended == Ended::Finished)
+    };
+    let is_of_other_release =
+        deployment.version != release::VERSION || !run.dir.join(provenance::FILE).exists();
+    check_inputs(&session, &run.dir)?;
+    if is_of_other_release && !told.iter().all(|status| status.as_ref().is_some_and(is_at_work)) {
+        check_peers(&session, registry)?;
+        run.upgrade(&session, deployment).await?;
     }
     run.record.write(&run.dir)?;
     let told = &told;

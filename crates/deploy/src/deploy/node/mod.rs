@@ -8,6 +8,7 @@ mod books;
 pub(crate) mod checkpoint;
 mod effects;
 mod ending;
+mod inputs;
 mod jobs;
 mod late;
 mod limits;
@@ -110,14 +111,14 @@ fn start(
 ) -> anyhow::Result<bool> {
     let starting = NodeProgress { life: place.life, ..NodeProgress::default() };
     write_progress(place, &starting)?;
-    let written = scenario::load::load(&place.run.join("scenario.yml"), &[])?;
-    let plan = scenario::resolve(&written, registry)?;
+    let (written, plan) = inputs::scenario(&place.run, registry)?;
     let names: Vec<&NodeName> = deployment.nodes.iter().map(|node| &node.name).collect();
     anyhow::ensure!(
         plan.nodes.iter().map(|node| &node.name).eq(names),
         "deployment.json and scenario.yml name different nodes"
     );
     let learner = learner(place, deployment, &written, &plan, registry)?;
+    inputs::check_data(&place.own, learner.as_ref())?;
     // Actors, links and timers; gradients have threads of their own.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let ended = runtime.block_on(async {

@@ -1,0 +1,41 @@
+//! Keeps a restarted node on the defaults and samples that it began with.
+
+use crate::deploy::node_file;
+use anyhow::Context;
+use hcddl_core::error::UserError;
+use hcddl_learn::Learner;
+use hcddl_plan::plan::Plan;
+use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::{Written, load};
+use hcddl_sim::record::provenance::Provenance;
+use std::io::ErrorKind;
+use std::path::Path;
+
+/// Resolves the scenario of a run on this host. A controller writes former defaults into the file when it upgrades a host,
+/// but under systemd or Compose only the program is replaced.
+pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan), UserError> {
+    let mut written = load::load(&run.join("scenario.yml"), &[])?;
+    let (plan, _) = Provenance::of_run(run)?.defaults(run, 0)?.resolve(&mut written, registry)?;
+    Ok((written, plan))
+}
+
+/// Records the fingerprint of a node's samples at its first start, and refuses others later. The controller cannot do this
+/// for data that is stored on the devices.
+pub(super) fn check_data(own: &Path, learner: &dyn Learner) -> anyhow::Result<()> {
+    let Some(today) = learner.data_fingerprint().map(|digest| digest.to_string()) else { return Ok(()) };
+    let path = own.join(node_file::DATA);
+    match std::fs::read_to_string(&path) {
+        Ok(recorded) if recorded.trim() == today => Ok(()),
+        Ok(recorded) => anyhow::bail!(
+            "this node's data has changed since the run began: its fingerprint is {today}, and `{}` records {}; restore \
+             the original data, or start a new run",
+            path.display(),
+            recorded.trim().escape_debug()
+        ),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            hcddl_files::atomic::replace(&path, today.as_bytes())
+                .with_context(|| format!("cannot write `{}`", path.display()))
+        }
+        Err(error) => Err(error).with_context(|| format!("cannot read `{}`", path.display())),
+    }
+}
