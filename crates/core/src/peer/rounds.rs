@@ -327,7 +327,10 @@ impl Peer {
                 self.state.cursor += trained.steps;
                 self.state.loss = trained.loss;
                 self.state.samples = trained.samples;
-                self.state.opt = trained.opt.unwrap_or_default();
+                // A job that only takes a gradient returns no optimiser state, and must not reset it.
+                if let Some(opt) = trained.opt {
+                    self.state.opt = opt;
+                }
                 let meanwhile = matches!(self.next(), Step::Exchange { .. });
                 self.state.gradient = Some(trained.tensor);
                 self.state.phase += u64::from(!meanwhile);

@@ -79,6 +79,14 @@ const CORRECTIONS: &[Correction] = &[
     },
     Correction {
         until: Revision::SECOND,
+        affects: |plan| {
+            plan.learning.rule.optimizer.persistent()
+                && plan.peers.as_ref().is_some_and(|peers| peers.algorithm.name == "next")
+        },
+        text: "`next` keeps the state of a persistent local optimiser",
+    },
+    Correction {
+        until: Revision::SECOND,
         affects: |plan| plan.learning.learner.is_some(),
         text: "Flower clients are weighted by the number of examples that they report",
     },
