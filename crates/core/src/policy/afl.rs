@@ -121,6 +121,10 @@ impl Policy for Agnostic {
         self.shares = shares;
         self.sync.recall(&sync)
     }
+
+    fn uses_losses(&self) -> bool {
+        true
+    }
 }
 
 #[cfg(test)]

@@ -105,6 +105,19 @@ impl Policy for Async {
     }
 
     state_is_self!();
+
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        let threshold = ("b", "only `staleness: hinge` has a threshold");
+        match self.weighting {
+            Weighting::Constant { .. } => vec![("a", "`staleness` is `constant`"), threshold],
+            Weighting::Polynomial { .. } => vec![threshold],
+            Weighting::One | Weighting::Inverse | Weighting::Hinge { .. } => Vec::new(),
+        }
+    }
+
+    fn fingerprint(&self) -> Option<String> {
+        Some(format!("{self:?}"))
+    }
 }
 
 #[cfg(test)]

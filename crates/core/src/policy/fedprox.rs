@@ -80,8 +80,14 @@ struct Partly {
     draws: u64,
 }
 
+impl Partly {
+    fn unused_parts(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::from_iter((self.stragglers == 0.0).then_some(("parts", "`stragglers` is 0")))
+    }
+}
+
 impl Policy for Partly {
-    chooses_as!(sync);
+    chooses_as!(sync, unused_parts);
 
     fn assigns(&self) -> bool {
         self.stragglers > 0.0

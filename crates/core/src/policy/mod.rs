@@ -77,6 +77,19 @@ pub trait Policy: Send {
     fn counts(&self) -> Vec<(&'static str, usize)> {
         Vec::new()
     }
+    /// The options that its other options leave without effect, each with the reason. Setting one draws a warning.
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
+    /// Whether its decisions depend on the losses that clients report, which are neither clipped nor noised.
+    fn uses_losses(&self) -> bool {
+        false
+    }
+    /// A text that two newly built policies share only if they make the same decisions, whatever their names. Studies use it to
+    /// find identical levels. With `None`, they compare name and options.
+    fn fingerprint(&self) -> Option<String> {
+        None
+    }
     /// How many updates a commit has, at least, of a server with so many children: all of them, unless the policy says less.
     fn updates(&self, children: usize) -> usize {
         children
@@ -361,7 +374,10 @@ use state_is_self;
 
 /// What a policy leaves to the rounds ([`synchronous::Sync`]) in one of its fields.
 macro_rules! chooses_as {
-    ($rounds:ident) => {
+    ($rounds:ident $(, $own_unused:ident)?) => {
+        fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+            [self.$rounds.unused_options() $(, self.$own_unused())?].concat()
+        }
         fn counts(&self) -> Vec<(&'static str, usize)> {
             self.$rounds.counts()
         }

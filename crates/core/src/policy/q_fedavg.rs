@@ -73,4 +73,8 @@ impl Policy for ByLoss {
     }
 
     state_is_that_of!(rounds);
+
+    fn uses_losses(&self) -> bool {
+        true
+    }
 }

@@ -302,6 +302,15 @@ impl Sync {
 }
 
 impl Policy for Sync {
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        let reason = "without `backup`, `wait_for` or `timeout`, the server waits for every selected client";
+        Vec::from_iter(self.options.claims().ignores_speed.then_some(("cancel", reason)))
+    }
+
+    fn fingerprint(&self) -> Option<String> {
+        Some(format!("{:?}", self.options))
+    }
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         let SyncOptions { clients, wait_for, backup, .. } = self.options;
         // Somebody must be left to wait for.

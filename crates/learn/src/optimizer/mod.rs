@@ -28,6 +28,10 @@ pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
         let _ = number;
         1.0
     }
+    /// Whether steps are linear in the gradients, as in SGD with or without momentum, so that a policy can infer gradients from them.
+    fn is_linear(&self) -> bool {
+        false
+    }
     /// Whether each parameter moves by itself, so that threads may each take some.
     fn is_elementwise(&self) -> bool {
         false

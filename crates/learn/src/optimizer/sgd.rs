@@ -94,6 +94,10 @@ impl LocalOptimizer for Sgd {
             without_momentum(isa, lr, decay, proximal, x, gradient, start);
         }
     }
+
+    fn is_linear(&self) -> bool {
+        true
+    }
 }
 
 multiversion! {

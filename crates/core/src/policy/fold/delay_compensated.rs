@@ -131,6 +131,10 @@ impl FoldRule for DelayCompensated {
             _ => vec![0.0; base.len()],
         }
     }
+
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::from_iter((!self.adaptive).then_some(("decay", "`adaptive` is false")))
+    }
 }
 
 #[cfg(test)]

@@ -30,4 +30,8 @@ impl FoldRule for Mean {
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|i| (f64::from(i.weight) / inputs.len() as f64) as f32).collect()
     }
+
+    fn accepts_sums(&self) -> bool {
+        true
+    }
 }

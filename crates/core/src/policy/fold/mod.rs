@@ -95,6 +95,15 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
     fn counts_samples(&self) -> bool {
         false
     }
+    /// Whether it is a plain sum or mean, at most weighted by sample counts, so that updates may be summed before it sees them.
+    /// Secure aggregation and `traffic: overlay` need this.
+    fn accepts_sums(&self) -> bool {
+        false
+    }
+    /// The options that its other options leave without effect, each with the reason. Setting one draws a warning.
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::new()
+    }
     /// Whether inputs need the parameters that they were computed at.
     fn needs_snapshots(&self) -> bool {
         false

@@ -91,6 +91,10 @@ impl FoldRule for Nova {
         let factor = |input| if same { 1.0 } else { tau / reach(input) };
         inputs.iter().map(|input| (share(input) * factor(input)) as f32).collect()
     }
+
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::from_iter((self.mu == 0.0).then_some(("lr", "`mu` is 0")))
+    }
 }
 
 #[cfg(test)]

@@ -35,4 +35,8 @@ impl FoldRule for Sum {
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|i| i.weight).collect()
     }
+
+    fn accepts_sums(&self) -> bool {
+        true
+    }
 }

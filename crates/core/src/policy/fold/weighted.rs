@@ -36,4 +36,8 @@ impl FoldRule for Weighted {
         let total: u64 = inputs.iter().map(|i| i.counts).sum();
         inputs.iter().map(|i| (f64::from(i.weight) * i.counts as f64 / total.max(1) as f64) as f32).collect()
     }
+
+    fn accepts_sums(&self) -> bool {
+        true
+    }
 }

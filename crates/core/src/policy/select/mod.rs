@@ -32,6 +32,10 @@ pub trait Selector: Send {
     fn heard(&mut self, answer: &Answer) {
         let _ = answer;
     }
+    /// Whether its choice depends on the losses that clients report, which are neither clipped nor noised.
+    fn uses_losses(&self) -> bool {
+        false
+    }
     /// Hears that a chosen child was told to stop: it has worked for so long, and nothing came of it.
     fn gave_up(&mut self, child: NodeId, worked: Span) {
         let _ = (child, worked);

@@ -189,4 +189,8 @@ impl Selector for Oort {
     }
 
     state_is_self!();
+
+    fn uses_losses(&self) -> bool {
+        true
+    }
 }

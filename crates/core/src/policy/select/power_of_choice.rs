@@ -80,4 +80,8 @@ impl Selector for PowerOfChoice {
     }
 
     state_is_self!();
+
+    fn uses_losses(&self) -> bool {
+        true
+    }
 }

@@ -132,6 +132,11 @@ pub fn standard_kind(kind: &str) -> &str {
     KINDS.iter().find(|names| names.stored == kind).map_or(kind, |names| names.standard)
 }
 
+/// The standard name of a component: `dp_fedavg` for `private` among the `folds`.
+pub(super) fn standard_component<'a>(kind: &str, name: &'a str) -> &'a str {
+    components_of(kind).find(|names| names.stored == name).map_or(name, |names| names.standard)
+}
+
 /// The aliases of one component and of its options. A user's component has none.
 #[derive(Debug, Default)]
 pub struct ComponentAliases {

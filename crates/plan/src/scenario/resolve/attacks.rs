@@ -2,7 +2,7 @@
 
 use super::Resolver;
 use super::names::Names;
-use crate::plan::{NodePlan, Role, TierPlan, Traffic};
+use crate::plan::{NodePlan, Role, TierPlan};
 use crate::scenario::file::{AttackFile, LiarsFile, SamplesFile};
 use hcddl_core::attack::{self, Lie};
 use hcddl_core::domain::{NodeId, Seeds, Stream};
@@ -23,15 +23,6 @@ pub(super) fn resolve(
     }
     let mut named = BTreeSet::new();
     let mut lies = Vec::new();
-    if !cx.file.attacks.is_empty()
-        && let Some(tier) = tiers.iter().find(|tier| tier.traffic == Traffic::Overlay)
-    {
-        let message = format!(
-            "attacks cannot be combined with `traffic: overlay`, in which the clients of `{}` sum each other's updates",
-            tier.name
-        );
-        return Err(cx.source.error("attacks", message, "traffic: broadcast, pull, relay", ""));
-    }
     for (i, written) in cx.file.attacks.iter().enumerate() {
         let path = format!("attacks.{i}");
         let (attack, choice) = cx.build(&written.attack, &format!("{path}.attack"))?;
@@ -44,25 +35,8 @@ pub(super) fn resolve(
         let world = World { names, nodes, seeds };
         let liars = liars(cx, &world, written, i, &named)?;
         named.extend(liars.iter().copied());
-        if attack.poison().is_some() && (cx.file.environment.is_some() || cx.file.learner.is_some()) {
-            let message =
-                format!("`{}` changes samples, and the nodes of this scenario hold none", choice.name);
-            let next = "use an attack on updates, such as `sign_flip`";
-            return Err(cx.source.error(
-                &format!("{path}.attack"),
-                message,
-                "a scenario with `dataset`",
-                next,
-            ));
-        }
         if attack::agrees(attack.as_ref()) {
             compare(cx, &format!("{path}.attack"), &choice.name, &liars, nodes, tiers)?;
-            if attack.measures_updates() && nodes.iter().any(|node| matches!(node.role, Role::Part(_))) {
-                let message =
-                    format!("`{}` needs whole updates, but the model is sharded across servers", choice.name);
-                let allowed = "one global server, or another attack";
-                return Err(cx.source.error(&format!("{path}.attack"), message, allowed, ""));
-            }
         }
         lies.push(Lie { attack, choice, liars, versions: written.from..until });
     }
@@ -137,13 +111,6 @@ fn compare(
     nodes: &[NodePlan],
     tiers: &[TierPlan],
 ) -> Result<(), UserError> {
-    if liars.iter().any(|liar| nodes[liar.index()].role == Role::Peer) {
-        let message = format!(
-            "`{attack}` needs the updates that other clients send to a server, and this topology has no server"
-        );
-        let next = "use an attack that knows only its own update, such as `sign_flip`";
-        return Err(cx.source.error(path, message, "a topology with servers", next));
-    }
     let above: BTreeSet<u16> = liars
         .iter()
         .filter_map(|liar| match nodes[nodes[liar.index()].parent?.index()].role {
@@ -152,11 +119,7 @@ fn compare(
         })
         .collect();
     for tier in above {
-        let TierPlan { policy, secure, .. } = &tiers[usize::from(tier)];
-        if secure.is_some() {
-            let message = format!("`{attack}` needs other clients' individual updates, which `secure` hides");
-            return Err(cx.source.error(path, message, "an attack that knows only its own update", ""));
-        }
+        let policy = &tiers[usize::from(tier)].policy;
         let fail = |error| cx.source.option_error(path, error);
         let (row, choice) = cx.registry.policies.resolve(policy).map_err(fail)?;
         if !(row.build)(&choice, cx.registry).map_err(fail)?.commits_several() {

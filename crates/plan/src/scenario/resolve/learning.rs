@@ -93,7 +93,6 @@ pub(super) fn resolve(
          without `persistent: true`";
         cx.warnings.push(text.to_owned());
     }
-    let overlap = super::overlap::resolve(cx, topology, (tiers, peers), local, &own)?;
     Ok(LearningPlan {
         model,
         data,
@@ -110,7 +109,7 @@ pub(super) fn resolve(
         own,
         rule: rule(cx, tiers, gradients && own_steps.is_none())?,
         split,
-        overlap,
+        overlap: training.overlap,
         poisoned: Vec::new(),
         drawn: BTreeSet::new(),
         gradients: match peers {
@@ -297,16 +296,9 @@ fn check_split(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Option<Spli
     let Some(pick) = &cx.file.training.split else { return Ok(None) };
     let (split, _) = cx.build(pick, "training.split")?;
     let servers = topology.nodes.iter().filter(|node| !node.kind.trains()).count();
-    let other = ["environment", "learner"].into_iter().find(|key| cx.source.has(key));
-    let problem = match other {
-        _ if topology.is_peer_graph() || servers != 1 => Some("split learning needs one server with workers"),
-        Some(_) => Some("only a `model` that learns from `dataset` has layers to split"),
-        None if cx.source.has("attacks") => Some("split learning does not support attacks"),
-        None => None,
-    };
-    if let Some(message) = problem {
-        let allowed = "a topology such as flat(4), with `model` and `dataset`, without `attacks`";
-        return Err(cx.source.error("training.split", message, allowed, ""));
+    if topology.is_peer_graph() || servers != 1 {
+        let message = "split learning needs one server with workers";
+        return Err(cx.source.error("training.split", message, "a topology such as flat(4)", ""));
     }
     let why = "in split learning, `training.split` determines how workers train";
     cx.without_effect("tiers", why);
@@ -319,7 +311,6 @@ fn check_split(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Option<Spli
     if split == Split::Columns {
         let why = "in vertical federated learning, all workers use the same batches of the whole dataset";
         cx.without_effect("partition", why);
-        cx.without_effect("training.nodes", why);
     }
     Ok(Some(split))
 }
@@ -327,11 +318,6 @@ fn check_split(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Option<Spli
 fn privacy(cx: &Resolver<'_>) -> Result<(), UserError> {
     let Some(Privacy { clip, noise, delta, epsilon, .. }) = cx.file.training.privacy else { return Ok(()) };
     let key = |name: &str| format!("training.privacy.{name}");
-    if let Some(other) = ["environment", "learner"].into_iter().find(|key| cx.source.has(key)) {
-        let message =
-            format!("nodes that learn from the scenario's `{other}` hold no samples to keep private");
-        return Err(cx.source.error("training.privacy", message, "with `dataset`", "leave it out"));
-    }
     let positive = |x: f64| x.is_finite() && x > 0.0;
     cx.check(positive(clip), &key("clip"), clip, "above 0")?;
     cx.check(noise.is_finite() && noise >= 0.0, &key("noise"), noise, "0 or more")?;

@@ -1,6 +1,7 @@
 //! From what was written to what was meant: a [`Plan`], or the first mistake with its place.
 
 mod attacks;
+mod compatibility;
 mod deploy;
 mod faults;
 mod injections;
@@ -11,10 +12,10 @@ mod machines;
 mod matrix;
 mod names;
 mod network;
-mod overlap;
 mod peers;
 mod platform;
 mod schedule;
+mod servers;
 mod steps;
 mod stop;
 #[cfg(test)]
@@ -22,17 +23,21 @@ mod tests;
 mod tiers;
 mod topology;
 mod traces;
+mod unused;
 
 use super::file::ScenarioFile;
 use super::{Source, Written};
 use crate::plan::{Neighbour, NodePlan, Plan, Role};
 use crate::registry::Registry;
 use hcddl_core::compress::Codec;
-use hcddl_core::domain::{Build, Choice, NodeId, Pick, Pluggable, Seeds};
+use hcddl_core::domain::{Build, Choice, NodeId, Pick, Pluggable, Seeds, Table};
 use hcddl_core::error::UserError;
 use hcddl_core::node::split::Split;
 use hcddl_core::topology::{NodeKind, Topology};
+use hcddl_learn::optimizer::LocalOptimizer;
 use names::Names;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Checks a scenario and resolves every name in it.
 ///
@@ -77,7 +82,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     // What is injected acts on top of recorded latencies.
     injections.extend(injections::resolve(&cx, &names, &nodes, seeds)?);
     let deploy = deploy::resolve(&mut cx, &names)?;
-    Ok(Plan {
+    let plan = Plan {
         name: written.file.name.clone().unwrap_or_else(|| "scenario".to_owned()),
         seeds,
         nodes,
@@ -96,10 +101,18 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
         deploy,
         expect,
         timing_only: written.file.timing_only,
-        codecs: cx.codecs,
-        warnings: cx.warnings,
-    })
+        codecs: std::mem::take(&mut cx.codecs),
+        warnings: Vec::new(),
+    };
+    let servers = servers::of(&cx, &plan)?;
+    compatibility::check(&cx, &topology, &plan, &servers)?;
+    unused::warn(&mut cx, &plan, &servers)?;
+    drop(servers);
+    Ok(Plan { warnings: cx.into_warnings(), ..plan })
 }
+
+/// A local optimiser and its key path.
+type OptimizerAt = (String, Arc<dyn LocalOptimizer>);
 
 /// What every part of the resolution needs.
 struct Resolver<'a> {
@@ -119,6 +132,24 @@ impl Resolver<'_> {
         let fail = |error| self.source.option_error(path, error);
         let (row, choice) = pick.resolve(self.registry).map_err(fail)?;
         Ok(((row.build)(&choice, self.registry).map_err(fail)?, choice))
+    }
+
+    /// Builds a component that the plan names.
+    fn rebuild<M>(&self, table: &Table<Build<M>>, choice: &Choice, path: &str) -> Result<M, UserError> {
+        let built = table.resolve(choice).and_then(|(row, choice)| (row.build)(&choice, self.registry));
+        built.map_err(|error| self.source.option_error(path, error))
+    }
+
+    /// The optimiser of all training nodes, then those of individual nodes.
+    fn local_optimizers(&self, plan: &Plan) -> Result<Vec<OptimizerAt>, UserError> {
+        let mut all = vec![("training.optimizer".to_owned(), Arc::clone(&plan.learning.rule.optimizer))];
+        for (node, own) in &self.file.training.nodes {
+            let Some(pick) = &own.optimizer else { continue };
+            let path = format!("training.nodes.{node}.optimizer");
+            let optimizer = self.build(pick, &path)?.0;
+            all.push((path, optimizer));
+        }
+        Ok(all)
     }
 
     /// What a choice names, its options named but not checked.
@@ -151,11 +182,31 @@ impl Resolver<'_> {
         Ok(Some(index as u16))
     }
 
-    /// Warns that a setting has no effect, if the user wrote it.
+    /// Warns that a setting has no effect, if the user wrote it. One reason is enough.
     fn without_effect(&mut self, path: &str, why: &str) {
-        if self.source.has(path) {
-            self.warnings.push(format!("`{path}` has no effect: {why}"));
+        let start = format!("`{path}` has no effect");
+        if self.source.has(path) && !self.warnings.iter().any(|warning| warning.starts_with(&start)) {
+            self.warnings.push(format!("{start}: {why}"));
         }
+    }
+
+    /// A key as the user spelled it, in backticks, with its value unless that is empty.
+    fn label(&self, path: &str, value: &str) -> String {
+        let separator = if value.is_empty() { "" } else { ": " };
+        format!("`{}{separator}{value}`", self.source.spellings.written_path(path))
+    }
+
+    /// Each warning once, with the keys in backticks as the user spelled them.
+    fn into_warnings(self) -> Vec<String> {
+        let respell = |warning: &String| {
+            let parts = warning.split('`').enumerate().map(|(index, part)| match index % 2 {
+                1 if self.source.has(part) => self.source.spellings.written_path(part),
+                _ => part.into(),
+            });
+            parts.collect::<Vec<_>>().join("`")
+        };
+        let mut seen = BTreeSet::new();
+        self.warnings.iter().filter(|warning| seen.insert(*warning)).map(respell).collect()
     }
 
     /// A number that must lie in bounds.

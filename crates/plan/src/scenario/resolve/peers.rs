@@ -3,9 +3,9 @@
 use super::Resolver;
 use crate::plan::{Neighbour, NodePlan, PeerPlan};
 use crate::scenario::file::{MixingFile, PeersFile};
-use hcddl_core::domain::{Choice, NodeId};
+use hcddl_core::domain::NodeId;
 use hcddl_core::error::UserError;
-use hcddl_core::peer::{Mixing, PeerAlgorithm, Training};
+use hcddl_core::peer::{Mixing, Training};
 use hcddl_core::topology::{Topology, mixing};
 
 /// For each peer its neighbours with their weights.
@@ -30,7 +30,6 @@ pub(super) fn resolve(
             nodes[at as usize].place = place as u32;
         }
     } else {
-        check_changes(cx, built.as_ref(), &algorithm)?;
         phases(cx, &file.mixing, topology, nodes, &mut lists)?;
     }
     let drawn = built.drawn(nodes.len(), &topology.links);
@@ -60,7 +59,8 @@ pub(super) fn resolve(
     } else if is_chosen && !built.mixes() {
         cx.without_effect("peers.mixing", &format!("`{}` has weights of its own", algorithm.name));
     }
-    let codec = codec(cx, file, built.as_ref(), &algorithm)?;
+    let codec =
+        cx.codec(file.compression.as_ref().map(|pick| (pick, "peers.compression".to_owned())), false)?;
     Ok(Some(PeerPlan { algorithm, local_steps: local_steps(cx, built.training()), codec }))
 }
 
@@ -106,20 +106,6 @@ fn weights(
     Ok(lists)
 }
 
-/// Whether an algorithm can follow a graph that changes.
-fn check_changes(cx: &Resolver<'_>, built: &dyn PeerAlgorithm, algorithm: &Choice) -> Result<(), UserError> {
-    // Public copies of models live from the differences of every round.
-    if !built.agrees() && !built.codes_differences() && built.drawn(2, &[(0, 1)]).is_none() {
-        return Ok(());
-    }
-    Err(cx.source.error(
-        "peers.algorithm",
-        format!("`{}` needs the same graph in every round, and this one changes", algorithm.name),
-        "a peer algorithm that mixes with its current neighbours, for example d_psgd",
-        "`hcddl list peers` lists them",
-    ))
-}
-
 /// The neighbours of each phase with their weights. `lists` then has those of the first.
 fn phases(
     cx: &Resolver<'_>,
@@ -150,37 +136,6 @@ fn phases(
         node.phases = mine.into();
     }
     Ok(())
-}
-
-/// The codec of what peers exchange.
-fn codec(
-    cx: &mut Resolver<'_>,
-    file: &PeersFile,
-    built: &dyn PeerAlgorithm,
-    algorithm: &Choice,
-) -> Result<Option<u16>, UserError> {
-    let path = "peers.compression";
-    if file.compression.is_some() && !built.codes() {
-        return Err(cx.source.error(
-            path,
-            format!("`{}` exchanges plain f32", algorithm.name),
-            "no compression here",
-            "choco exchanges differences with any codec, d_psgd models with fp16 or bf16",
-        ));
-    }
-    if let Some(pick) = &file.compression
-        && let (codec, choice) = cx.build(pick, path)?
-        && codec.pieces(1 << 30).is_some()
-    {
-        let message = format!("peers need reliable delivery, but `{}` may lose blocks", choice.name);
-        return Err(cx.source.error(
-            path,
-            message,
-            "top_k, two_bit, fp16",
-            "use it as `compression.up` of a server",
-        ));
-    }
-    cx.codec(file.compression.as_ref().map(|pick| (pick, path.to_owned())), !built.codes_differences())
 }
 
 /// Whether peers make the steps of the local optimiser: always, never, or where one is configured.

@@ -9,7 +9,7 @@ use hcddl_core::node::work::UpdateKind;
 use hcddl_core::policy::fold::Assumed;
 use hcddl_core::topology::{NodeKind, Topology};
 
-/// Refuses what cannot be meant, and warns of what does not count or contradicts itself.
+/// Warns of what does not count or contradicts itself.
 pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -> Result<(), UserError> {
     if topology.is_peer_graph() {
         return Ok(());
@@ -32,19 +32,6 @@ pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -
         let (row, choice) = cx.registry.folds.resolve(&tier.fold).map_err(fail)?;
         let Some(assumed) = (row.build)(&choice, cx.registry).map_err(fail)?.assumes() else { continue };
         let by = if cx.source.has(&format!("tiers.{}.fold", tier.name)) { &tier.fold } else { &tier.policy };
-        let mut below = children.clone().filter(|(_, above)| std::ptr::eq(*above, tier));
-        if assumed.counted && below.any(|(node, _)| node.kind == NodeKind::Server) {
-            let message =
-                format!("`{}` counts its clients' local steps, but local servers do not train", by.name);
-            let next = "set it for the servers whose children are workers, and `fedavg` here";
-            let path = format!("tiers.{}.policy", tier.name);
-            return Err(cx.source.error(&path, message, "a server whose children are workers", next));
-        }
-        if tier.update == UpdateKind::Gradient {
-            let message = format!("`{}` needs model deltas, but its clients send gradients", by.name);
-            let next = "set `update: delta` here, or `uplink.send: delta` at local servers below";
-            return Err(cx.source.error(&format!("tiers.{}.policy", tier.name), message, "changes", next));
-        }
         let mut below = children.clone().filter(|(_, above)| std::ptr::eq(*above, tier));
         let makes_steps = tier.update != UpdateKind::Gradient && !cx.file.timing_only;
         if makes_steps && below.any(|(node, _)| node.kind == NodeKind::Worker) {

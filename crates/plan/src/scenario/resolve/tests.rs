@@ -211,8 +211,8 @@ fn peers_mix_as_they_are_told() {
             "peers.mixing",
             "row 2 gives peer 3 the weight 0.5",
         ),
-        ("algorithm: gossip, compression: fp16", "peers.compression", "`gossip` exchanges plain f32"),
-        ("compression: top_k(0.1)", "peers.compression", "is too lossy"),
+        ("algorithm: gossip, compression: fp16", "peers.compression", "gossip` exchanges plain f32"),
+        ("compression: top_k(0.1)", "peers.compression", "too lossy"),
         ("algorithm: {name: push_sum, to: one}", "peers.algorithm", "exponential"),
         ("algorithm: dsgt(-1)", "peers.algorithm", "learning rate"),
     ] {

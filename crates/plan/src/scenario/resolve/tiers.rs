@@ -1,7 +1,6 @@
 //! Settings of servers: which key applies to whom, and what follows from the policy where nothing is set.
 
-mod overlay;
-mod parts;
+mod keys;
 mod secure;
 mod written;
 
@@ -15,6 +14,8 @@ use hcddl_core::node::work::UpdateKind;
 use hcddl_core::topology::{NodeKind, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 use written::{Written, name};
+
+pub(super) use keys::Keys;
 
 /// The distinct settings, and which of them each node has (0 for nodes that are not servers).
 pub(super) struct Tiers {
@@ -57,14 +58,9 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
         let parent = topology.nodes[i].parent;
         let above = parent.map(|p| Above::of(&written[&keys_of[p as usize]]));
         let update = own.update(cx, &below[i])?;
-        own.check_method(cx, update, &below[i])?;
-        own.check_codec(cx, update)?;
+        own.warn_about_local_training(cx, &below[i])?;
         let children = below[i].children;
-        secure::check(cx, own, &below[i], children)?;
-        overlay::check(cx, own)?;
-        if i == 0 {
-            parts::check(cx, own, topology)?;
-        }
+        secure::check(cx, own, children)?;
         if below[i].workers {
             optimizers.push((own.path("policy"), &own.composition.local.optimizer));
         }
@@ -207,11 +203,7 @@ impl Written {
             Some(above) => Some(self.uplink(cx, update, above)?),
             None => {
                 if let Some(path) = &self.uplink {
-                    let path = path.clone();
-                    let warned = cx.warnings.iter().any(|warning| warning.contains(&format!("`{path}`")));
-                    if !warned {
-                        cx.without_effect(&path, "the root has no parent");
-                    }
+                    cx.without_effect(path, "the root has no parent");
                 }
                 if let Some(every) = self.composition.policy.pushes_every().filter(|every| *every > 1) {
                     let (path, name) = (self.path("policy"), &self.policy.name);
@@ -267,7 +259,7 @@ impl Written {
                 .is_some_and(|method| method.vectors().served > 0),
             steps: self.composition.policy.steps(),
             max_norm: self.max_norm,
-            whole_below: self.whole_below.as_ref().map_or(WHOLE_BELOW, |(values, _)| *values),
+            whole_below: self.whole_below.unwrap_or(WHOLE_BELOW),
             traffic: self.traffic,
             compress_up: self.compress_up,
             compress_down: self.compress_down,
@@ -341,7 +333,7 @@ const WINDOW: u64 = 1;
 
 /// The optimiser of a policy that gets another kind of update than its usual one: the change as it is, or a
 /// step of .1 along the gradient.
-fn usual_optimizer(update: UpdateKind) -> Choice {
+pub(super) fn usual_optimizer(update: UpdateKind) -> Choice {
     let mut choice = Choice::named("sgd");
     let lr = if update == UpdateKind::Gradient { 0.1 } else { 1.0 };
     choice.options.insert("lr".to_owned(), lr.into());

@@ -1,9 +1,8 @@
 //! What is written for a server, before what follows from it is decided.
 
-use super::{Below, Resolver};
+use super::{Below, Keys, Resolver};
 use crate::plan::{Push, Secure, Traffic};
 use crate::scenario::file::TierFile;
-use hcddl_core::domain::work::Extra;
 use hcddl_core::domain::{Choice, Pick};
 use hcddl_core::error::UserError;
 use hcddl_core::node::work::UpdateKind;
@@ -16,6 +15,7 @@ use std::sync::Arc;
 /// The settings of some keys, read and checked, defaults not yet decided.
 pub(super) struct Written {
     pub(super) keys: Vec<String>,
+    paths: Keys,
     pub(super) policy: Choice,
     pub(super) composition: Composition,
     pub(super) select: Option<Choice>,
@@ -29,7 +29,7 @@ pub(super) struct Written {
     pub(super) schedule: Option<(Choice, String)>,
     pub(super) update: Option<UpdateKind>,
     pub(super) max_norm: Option<f64>,
-    pub(super) whole_below: Option<(usize, String)>,
+    pub(super) whole_below: Option<usize>,
     pub(super) secure: Option<(Secure, String)>,
     pub(super) traffic: Traffic,
     pub(super) push: Option<Push>,
@@ -68,11 +68,6 @@ impl Written {
         let fold = match find(file, keys, "fold", |t| t.fold.as_ref()) {
             Some((pick, path)) => {
                 let (rule, choice) = cx.build(pick, &path)?;
-                let own = &composition.fold.name;
-                if composition.claims.own_fold && choice.name != *own {
-                    let message = format!("`{}` works only with its own aggregator", policy.name);
-                    return Err(cx.source.error(&path, message, own, "leave `aggregator` out"));
-                }
                 private = rule.privacy();
                 Some((choice, path, rule))
             }
@@ -115,7 +110,7 @@ impl Written {
         let up = find(file, keys, "compression.up", |t| t.compression.up.as_ref());
         let down = find(file, keys, "compression.down", |t| t.compression.down.as_ref());
         Ok(Self {
-            // What its children send is not known yet: see `check_codec`.
+            // What its children send is not known yet: see `compatibility`.
             compress_up: cx.codec(up, false)?,
             compress_down: cx.codec(down, true)?,
             policy,
@@ -128,7 +123,7 @@ impl Written {
             schedule,
             update,
             max_norm,
-            whole_below: find(file, keys, "whole_below", |t| t.whole_below.as_ref()).map(|(n, p)| (*n, p)),
+            whole_below: find(file, keys, "whole_below", |t| t.whole_below.as_ref()).map(|found| *found.0),
             secure: find(file, keys, "secure", |t| t.secure.as_ref()).map(|(secure, path)| (*secure, path)),
             traffic: find(file, keys, "", |t| t.traffic.as_ref()).map_or(Traffic::default(), |t| *t.0),
             push,
@@ -138,13 +133,8 @@ impl Written {
             adopt,
             uplink: keys.iter().map(|key| format!("tiers.{key}.uplink")).find(|path| cx.source.has(path)),
             keys: keys.to_vec(),
+            paths: Keys::new(cx, keys),
         })
-    }
-
-    /// Refuses a codec that does not suit what the children send.
-    pub(super) fn check_codec(&self, cx: &mut Resolver<'_>, update: UpdateKind) -> Result<(), UserError> {
-        let up = find(cx.file, &self.keys, "compression.up", |t| t.compression.up.as_ref());
-        cx.codec(up, update == UpdateKind::Model).map(drop)
     }
 
     /// Warns about options that speak of more children than a server has; only so many count then.
@@ -200,9 +190,9 @@ impl Written {
         }
         let updates = self.composition.policy.updates(children);
         if updates < least && self.composition.commits_several() && !rule.judges_alone() {
-            let policy = &self.policy.name;
+            let policy = cx.label(&self.path("policy"), &self.policy.name);
             let message = format!(
-                "`{fold}` needs {least} updates per commit for its guarantee, but `{policy}` may have only {updates}"
+                "`{fold}` needs {least} updates per commit for its guarantee, but {policy} may have only {updates}"
             );
             let next = "select more clients, or relax the aggregator's options";
             return Err(cx.source.error(path, message, format!("{least} updates or more"), next));
@@ -217,7 +207,7 @@ impl Written {
     }
 
     pub(super) fn path(&self, key: &str) -> String {
-        format!("tiers.{}.{key}", self.keys[0])
+        self.paths.path(key)
     }
 
     /// What the children send: as set, else what local servers send, else what the policy needs.
@@ -237,11 +227,10 @@ impl Written {
         Ok(update)
     }
 
-    /// A policy that says what children do around their training jobs needs children that train, and what they make.
-    pub(super) fn check_method(
+    /// Warns where a policy's local training does not fit its clients or their optimiser.
+    pub(super) fn warn_about_local_training(
         &self,
         cx: &mut Resolver<'_>,
-        update: UpdateKind,
         below: &Below,
     ) -> Result<(), UserError> {
         let Local { method, asks, .. } = &self.composition.local;
@@ -259,7 +248,7 @@ impl Written {
         }
         if *asks && cx.file.training.proximal > 0.0 {
             let text = format!(
-                "`training.proximal_mu` pulls towards the model that a job begins with, which under \
+                "`training.proximal` pulls towards the model that a job begins with, which under \
                  `{policy}` is the client's own after its first job"
             );
             if !cx.warnings.contains(&text) {
@@ -272,77 +261,13 @@ impl Written {
             Some((format!("training.nodes.{name}.optimizer"), own.optimizer.as_ref()?))
         });
         for (at, pick) in all.chain(own) {
-            let optimizer = cx.build(pick, &at)?.1;
-            let momentum = optimizer.options.get("momentum").and_then(serde_json::Value::as_f64);
-            let has_momentum = optimizer.name != "sgd" || momentum.is_some_and(|momentum| momentum > 0.0);
+            let has_momentum = cx.build(pick, &at)?.0.moments() > 0;
             if has_momentum && method.as_ref().is_some_and(|method| method.brings_momentum()) {
                 cx.warnings.push(format!(
                     "`{at}`: clients of `{policy}` already use the server's momentum, and this adds local \
                      momentum; the algorithm assumes plain `sgd`"
                 ));
             }
-            if optimizer.name != "sgd" && method.as_ref().is_some_and(|method| method.measures_steps()) {
-                let optimizer = optimizer.name;
-                let message = format!(
-                    "`{policy}` assumes plain SGD steps on its clients, but the optimiser is `{optimizer}`"
-                );
-                let next = "use `option: 1`, which measures gradients, or `sgd`";
-                return Err(cx.source.error(&at, message, "sgd", next));
-            }
-        }
-        if let Some(method) = method
-            && method.extra(1) != Extra::default()
-            && !method.personal()
-            && cx.file.training.privacy.is_some()
-        {
-            let message = format!(
-                "clients of `{policy}` send extra gradients that `training.privacy` does not account for"
-            );
-            let next = "use `scaffold` with option 2, or `fedavg`";
-            return Err(cx.source.error(&path, message, "a policy without extra gradients", next));
-        }
-        if let Some((fold, path, _)) = self.fold.as_ref().filter(|_| self.private.is_some())
-            && method.as_ref().is_some_and(|method| method.vectors().up > 0)
-        {
-            let message = format!(
-                "clients of `{policy}` send extra data, but `{}` protects only their updates",
-                fold.name
-            );
-            return Err(cx.source.error(path, message, "fedavg, fedprox, sync", "use another policy"));
-        }
-        if !below.servers.is_empty() {
-            let message = format!("`{policy}` changes local training, but local servers do not train");
-            let next = "set it for the servers whose children are workers, and `fedavg` here";
-            return Err(cx.source.error(&path, message, "a server whose children are workers", next));
-        }
-
-        if method.as_ref().is_some_and(|method| method.streams())
-            && (self.compress_up.is_some() || self.compress_down.is_some())
-        {
-            let message = format!("`{policy}` sends the model in fragments, which cannot be compressed");
-            let next = "leave `compression` out, or use `diloco`";
-            return Err(cx.source.error(&self.path("compression"), message, "no compression", next));
-        }
-        if let Some((fold, path, _)) = self.fold.as_ref().filter(|(.., rule)| rule.keeps_wholes())
-            && method.as_ref().is_some_and(|method| method.streams())
-        {
-            let message = format!(
-                "`{policy}` sends the model in fragments, but `{}` keeps state about whole updates",
-                fold.name
-            );
-            let next = "use `diloco`";
-            return Err(cx.source.error(
-                path,
-                message,
-                "a stateless aggregator, such as mean or median",
-                next,
-            ));
-        }
-        let usual = self.composition.update;
-        if update != usual {
-            let message = format!("the clients of `{policy}` send a {}, found {}", name(usual), name(update));
-            let next = "leave `update` out: the policy decides it";
-            return Err(cx.source.error(&path, message, name(usual), next));
         }
         Ok(())
     }
