@@ -4,6 +4,7 @@ pub(super) mod continued;
 
 use super::StudyError;
 use super::axis::{Axis, Level, axes};
+use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
 use crate::record::provenance::{Inputs, Provenance, fingerprints};
@@ -136,6 +137,7 @@ impl<'a> Study<'a> {
         let (mut warnings, mut texts, mut targets) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
+        let mut plans = Vec::new();
         let each = self.runs_of_combination();
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
@@ -155,7 +157,9 @@ impl<'a> Study<'a> {
             classes.push(class);
             let defaults = defaults::resolved(&written, &plan, self.registry);
             inputs.push(Inputs { fingerprints: prints[class as usize].clone(), defaults });
+            plans.push(duplicates::fingerprint(plan, self.registry));
         }
+        warnings.extend(duplicates::warnings(&self.axes, &plans));
         let lowest = targets.iter().flatten().map(|bits| f64::from_bits(*bits)).reduce(f64::min);
         if let (Some(own), Some(lowest)) = (self.target_accuracy, lowest)
             && lowest < own

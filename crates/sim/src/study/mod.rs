@@ -11,6 +11,7 @@
 pub mod axis;
 pub mod design;
 pub mod dir;
+mod duplicates;
 pub mod file;
 mod identity;
 mod learners;
