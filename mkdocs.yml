@@ -74,6 +74,7 @@ nav:
       - Commands: commands.md
       - Scenario keys: scenario-keys.md
       - Algorithms and components: algorithms.md
+      - Which settings work together: compatibility.md
       - Python: python-reference.md
       - Output files: output-files.md
       - Formats and compatibility: formats.md

@@ -33,6 +33,7 @@ mod rules;
 mod scenarios;
 mod secure;
 mod servers;
+mod settings;
 mod split;
 mod stats;
 mod storm;

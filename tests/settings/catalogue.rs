@@ -1,0 +1,107 @@
+//! Random scenarios and their single changes, drawn from `settings.yml`.
+
+use hcddl::domain::Stream;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Catalogue {
+    pub scenarios: u64,
+    pub base: String,
+    pub retries: Vec<Vec<String>>,
+    pub shapes: Vec<Shape>,
+    pub groups: BTreeMap<String, BTreeMap<String, Vec<String>>>,
+    pub not_drawn: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Shape {
+    pub sets: Vec<String>,
+    always: Vec<String>,
+    tiers: Vec<String>,
+    groups: Vec<String>,
+    node: Option<String>,
+    other: Option<String>,
+}
+
+/// A written key, with the values that it could have.
+#[derive(Clone)]
+pub struct Setting {
+    pub key: String,
+    templates: Vec<String>,
+    template: usize,
+    /// Bit i chooses between the two values of the template's option i.
+    options: u64,
+}
+
+/// Settings of a scenario besides those that its shape always writes.
+const DRAWN: usize = 5;
+
+impl Catalogue {
+    pub fn draw(&self, shape: &Shape, stream: &mut Stream) -> Vec<Setting> {
+        let fill = |text: &String| {
+            text.replace("NODE", shape.node.as_deref().unwrap_or("worker1"))
+                .replace("OTHER", shape.other.as_deref().unwrap_or("global"))
+        };
+        let (mut written, mut optional) = (Vec::new(), Vec::new());
+        for (group, settings) in &self.groups {
+            for (key, templates) in settings {
+                let keys: Vec<String> = match key.contains("TIER") {
+                    true => shape.tiers.iter().map(|tier| key.replace("TIER", tier)).collect(),
+                    false => vec![fill(key)],
+                };
+                for key in keys {
+                    let list = match shape.always.contains(&key) {
+                        true => &mut written,
+                        false if shape.groups.contains(group) => &mut optional,
+                        false => continue,
+                    };
+                    let (template, options) = (stream.below(templates.len() as u64) as usize, stream.word());
+                    list.push(Setting {
+                        key,
+                        templates: templates.iter().map(fill).collect(),
+                        template,
+                        options,
+                    });
+                }
+            }
+        }
+        stream.shuffle(&mut optional);
+        written.extend(optional.into_iter().take(DRAWN));
+        written
+    }
+}
+
+impl Setting {
+    /// As after `--set`.
+    pub fn assignment(&self) -> String {
+        let mut text = format!("{}=", self.key);
+        for (index, part) in self.templates[self.template].split(['<', '>']).enumerate() {
+            text += match part.split_once('|') {
+                Some((first, _)) if (self.options >> (index / 2)) & 1 == 0 => first,
+                Some((_, second)) => second,
+                None => part,
+            };
+        }
+        text
+    }
+
+    /// A change of each option, and one to another value, each with the path that changes.
+    pub fn changes(&self, stream: &mut Stream) -> Vec<(String, Self)> {
+        let template = &self.templates[self.template];
+        let mut changes = Vec::new();
+        for (index, (end, _)) in template.match_indices(": <").enumerate() {
+            let option = template[..end].rsplit([' ', '{']).next().unwrap();
+            let changed = Self { options: self.options ^ (1 << index), ..self.clone() };
+            changes.push((format!("{}.{option}", self.key), changed));
+        }
+        let count = self.templates.len();
+        if count > 1 {
+            let template = (self.template + 1 + stream.below(count as u64 - 1) as usize) % count;
+            changes.push((self.key.clone(), Self { template, ..self.clone() }));
+        }
+        changes
+    }
+}

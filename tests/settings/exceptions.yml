@@ -1,0 +1,82 @@
+# Changes that may leave a run as it was without a warning that names them.
+# `key` matches the changed path. Each pattern in `when` must match a `KEY=VALUE` of the scenario before or after the change,
+# or `refusal=PATH: MESSAGE`. `*` stands for any text, and ` | ` separates alternatives.
+
+# Limits that a run does not reach
+- key: training.not_finite
+  reason: It acts only when training diverges.
+- key: training.rounds
+  when: ['training.max_time=5ms']
+  reason: The time limit ends the run first.
+- key: training.optimizer* | training.schedule*
+  when: ['training.max_time=5ms', 'training.split=*']
+  reason: The time limit ends the run before its first commit.
+- key: network.*.bandwidth | network.*.up | network.*.down | network.access_links.* | network.*.shared | network.*.profile | traces.max
+  when: ['network.*.shared=* | network.links=*50kbps* | network.*.loss=0.3']
+  reason: Another link on the path, or packet loss, limits the throughput.
+- key: network.wan.bandwidth | network.wan.up | network.wan.down
+  when: ['network.lan.*=1Mbps']
+  reason: The server's NIC is no faster than its access link.
+- key: network.resend_after
+  when: [network.reliable=true]
+  reason: It acts only when an acknowledgement is late.
+- key: faults.detection
+  when: ['faults.messages=*loss*']
+  reason: Random loss rarely silences a node for long enough.
+- key: devices.nodes.* | devices.slowdown.* | injections* | traces* | network.links.* | network.access_links.*
+  when: ['faults.events=*crash* | network.links=*50kbps*']
+  reason: The node crashes, or the run moves on, before its first model arrives.
+
+# The same computation under two names
+- key: training.update | tiers.*.update | tiers.*.uplink.send
+  when: ['*=delta', '*=model']
+  reason: A model and its delta have the same size, and in a round the server derives one from the other.
+- key: peers.mixing
+  when: ['topology=ring(4) | topology=complete(4)']
+  reason: The mixing rules agree on these regular graphs.
+- key: tiers.*.aggregator
+  when: ['*.policy=*async* | *.policy=*ssp* | *.policy=staleness_aware | *.policy=*ringmaster* | *.policy=*waves*', '*.aggregator=mean | *.aggregator=sum | *.aggregator=weighted']
+  reason: The sum and every mean of a single update are that update.
+- key: tiers.*.aggregator.lambda
+  when: ['*.policy=*deadline* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*rennala* | *.policy=*wait_for*']
+  reason: These policies drop stale updates, so delay compensation has nothing to correct.
+- key: tiers.*.policy.mu
+  when: ['training.local={steps: 1}']
+  reason: A proximal term is 0 in the first step.
+- key: tiers.*.policy.k2 | tiers.*.policy.kappa2
+  when: ['*.uplink.push=every(2)']
+  reason: The default of 1 leaves the period to `uplink.push`. A contradiction is refused.
+- key: training.nodes.worker1 | training.nodes.peer2 | tiers.*.policy.parts
+  when: ['training.shard_limit=*']
+  reason: An epoch of so small a shard has two steps.
+- key: training.clip_norm | tiers.*.max_norm
+  when: ['*.aggregator=majority']
+  reason: Clipping keeps the signs, and a majority vote uses nothing else.
+- key: attacks.z
+  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for*']
+  reason: ALIE scales the deviation of a commit's honest updates, which is 0 for fewer than two.
+- key: partition*
+  when: ['attacks=*0.7*drawn*']
+  reason: One honest node holds all the data.
+
+# Refusals that name the other of two conflicting settings
+- key: tiers.*.policy | tiers.*.update | training.update
+  when: ['refusal=*.uplink.*']
+  reason: The refusal names the setting of the uplink that no longer fits.
+- key: network.lan.profile
+  when: ['refusal=network.*WiFi*']
+  reason: The refusal names the cell or access link that no longer fits.
+
+# Effects outside the weights and the trace
+- key: tiers.*.policy.lambda
+  when: ['*.policy=*ditto*']
+  reason: Ditto's lambda shapes the personal models, which only the metrics show.
+- key: network.* | faults.* | injections* | traces*
+  when: [peers.algorithm=local]
+  reason: This baseline sends no messages, so that it can replace any algorithm in a comparison.
+
+# Overridden by another setting
+- {key: training.drop_last, when: ['training.privacy=*'], reason: DP-SGD samples its batches.}
+- {key: network.wan.down, when: ['network.*.profile=wifi4'], reason: WiFi has one medium.}
+- {key: network.access_links.*, when: ['traces=*'], reason: The trace sets the bandwidth.}
+- {key: network.links.* | devices.servers, when: ['hosts.*'], reason: The nodes share a machine.}

@@ -1,0 +1,25 @@
+# `--set` options, and how the warnings or the error begin. An empty text means that there is no message.
+
+- - 'tiers.global={policy: fedyogi, optimizer: adam}'
+  - '`tiers.global.optimizer` replaces the server optimiser of `tiers.global.policy: fedyogi`: the server runs `adam` instead of `yogi`'
+- - 'tiers.global={strategy: fedadam(5), optimizer: adam}'
+  - '`tiers.global.optimizer` replaces the server optimiser of `tiers.global.strategy: fedadam`: the server runs `adam` without'
+- - 'tiers.global={policy: dc_asgd, fold: mean}'
+  - '`tiers.global.fold` replaces the aggregator of `tiers.global.policy: dc_asgd`: the server runs `mean` instead of'
+- - 'topology={name: tree, fanout: [2, 3]}; tiers.local.policy=fednova; tiers.local1.aggregator=median'
+  - '`tiers.local1.aggregator` replaces the aggregator of `tiers.local.policy: fednova`'
+- - 'topology={name: tree, fanout: [2, 2]}; tiers.local={policy: fedadam, update: gradient}'
+  - '`tiers.local.policy: fedadam` runs without its server optimiser'
+- ['tiers.global={policy: fedavg, optimizer: adam, aggregator: median}', '']
+- ['tiers.global={policy: basgd, aggregator: {name: by_child, buffers: 5, then: trimmed_mean}}', '']
+- ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local1.policy=sync', '']
+- ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local-1.policy=null', '']
+- ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local-1.policy=sync', '`tiers.local.policy` has no effect']
+- ['training.proximal_mu=1', '`training.proximal_mu` has no effect']
+- ['tiers.global={policy: afl, max_norm: 1}', '`tiers.global.max_norm` does not cover the losses']
+- ['tiers.global={policy: fedavg(4), selector: oort, aggregator: median}', '`tiers.global.aggregator` does not cover the losses']
+- - 'training.split=1; tiers.global.aggregator=dp_fedavg'
+  - 'error: `tiers.global.aggregator: dp_fedavg` needs the whole model on each worker, but `training.split` splits it'
+- ['training.split=1; tiers.global.secure={}', 'error: `tiers.global.secure` needs the whole model on each worker']
+- - 'topology={name: tree, fanout: [2, 2, 2]}; tiers={global: {policy: afl}, local: {policy: fedavg}, local-2: {aggregator: dp_fedavg}}'
+  - 'error: `tiers.local-2.aggregator` needs training that ignores'
