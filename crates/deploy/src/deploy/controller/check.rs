@@ -47,9 +47,11 @@ pub fn judge(host: &str, has_program: bool, probe: &Probe, binaries: &Binaries) 
     }
     match probe.congestion.as_deref() {
         None | Some("cubic") => {}
-        Some("bbr") => findings.facts.push("TCP by bbr (`hcddl profile` tells simulations)".to_owned()),
+        Some("bbr") => {
+            findings.facts.push("TCP congestion control bbr (`hcddl profile` records it)".to_owned())
+        }
         Some(other) => {
-            findings.facts.push(format!("TCP by {other} (simulations know cubic and bbr)"));
+            findings.facts.push(format!("TCP congestion control {other} (only cubic and bbr are simulated)"));
         }
     }
     if let Some(run) = &probe.holder {

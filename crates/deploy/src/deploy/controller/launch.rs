@@ -86,7 +86,7 @@ async fn runs_there(remote: &Remote, host: &HostRecord, machine: &str) -> Result
             if said.split(" (").next() == Some(mine) {
                 return Ok(());
             }
-            format!("it is `{said}`, and this is `{mine}`; name another one with --binary")
+            format!("the host runs `{said}`, the controller `{mine}`; pass a matching program with --binary")
         }
         Ok(output) => format!("{}; {}", output.stderr, build_step(machine)),
         Err(error) => format!("{error}; {}", build_step(machine)),
@@ -130,7 +130,7 @@ pub async fn order(
     order: Order,
 ) -> Result<Option<AgentStatus>, RemoteError> {
     let script = format!("{} --say {}", talk(host, run), order.word());
-    last_status(&remote.must("give an order to the supervisor", &script, b"").await?)
+    last_status(&remote.must("send a command to the supervisor", &script, b"").await?)
 }
 
 /// The state of the supervisor of a run; `None` when the host has no files of this run.
