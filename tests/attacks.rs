@@ -204,7 +204,8 @@ fn clients_are_kept_private_by_the_fold() {
     let text = "topology: flat(8)\nmodel: softmax\nevaluation: {every: 0, metrics: [accuracy, epsilon]}\ntraining: {rounds: 20}\n\
                 tiers: {global: {policy: {name: fedavg, clients: 4}, fold: {name: private, clip: 2.0, noise: 0.5}}}\n";
     let result = inline(text).run();
-    let expected = epsilon(0.5, 0.5, 20, 1e-5);
+    // In a cohort of fixed size, a client displaces another one.
+    let expected = epsilon(0.5, 0.25, 20, 1e-5);
     let found = result.summary.metrics["epsilon_clients"];
     assert!((found / expected - 1.0).abs() < 1e-9, "{found}, expected {expected}");
 }
@@ -237,7 +238,7 @@ fn clients_that_are_away_hide_nobody() {
     let spent = |workers: u32, faults: &str| {
         let text = format!(
             "topology: flat({workers})\ntraining: {{rounds: 60}}\nevaluation: {{every: 0, metrics: [epsilon]}}\n\
-             tiers: {{global: {{policy: {{name: fedavg, clients: 2}}, fold: private}}}}\n{faults}"
+             tiers: {{global: {{policy: {{name: fedavg, clients: 2}}, fold: 'private(1, 2)'}}}}\n{faults}"
         );
         quadratic(&text).run().summary.metrics["epsilon_clients"]
     };

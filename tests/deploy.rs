@@ -21,6 +21,7 @@ mod controller;
 mod hostile;
 mod led;
 mod observed;
+mod privacy;
 mod resumed;
 mod rows;
 mod strangers;

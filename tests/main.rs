@@ -24,6 +24,7 @@ mod mistakes;
 mod not_finite;
 mod personal;
 mod pieces;
+mod privacy;
 mod python;
 mod registry;
 mod relay;

@@ -94,6 +94,7 @@ class TorchModel(Model):
         buffers = [(name, list(b.shape), True) for name, b in module.named_buffers() if b.is_floating_point()]
         self.tensors = params + buffers
         self._draws = _draws(module)
+        self._mixes_samples = any(isinstance(part, torch.nn.modules.batchnorm._BatchNorm) for part in module.modules())
         x = self._samples(np.zeros(int(np.prod(self._image or (1,))), dtype=np.float32), 1)
         with torch.no_grad():
             y = module.eval()(x)

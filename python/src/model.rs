@@ -25,6 +25,7 @@ struct InPython {
     input_len: usize,
     output_len: usize,
     flops: f64,
+    mixes_samples: bool,
 }
 
 /// Makes a model of a class that derives from `hcddl.Model`; it is told what the samples look like.
@@ -85,6 +86,7 @@ fn read(object: &Bound<'_, PyAny>, name: &str, shape: &DataShape) -> PyResult<(I
         input_len: shape.row_len(),
         output_len: shape.output_len(),
         flops: object.getattr("flops")?.extract()?,
+        mixes_samples: object.getattr("_mixes_samples").and_then(|mixes| mixes.is_truthy()).unwrap_or(false),
     };
     Ok((layer, loss))
 }
@@ -92,6 +94,10 @@ fn read(object: &Bound<'_, PyAny>, name: &str, shape: &DataShape) -> PyResult<(I
 impl Layer for InPython {
     fn kind(&self) -> &'static str {
         "module"
+    }
+
+    fn mixes_samples(&self) -> bool {
+        self.mixes_samples
     }
 
     fn input_len(&self) -> usize {

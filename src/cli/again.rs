@@ -22,6 +22,7 @@ pub(super) fn execute(
     let changed =
         (!args.sets.is_empty()).then(|| session::of_run(&args.dir, &other, registry)).transpose()?;
     let plan = &session.plan;
+    hcddl_deploy::replay::check_replayable(plan).map_err(|error| super::Usage(error.to_string()))?;
     let until = args.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
     let order = args.order.unwrap_or(OrderArg::Kept) == OrderArg::Kept;
     let clock = args.clock.unwrap_or(if order { ClockArg::Modelled } else { ClockArg::Recorded });

@@ -72,6 +72,7 @@ pub fn execute(args: &ReplayArgs, registry: &Registry) -> anyhow::Result<Ending>
     }
     let session = session::of_run(&args.dir, &scenario, registry)?;
     let plan = &session.plan;
+    hcddl_deploy::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
     let until = args.until.as_deref().map(|text| parse_event("--until", text, plan)).transpose()?;
     let logs = Logs::read(&args.dir, plan)?;
     let learner = session.learner()?;

@@ -29,6 +29,17 @@ fn from_format_26_on_a_resumed_run_has_the_digests_of_an_uninterrupted_one() {
     }
 }
 
+#[test]
+fn the_privacy_spent_before_a_checkpoint_without_a_ledger_counts() {
+    let (run, _) = resume("8a7e745", "private", &["commits"]);
+    run.succeeds(&["sim", "run/plan.yml", "--out", "run/whole"]);
+    for name in ["epsilon", "epsilon_clients"] {
+        let [resumed, whole] = ["summary.json", "whole/summary.json"]
+            .map(|file| run.json(file)["metrics"][name].as_f64().unwrap());
+        assert_eq!(resumed, whole, "{name}");
+    }
+}
+
 /// Timing cannot change these weights, but a lost model, optimiser state, residual or data cursor would.
 #[test]
 fn format_3_keeps_all_training_state() {

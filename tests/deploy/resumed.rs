@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 const PACED: &str = "devices: {default: fixed(10ms)}\nevaluation: {every: 5}\n\
-                     deploy: {paced: true, threads: 1, checkpoint_every: 5}\n";
+                     deploy: {noise: seeded, paced: true, threads: 1, checkpoint_every: 5}\n";
 
 fn interrupt(child: &mut Child) -> Option<i32> {
     kill_process(Pid::from_child(child), Signal::INT).unwrap();
@@ -101,7 +101,8 @@ fn after_ctrl_c_a_run_is_resumed_on_the_same_data_only() {
     let notes = ends_with(&["deploy", "--resume", "run"], 0);
     assert!(notes.contains(": 0 commits since its last checkpoint are lost"), "{notes}");
     let read = |name: &str| fs::read_to_string(folder.join("run").join(name)).unwrap();
-    assert!(read("nodes/worker1/spent").parse::<u64>().unwrap() >= 300, "the privacy budget began anew");
+    let file: serde_json::Value = read("nodes/worker1/ledger.json").parse().unwrap();
+    assert!(file["ledger"]["dp_sgd"]["steps"].as_u64().unwrap() >= 300, "the privacy budget began anew");
     assert!(ends_with(&["replay", "run"], 0).contains(" 300 commits have the digests"));
 }
 

@@ -91,11 +91,14 @@ fn lies_and_privacy_are_deployed() {
             "liars",
             &format!("{rounds}, {{attack: alie(2), by: worker2}}, {{attack: noise(0.1), by: worker3}}]"),
         ),
-        text("private", "training: {rounds: 6, batch: 16, privacy: {noise: 0.5}}"),
+        text("private", "training: {rounds: 6, batch: 16, privacy: {noise: 0.5}}\ndeploy: {noise: seeded}"),
         "name: secure\ntopology: flat(4)\nmodel: softmax\ntraining: {rounds: 6, batch: 16}\n\
          tiers: {global: {policy: fedavg, secure: {}}}\n"
             .to_owned(),
-        text("budget", "training: {rounds: 60, batch: 64, privacy: {noise: 1.0, epsilon: 3}}"),
+        text(
+            "budget",
+            "training: {rounds: 60, batch: 64, privacy: {noise: 1.0, epsilon: 3}}\ndeploy: {noise: seeded}",
+        ),
     ]);
 }
 

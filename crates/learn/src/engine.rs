@@ -32,6 +32,7 @@ use super::team::Sharing;
 use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
 use crate::plan::LearningPlan;
 use hcddl_core::domain::digest::Digest;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Tables};
@@ -286,7 +287,20 @@ impl Learner for Engine {
     }
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        self.fit(node, job, go_on, None)
+        self.fit(node, job, go_on, None, &NoiseSource::default())
+    }
+
+    fn train_with_noise(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String> {
+        let trained = self.fit(node, job, go_on, None, noise)?;
+        // The loss has no noise, so it must not leave a device whose samples are protected.
+        let is_protected = noise.is_secret() && self.rule.privacy.is_some();
+        Ok(if is_protected { Trained { loss: f32::NAN, ..trained } } else { trained })
     }
 
     fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {
@@ -294,7 +308,7 @@ impl Learner for Engine {
     }
 
     fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String> {
-        self.fit(node, job, &|| true, Some(member))
+        self.fit(node, job, &|| true, Some(member), &NoiseSource::default())
     }
 
     /// Fewer nodes than threads, and large steps: then a step is made by a team.

@@ -46,6 +46,7 @@ pub mod team;
 
 pub use halves::{HalfSizes, LastSizes};
 use hcddl_core::domain::NodeId;
+use hcddl_core::domain::noise::NoiseSource;
 pub use hcddl_core::domain::operation::Operations;
 pub use hcddl_core::domain::work::{Cost, Train, Trained};
 use hcddl_core::domain::work::{HalfMade, HalfStep, SliceMade, SliceStep};
@@ -77,6 +78,17 @@ pub trait Learner: Send + Sync {
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
         let _ = go_on;
         self.train(node, job)
+    }
+    /// As [`Learner::train_while`], with DP-SGD's noise and batches drawn from this source.
+    #[doc(hidden)]
+    fn train_with_noise(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        _noise: &NoiseSource,
+    ) -> Result<Trained, String> {
+        self.train_while(node, job, go_on)
     }
     /// Puts a job that is about to begin into a group, if it would gain from that.
     fn join(&self, _groups: &mut group::Groups, _node: NodeId, _job: &Train) -> Option<group::Member> {

@@ -1,12 +1,9 @@
 //! Differential privacy for samples: DP-SGD (Abadi et al., Deep Learning with Differential Privacy, arXiv 1607.00133). Each step
 //! takes each sample of a shard with the same probability, shortens its gradient to `clip`, and adds Gaussian noise to the sum, so
 //! that a model tells little about whether any one sample was there. [`hcddl_core::stats::privacy`] says how little.
-//!
-//! The noise comes from the run's seeds, so that a run can be repeated: it measures what privacy costs, and protects nobody who
-//! fears whoever knows the seeds.
 
 use super::batch::Batch;
-use hcddl_core::domain::{Stream, math};
+use hcddl_core::domain::noise::Generator;
 use hcddl_core::stats::privacy::Accountant;
 use hcddl_kernels::loss::BatchLoss;
 use hcddl_kernels::{Isa, elementwise};
@@ -70,7 +67,7 @@ impl Privacy {
         isa: Isa,
         (batch, expected): (&Batch, usize),
         alone: &mut Alone,
-        stream: &mut Stream,
+        generator: &mut Generator,
         out: &mut [f32],
         mut gradient: impl FnMut(&Batch, &mut [f32]) -> BatchLoss,
     ) -> BatchLoss {
@@ -89,29 +86,18 @@ impl Privacy {
             let factor = if norm > self.clip { self.clip / norm } else { 1.0 };
             elementwise::add_scaled(isa, out, (share * factor) as f32, own);
         }
-        add_noise(out, share * self.noise * self.clip, stream);
-        all
-    }
-}
-
-/// Adds Gaussian noise, two values from each two words (Box and Muller, 1958).
-fn add_noise(to: &mut [f32], deviation: f64, stream: &mut Stream) {
-    if deviation == 0.0 {
-        return;
-    }
-    for pair in to.chunks_mut(2) {
-        let radius = deviation * (-2.0 * math::ln(stream.uniform_open())).sqrt();
-        let angle = std::f64::consts::TAU * stream.uniform();
-        pair[0] += (radius * math::cos(angle)) as f32;
-        if let Some(second) = pair.get_mut(1) {
-            *second += (radius * math::sin(angle)) as f32;
+        if self.noise > 0.0 {
+            generator.add_gaussian(out, share * self.noise * self.clip);
         }
+        all
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hcddl_core::domain::Stream;
+    use hcddl_core::domain::noise::NoiseSource;
 
     /// Gradients (3, 4) and (0, .5) under a clip of 1 and four samples expected: (.6, .8 + .5) / 4, and no noise.
     #[test]
@@ -119,7 +105,7 @@ mod tests {
         let batch = Batch::of_classes(vec![3.0, 4.0, 0.0, 0.5], vec![0, 0]);
         let privacy = Privacy { noise: 0.0, ..Privacy::default() };
         let mut out = [9.0; 2];
-        let mut stream = Stream::new(1, "privacy", 0, 0);
+        let mut stream = NoiseSource::default().fresh(Stream::new(1, "privacy", 0, 0));
         let copy = |sample: &Batch, to: &mut [f32]| {
             to.copy_from_slice(&sample.x);
             BatchLoss { sum: 1.0, correct: 1, count: 1 }
@@ -128,15 +114,6 @@ mod tests {
         let loss = privacy.gradient(isa, (&batch, 4), &mut Alone::default(), &mut stream, &mut out, copy);
         assert!((out[0] - 0.15).abs() < 1e-6 && (out[1] - 0.325).abs() < 1e-6, "{out:?}");
         assert_eq!((loss.count, loss.mean()), (2, 1.0));
-    }
-
-    #[test]
-    fn noise_has_its_deviation() {
-        let mut values = vec![0.0; 100_001];
-        add_noise(&mut values, 0.5, &mut Stream::new(1, "privacy", 0, 0));
-        let squares: f64 = values.iter().map(|value| f64::from(*value).powi(2)).sum();
-        assert!(((squares / values.len() as f64).sqrt() - 0.5).abs() < 0.005);
-        assert!(values.iter().all(|value| *value != 0.0));
     }
 
     /// 600 samples a shard, batches of 6, sigma 1.1: what is spent at the last step that the budget allows is within it.

@@ -233,5 +233,6 @@ pub fn summary() -> Summary {
         seeds: [1, 2, 3],
         best: None,
         kernels: "portable".to_owned(),
+        privacy: BTreeMap::new(),
     }
 }

@@ -28,6 +28,9 @@ fn results(summary: &Summary) -> Table {
         if name != "accuracy" && name != "loss" && !name.contains('[') {
             row(name, number(*value));
         }
+        if let Some(terms) = summary.privacy.get(name) {
+            terms.phrases().into_iter().for_each(|phrase| row("", phrase));
+        }
     }
     if let Some(best) = &summary.best {
         row("best model", format!("version {} of {}", best.version.0, seconds(best.virtual_time_s)));

@@ -10,6 +10,8 @@ pub mod id;
 pub mod math;
 pub mod message;
 pub mod name;
+#[doc(hidden)]
+pub mod noise;
 pub mod operation;
 pub mod params;
 #[doc(hidden)]

@@ -12,6 +12,7 @@ use super::{
     Assignment, Claims, Composition, Local, Policy, PolicyEvent, PolicyRow, ServerView, TimerRequest,
     Verdict, Why, choice,
 };
+use crate::domain::noise::NoiseSource;
 use crate::domain::units::Duration;
 use crate::domain::work::UpdateKind;
 use crate::domain::{ByNode, Choice, NodeId, OptionError, Row, Span, Tables, Time, UpdateId, options};
@@ -161,6 +162,9 @@ struct Rounds {
     until: Option<Time>,
     /// For a selector: in which round and when the children that work got their model.
     given: BTreeMap<NodeId, (u64, Time)>,
+    /// The Poisson cohort is empty, and the round's only update has weight 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    placeholder: bool,
 }
 
 /// The state of both, as text.
@@ -189,14 +193,15 @@ impl Sync {
     /// The children of the next round, ascending.
     fn select(&mut self, view: &ServerView<'_>) -> Vec<NodeId> {
         let living = view.children.living_count();
-        let wanted = self.options.selected(living);
-        if wanted >= living {
+        let population = if self.is_poisson() { view.children.count() } else { living };
+        let wanted = self.options.selected(population);
+        if wanted >= population {
             return view.living().collect();
         }
         let round = self.state.round;
         let mut chosen = match &mut self.selector {
             Some(selector) => selector.select(wanted, &view.living().collect::<Vec<_>>(), round, view),
-            None => Uniform::places(wanted, living, round, view)
+            None => Uniform::places(wanted, living, round, view, &NoiseSource::default())
                 .filter_map(|place| view.children.nth_living(place))
                 .collect(),
         };
@@ -204,8 +209,26 @@ impl Sync {
         chosen
     }
 
+    fn is_poisson(&self) -> bool {
+        self.selector.as_ref().is_some_and(|selector| selector.is_poisson())
+    }
+
     fn begin(&mut self, view: &ServerView<'_>) -> Verdict {
         let selected = self.select(view);
+        self.begin_with(selected, view)
+    }
+
+    /// The whole cohort is lost. Sampling a Poisson cohort again would raise the probability of the other clients.
+    fn begin_again(&mut self, view: &ServerView<'_>) -> Verdict {
+        if self.is_poisson() { self.begin_with(Vec::new(), view) } else { self.begin(view) }
+    }
+
+    fn begin_with(&mut self, mut selected: Vec<NodeId>, view: &ServerView<'_>) -> Verdict {
+        // An empty cohort must still commit, or privacy would lose that round's noise. A commit needs an update.
+        self.state.placeholder = selected.is_empty() && self.is_poisson();
+        if self.state.placeholder {
+            selected.extend(view.living().next());
+        }
         let state = &mut self.state;
         state.round += 1;
         state.folding = false;
@@ -273,8 +296,9 @@ impl Sync {
             return Verdict::nothing();
         }
         state.folding = true;
+        let weight = if state.placeholder { 0.0 } else { 1.0 };
         let mut verdict =
-            Verdict { fold: state.accepted.iter().map(|id| (*id, 1.0)).collect(), ..Verdict::nothing() };
+            Verdict { fold: state.accepted.iter().map(|id| (*id, weight)).collect(), ..Verdict::nothing() };
         verdict.timer = state.until.take().map(|_| TimerRequest::Clear);
         if self.options.cancel {
             verdict.cancel = view.children.busy().collect();
@@ -349,10 +373,10 @@ impl Policy for Sync {
                 self.state.waiting.remove(place(child, view));
                 self.state.behind.remove(&child);
                 self.state.given.remove(&child);
-                if self.is_empty() { self.begin(view) } else { self.maybe_fold(view) }
+                if self.is_empty() { self.begin_again(view) } else { self.maybe_fold(view) }
             }
             // A newcomer takes part from the next round on; if nobody is left in this one, that is now.
-            PolicyEvent::Joined(_) if self.is_empty() => self.begin(view),
+            PolicyEvent::Joined(_) if self.is_empty() => self.begin_again(view),
             PolicyEvent::Joined(_) => Verdict::nothing(),
             PolicyEvent::Timer => self.maybe_fold(view),
         }

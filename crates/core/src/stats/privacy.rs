@@ -51,15 +51,26 @@ impl Accountant {
 /// Wang, Improving the Gaussian Mechanism, arXiv 1805.06530, theorem 8).
 #[must_use]
 pub fn tree_epsilon(noise: f64, commits: u64, taken: u64, delta: f64) -> f64 {
-    if commits == 0 || taken == 0 {
+    gaussian_epsilon(noise, tree_sensitivity_squared(commits, taken), delta)
+}
+
+/// The squared L2 sensitivity of all partial sums in [`tree_epsilon`]. Those of several trees add up.
+#[must_use]
+pub fn tree_sensitivity_squared(commits: u64, taken: u64) -> f64 {
+    let levels = u64::BITS - commits.leading_zeros();
+    (0..levels).map(|level| taken as f64 * taken.min(1 << level) as f64).sum()
+}
+
+/// The exact epsilon of one Gaussian mechanism, rounded up.
+#[must_use]
+pub fn gaussian_epsilon(noise: f64, sensitivity_squared: f64, delta: f64) -> f64 {
+    if sensitivity_squared == 0.0 {
         return 0.0;
     }
     if noise <= 0.0 {
         return f64::INFINITY;
     }
-    let levels = u64::BITS - commits.leading_zeros();
-    let squares: f64 = (0..levels).map(|level| taken as f64 * taken.min(1 << level) as f64).sum();
-    let apart = squares.sqrt() / noise;
+    let apart = sensitivity_squared.sqrt() / noise;
     let tail = |x: f64| 0.5 * math::erfc(x / 2f64.sqrt());
     let exceeds = |epsilon: f64| {
         let (near, far) = (epsilon / apart - apart / 2.0, epsilon / apart + apart / 2.0);

@@ -98,6 +98,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let bytes_by_tier = traces::bytes_by_tier(plan, &links);
     let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
     add_former_lives(&mut told, plan, learner, &observed, &bytes_by_tier);
+    warnings.extend(super::ledger::report(run, plan, &mut told));
     let summary = Summary {
         bytes_by_tier,
         energy_j: hosts.iter().map(|host| host.joules).sum(),

@@ -24,6 +24,7 @@ pub mod energy;
 pub mod gather;
 pub mod inventory;
 pub mod join;
+mod ledger;
 pub mod node;
 pub mod placement;
 pub mod remote;
@@ -44,8 +45,10 @@ pub mod node_file {
     pub const ORDER: &str = "order.log";
     /// How often the node has been started: a number.
     pub const LIVES: &str = "births";
-    /// Steps on private samples that it has made or begun: a number.
+    /// Steps on private samples that it has made or begun under 0.1.0: a number.
     pub const SPENT: &str = "spent";
+    /// What it has spent of its privacy, in all incarnations.
+    pub const LEDGER: &str = "ledger.json";
     /// The fingerprint of the samples that the node began with.
     pub(crate) const DATA: &str = "data.txt";
     /// The latest checkpoint of a root server.

@@ -51,6 +51,7 @@ pub fn again(
     observer: &mut dyn Observer,
     interrupt: &Arc<AtomicBool>,
 ) -> Result<Again, ReplayError> {
+    super::check_replayable(plan)?;
     one_life(plan, logs)?;
     let real = without_faults(plan);
     let changed_too = changed.filter(|changed| changed.faults == plan.faults).map(without_faults);

@@ -14,7 +14,7 @@ pub use show::state_text;
 
 use hcddl_core::domain::{Digest, NodeId, Time, Version};
 use hcddl_core::node::NodeState;
-use hcddl_plan::plan::Plan;
+use hcddl_plan::plan::{NoiseMode, Plan};
 use hcddl_sim::record::RecordError;
 use hcddl_sim::record::order::{self, Entry};
 use hcddl_sim::run::RunError;
@@ -48,6 +48,20 @@ pub enum ReplayError {
     /// The run could not be built.
     #[error(transparent)]
     Sim(#[from] RunError),
+}
+
+/// Checks that a deployment of this plan can be computed again.
+///
+/// # Errors
+/// [`ReplayError::Cannot`] if its privacy noise was secret.
+pub fn check_replayable(plan: &Plan) -> Result<(), ReplayError> {
+    if plan.deploy.settings.noise == NoiseMode::Seeded || !hcddl_plan::measure::privacy::adds_noise(plan) {
+        return Ok(());
+    }
+    Err(ReplayError::Cannot(
+"cannot recompute the updates and models of this run: its privacy noise and sampling were secret, and their \
+         keys were never stored; `hcddl report` shows what was recorded; for a replayable experiment without a privacy \
+         guarantee, deploy with `--set deploy.noise=seeded`".to_owned()))
 }
 
 impl Logs {

@@ -30,6 +30,7 @@ pub fn replay(
     threads: usize,
     until: Option<Until>,
 ) -> Result<Replayed, ReplayError> {
+    super::check_replayable(plan)?;
     let init = Params::new(learner.init(plan.seeds.init));
     let tools = Tools::new(plan, registry, Arc::clone(&learner)).map_err(RunError::Build)?;
     let factory = Factory::new(plan, registry, learner.as_ref(), init).over_streams();

@@ -251,7 +251,10 @@ pub(super) fn random() -> u64 {
 /// Bytes that nobody can guess.
 pub(crate) fn secret<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    // It fails only on systems without a source of randomness, where no key could be made either.
-    let _ = aws_lc_rs::default_provider().secure_random.fill(&mut bytes);
+    // Going on with zeros would silently make keys, masks and privacy noise public.
+    aws_lc_rs::default_provider()
+        .secure_random
+        .fill(&mut bytes)
+        .expect("the operating system provides randomness");
     bytes
 }

@@ -7,6 +7,7 @@ use crate::poison;
 use crate::privacy;
 use crate::shard::{Shard, bucketed, shuffled};
 use hcddl_core::domain::Stream;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_kernels::Isa;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -18,11 +19,26 @@ impl Engine {
         isa: Isa,
         (index, shard): (u32, &Shard),
         (cursor, version): (u64, u64),
+        source: &NoiseSource,
         batch: &mut Batch,
         image: &mut Vec<f32>,
     ) {
-        self.load(isa, index, shard, cursor, batch);
-        self.augment.apply(self.data_seed, (index, self.batches.len()), cursor, batch, image);
+        let mut seed = self.data_seed;
+        if self.rule.privacy.is_some() {
+            // The accountant counts on samples that are drawn each by itself, not on passes over all.
+            let rate = privacy::rate(self.batches[index as usize], shard.samples.len());
+            let mut generator = source.fresh(Stream::new(seed, "sample", u64::from(index), cursor));
+            let drawn: Vec<u32> =
+                shard.samples.iter().copied().filter(|_| generator.uniform() < rate).collect();
+            self.data.train.gather(isa, drawn.iter().map(|sample| *sample as usize), batch);
+            if source.is_secret() {
+                // Augmentation goes by position in the batch, so with a known seed one sample would affect all after it.
+                seed = generator.word();
+            }
+        } else {
+            self.load(isa, index, shard, cursor, batch);
+        }
+        self.augment.apply(seed, (index, self.batches.len()), cursor, batch, image);
         for lie in self.poisoned.iter().filter(|lie| lie.versions.contains(&version)) {
             if lie.shards.contains(&index) {
                 let mut stream = Stream::new(self.data_seed, "poison", u64::from(index), cursor);
@@ -41,13 +57,6 @@ impl Engine {
             let runs = self.runs.load(Ordering::Relaxed);
             shard.order(epoch, runs, || self.epoch_order(shard, size, epoch, stream))
         });
-        if self.rule.privacy.is_some() {
-            // The accountant counts on samples that are drawn each by itself, not on passes over all.
-            let rate = privacy::rate(size, shard.samples.len());
-            let mut stream = Stream::new(self.data_seed, "sample", u64::from(index), cursor);
-            let drawn: Vec<u32> = shard.samples.iter().copied().filter(|_| stream.uniform() < rate).collect();
-            return self.data.train.gather(isa, drawn.iter().map(|sample| *sample as usize), to);
-        }
         let at = |i: usize| order.as_ref().map_or(i, |order| order[i] as usize);
         let picked = range.map(|i| shard.samples[at(i)] as usize);
         self.data.train.gather(isa, picked, to);

@@ -6,6 +6,7 @@ use crate::batch::{Batch, Targets};
 use crate::invert::{Effort, Inversion, Known, Seen, classes, invert, pairs};
 use crate::model::{Input, Output};
 use hcddl_core::domain::NodeId;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::work::UpdateKind;
 
 /// More samples than these are not looked for: each adds its values to what one gradient must explain.
@@ -63,7 +64,14 @@ impl Engine {
         let Work { network, batch, image, .. } = &mut work;
         let mut all = Batch { steps: 1, ..Batch::default() };
         for cursor in seen.cursor..seen.cursor + seen.steps {
-            self.prepare(network.isa, (index, shard), (cursor, seen.version), batch, image);
+            self.prepare(
+                network.isa,
+                (index, shard),
+                (cursor, seen.version),
+                &NoiseSource::default(),
+                batch,
+                image,
+            );
             all.x.extend_from_slice(&batch.x);
             if let Targets::Classes(classes) = &batch.targets {
                 all.targets.classes_mut().extend_from_slice(classes);

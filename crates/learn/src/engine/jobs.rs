@@ -6,6 +6,7 @@ use crate::group::{Asked, Groups, Joint, Member};
 use crate::local::{Site, StepLoss, run};
 use crate::team::{self, Sharing};
 use crate::{GoOn, Learner};
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::rng::derived;
 use hcddl_core::domain::work::{Train, Trained};
 use hcddl_core::domain::{NodeId, Stream};
@@ -24,6 +25,7 @@ impl Engine {
         job: &Train,
         go_on: GoOn<'_>,
         member: Option<&Member>,
+        source: &NoiseSource,
     ) -> Result<Trained, String> {
         let Some((index, shard)) = self.shard(node).filter(|(_, shard)| !shard.samples.is_empty()) else {
             return Err(format!("{node} holds no training samples"));
@@ -41,8 +43,8 @@ impl Engine {
                 let (loss, samples) = joint.gradient(isa, &self.dense, place, out);
                 return Ok(StepLoss { loss: loss.mean(), samples: samples as u64, empty: false });
             }
-            self.prepare(isa, (index, shard), (cursor, job.version), batch, image);
-            let key = Stream::new(self.data_seed, "batch", u64::from(index), cursor).word();
+            self.prepare(isa, (index, shard), (cursor, job.version), source, batch, image);
+            let key = source.fresh(Stream::new(self.data_seed, "batch", u64::from(index), cursor)).word();
             let mut gradient = |batch: &Batch, key: u64, out: &mut [f32]| {
                 sharing.step(batch.rows(), |threads| {
                     network.threads = threads;
@@ -50,7 +52,8 @@ impl Engine {
                 })
             };
             if let Some(privacy) = &self.rule.privacy {
-                let mut noise = Stream::new(self.data_seed, "privacy", u64::from(index), cursor);
+                let mut noise =
+                    source.fresh(Stream::new(self.data_seed, "privacy", u64::from(index), cursor));
                 let expected = self.batches[index as usize].min(shard.samples.len());
                 // Each sample has draws of its own, as rows of a batch have.
                 let mut keys = (0..).map(|i| derived(key, i));
@@ -98,7 +101,7 @@ impl Engine {
         let batches = &mut batches[..asked.len()];
         for (Asked { node, cursor, version }, batch) in asked.iter().zip(&mut *batches) {
             let shard = self.shard(*node).filter(|(_, shard)| !shard.samples.is_empty())?;
-            self.prepare(isa, shard, (*cursor, *version), batch, image);
+            self.prepare(isa, shard, (*cursor, *version), &NoiseSource::default(), batch, image);
         }
         let is_plain = batches.iter().all(|batch| batch.steps == 1 && batch.samples > 0);
         is_plain.then(|| Joint::new(isa, (&self.dense, self.network.loss()), at, batches))

@@ -36,6 +36,12 @@ pub(super) fn check(plan: &LearningPlan, network: &Network, data: &DataSet) -> R
             "group_norm",
         );
     }
+    if !network.statistics().is_empty() {
+        return refuse(
+            "the model has running statistics or other float buffers, which per-sample privacy would clip and add noise to",
+            "a model without them, as with group_norm",
+        );
+    }
     match data.order {
         Order::Shuffled | Order::Bucketed => Ok(()),
         Order::Windows { .. } => refuse(

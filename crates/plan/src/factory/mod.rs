@@ -2,6 +2,7 @@
 
 mod codecs;
 mod parts;
+mod privacy;
 mod relay;
 mod secure;
 mod split;
@@ -10,6 +11,7 @@ use crate::plan::{LocalWork, NodePlan, Plan, Role, TierPlan};
 use crate::registry::Registry;
 use crate::scheduled::Scheduled;
 use hcddl_core::compress::Pieces;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::{NodeId, OptionError, Params, Span, Stream};
 use hcddl_core::node::parts::Cut;
 use hcddl_core::node::peer::Memory;
@@ -38,6 +40,7 @@ pub struct Factory<'a> {
     init: Params,
     delivery: Delivery,
     secret: Secret,
+    noise: NoiseSource,
     /// Who holds which part of the model, if several servers do.
     cut: Option<Arc<Cut>>,
     /// How encodings of each codec travel, if in pieces.
@@ -92,7 +95,17 @@ impl<'a> Factory<'a> {
         let secret = std::array::from_fn(|_| stream.word() as u8);
         let cut = plan.cut(&learner.tensors()).map(Arc::new);
         let (delivery, pieces) = (Delivery::simulated(plan), Vec::new());
-        let mut factory = Self { plan, registry, learner, init, delivery, secret, cut, pieces };
+        let mut factory = Self {
+            plan,
+            registry,
+            learner,
+            init,
+            delivery,
+            secret,
+            noise: NoiseSource::default(),
+            cut,
+            pieces,
+        };
         factory.pieces = factory.in_pieces();
         factory
     }
@@ -171,7 +184,7 @@ impl<'a> Factory<'a> {
             Role::Peer => self.peer(id, plan, begin, life)?,
         };
         let node = self.sliced(plan, node, sliced);
-        let node = self.secured(plan, node, secure);
+        let node = self.secured(plan, node, secure, life);
         let node = self.in_parts(id, plan, node, parts);
         let node = self.relayed(plan, node, relay);
         let node = self.lossy(id, plan, node, lossy);
@@ -259,6 +272,9 @@ impl<'a> Factory<'a> {
                     "the tier's `select` draws clients by their size before they train; use `select: uniform`",
                 );
             }
+        }
+        if let Some(selector) = self.private_selector(tier, life) {
+            policy.choose_by(selector);
         }
         let children = &node.children;
         policy.meet(&|| children.iter().map(|child| (*child, self.samples_below(*child))).collect());

@@ -14,6 +14,7 @@ impl Factory<'_> {
         plan: &NodePlan,
         node: Box<dyn Node>,
         state: Option<SecureState>,
+        life: u32,
     ) -> Box<dyn Node> {
         let tier = match (plan.role, plan.parent) {
             (Role::Server(tier), _) => &self.plan.tiers[usize::from(tier)],
@@ -47,7 +48,7 @@ impl Factory<'_> {
                     _ => None,
                 };
                 let parent = plan.parent.expect("a worker has a server");
-                Box::new(Child::new(node, parent, config, self.secret, state))
+                Box::new(Child::new(node, parent, config, self.secret, state).in_incarnation(life))
             }
         }
     }

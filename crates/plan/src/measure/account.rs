@@ -3,6 +3,7 @@
 mod totals;
 
 use super::joules::{Joules, Machine};
+use super::ledger::Ledger;
 use super::presence::Presence;
 use crate::plan::{Plan, Role};
 use hcddl_core::domain::cache::prefetch;
@@ -61,6 +62,10 @@ pub struct Account {
     pub samples_committed: u64,
     /// Who could be chosen, where clients hide among each other.
     pub presence: Presence,
+    /// The privacy ledger of each server that adds noise.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub ledgers: BTreeMap<NodeId, Ledger>,
     /// How often something was strange about what a node sent, by node and counter.
     strange: BTreeMap<String, u64>,
     /// Counters that nodes keep themselves, such as resends.
@@ -186,6 +191,13 @@ impl Account {
                 self.machines.entry(host).or_default().include(now, time.computed(now), time.is_busy());
             }
         }
+    }
+
+    /// Whether a node is computing a job.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_busy(&self, node: NodeId) -> bool {
+        self.nodes[node.index()].is_busy()
     }
 
     /// Asks for the memory of a node's books.

@@ -4,6 +4,8 @@
 pub mod account;
 pub mod fairness;
 mod joules;
+#[doc(hidden)]
+pub mod ledger;
 pub mod metrics;
 pub mod outcome;
 pub mod presence;

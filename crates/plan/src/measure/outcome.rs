@@ -197,6 +197,37 @@ pub struct Summary {
     pub best: Option<Best>,
     /// Instruction set that computed; the results do not depend on it.
     pub kernels: String,
+    /// What each epsilon among the metrics means, by its name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub privacy: BTreeMap<String, PrivacyTerms>,
+}
+
+/// The conditions under which an epsilon holds.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PrivacyTerms {
+    /// The delta of differential privacy.
+    pub delta: f64,
+    /// How two datasets differ that the results must not tell apart.
+    pub neighbouring_relation: String,
+    /// Whether all noise and sampling were secret. Otherwise the epsilon is no guarantee.
+    pub secret_noise: bool,
+    /// Clients that the epsilon says nothing about.
+    pub clients_not_covered: usize,
+}
+
+impl PrivacyTerms {
+    /// The conditions as short phrases.
+    #[must_use]
+    pub fn phrases(&self) -> Vec<String> {
+        let noise = if self.secret_noise { "secret noise" } else { "no guarantee: the noise is seeded" };
+        let mut phrases =
+            vec![format!("at delta {:e}", self.delta), self.neighbouring_relation.clone(), noise.to_owned()];
+        if self.clients_not_covered > 0 {
+            phrases.push(format!("clients not covered: {}", self.clients_not_covered));
+        }
+        phrases
+    }
 }
 
 impl Summary {
@@ -234,6 +265,7 @@ impl Summary {
             weight_digest: String::new(),
             best: None,
             kernels: String::new(),
+            privacy: BTreeMap::new(),
         }
     }
 }

@@ -1,47 +1,23 @@
 //! How private a run is so far, and when its budget is spent.
 
 use super::account::Account;
+use super::ledger::{Ledger, Spent};
 use super::metrics::{MetricView, Values};
-use crate::plan::{LocalWork, Plan, Role};
+use super::outcome::{PrivacyTerms, Summary};
+use crate::plan::{NodePlan, Plan};
 use hcddl_core::domain::NodeId;
-use hcddl_core::policy::fold::ClientPrivacy;
-use hcddl_core::stats::privacy;
 use hcddl_core::stats::privacy::Accountant;
 use hcddl_learn::Learner;
 use hcddl_learn::privacy::Privacy;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-/// Steps of one job of a node that trains.
-fn steps_of_job(plan: &Plan, learner: &dyn Learner, node: NodeId, shard: u32) -> u64 {
-    let server = plan.nodes[node.index()].parent.and_then(|parent| plan.nodes[parent.index()].role.tier());
-    if let Some(steps) = server.and_then(|tier| plan.tiers[tier].steps) {
-        return steps;
-    }
-    match plan.learning.local_of(shard) {
-        LocalWork::Steps(steps) => steps,
-        LocalWork::Epochs(epochs) => epochs * learner.batches_per_epoch(node),
-    }
-}
-
-/// Each node that trains, and the steps that it has made. Who sees the books of a server alone counts the commits that a node had a
-/// part in, each as a whole job.
-fn steps<'a>(
-    plan: &'a Plan,
-    learner: &'a dyn Learner,
-    account: &'a Account,
-) -> impl Iterator<Item = (NodeId, u64)> + 'a {
-    plan.nodes.iter().enumerate().filter_map(move |(i, node)| {
-        let id = NodeId(i as u32);
-        let shard = node.shard?;
-        Some((
-            id,
-            match account.batches[i] {
-                0 => account.parts[i] * steps_of_job(plan, learner, id, shard),
-                made => made,
-            },
-        ))
-    })
+/// Whether a plan draws noise or samples for differential privacy.
+#[doc(hidden)]
+#[must_use]
+pub fn adds_noise(plan: &Plan) -> bool {
+    plan.learning.rule.privacy.is_some()
+        || plan.tiers.iter().any(|tier| tier.private.is_some_and(|privacy| privacy.noise > 0.0))
 }
 
 /// What training has cost of the privacy of samples, at the node that spent most; `None` where they are not private.
@@ -60,40 +36,58 @@ pub fn of_samples(
     Some(spent.fold(0.0, f64::max))
 }
 
-/// The same by the books of a run, as far as they tell: the root of a deployed tree knows nothing of who is below its local servers.
+/// The same by the steps that a run has counted. A deployed server does not know those of its clients.
 #[must_use]
 pub fn spent(plan: &Plan, learner: &dyn Learner, account: &Account) -> Option<f64> {
-    let is_unknown = account.commits > 0 && steps(plan, learner, account).all(|(_, steps)| steps == 0);
-    of_samples(plan, learner, steps(plan, learner, account)).filter(|_| !is_unknown)
+    let steps = || (0..).map(NodeId).zip(account.batches.iter().copied()).filter(|(_, steps)| *steps > 0);
+    of_samples(plan, learner, steps()).filter(|_| account.commits == 0 || steps().next().is_some())
 }
 
-/// The metric `epsilon`: of samples the greatest of all nodes, of clients that of the root's fold.
+fn of_clients(ledgers: &BTreeMap<NodeId, Ledger>) -> Option<Spent> {
+    ledgers.values().filter_map(Ledger::spent).reduce(Spent::weaker)
+}
+
+/// The metrics `epsilon` and `epsilon_clients`, each the largest of any node.
 pub(super) fn epsilon(view: &MetricView<'_>) -> Values {
-    let (plan, learner) = (view.plan, view.learner);
-    let mut values = Values::new();
-    values.extend(spent(plan, learner, view.account).map(|spent| ("epsilon".to_owned(), spent)));
-    let root = plan.nodes.iter().find_map(|node| match node.role {
-        Role::Server(tier) if node.parent.is_none() => {
-            let tier = &plan.tiers[usize::from(tier)];
-            Some((node, tier.private?, tier.sampled))
-        }
-        _ => None,
-    });
-    if let Some((root, ClientPrivacy { noise, delta, is_tree }, sampled)) = root {
-        let commits = view.account.commits;
-        let parts = root.children.iter().map(|child| view.account.parts[child.index()]);
-        // Several updates of a client in a commit move the model as far as one that is so many times as long.
-        let noise = noise / view.account.most_at_once.max(1) as f64;
-        let epsilon = match is_tree {
-            true => privacy::tree_epsilon(noise, commits, parts.max().unwrap_or(0), delta),
-            // Who is away cannot be chosen, so that the others are more often.
-            false if sampled => privacy::epsilon(view.account.presence.most_chosen, noise, commits, delta),
-            // Whoever knows which clients take part gains nothing from others: each commit that one had a part in counts in full.
-            false => privacy::epsilon(1.0, noise, parts.max().unwrap_or(0).min(commits), delta),
-        };
-        values.insert("epsilon_clients".to_owned(), epsilon);
+    let (plan, account) = (view.plan, view.account);
+    // The first evaluation names the columns of metrics.csv, and may precede the first release.
+    let is_early = account.commits == 0 && plan.tiers.iter().any(|tier| tier.private.is_some());
+    let clients = of_clients(&account.ledgers).map(|spent| spent.epsilon).or(is_early.then_some(0.0));
+    let both = [("epsilon", spent(plan, view.learner, account)), ("epsilon_clients", clients)];
+    both.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+}
+
+/// Adds the epsilon of DP-SGD to a summary, whether or not the scenario asks for the metric.
+#[doc(hidden)]
+pub fn report_samples(summary: &mut Summary, privacy: &Privacy, epsilon: f64, is_secret: bool) {
+    let spent = Spent { epsilon, delta: privacy.delta, relation: "add or remove one sample", is_secret };
+    report(summary, "epsilon", spent, 0);
+}
+
+/// Adds the epsilon of the servers' ledgers to a summary, whether or not the scenario asks for the metric.
+#[doc(hidden)]
+pub fn report_clients(summary: &mut Summary, plan: &Plan, ledgers: &BTreeMap<NodeId, Ledger>) {
+    let Some(spent) = of_clients(ledgers) else { return };
+    let is_uncovered = |node: &&NodePlan| {
+        let mut above = std::iter::successors(node.parent, |server| plan.nodes[server.index()].parent);
+        node.shard.is_some() && !above.any(|server| ledgers.contains_key(&server))
+    };
+    report(summary, "epsilon_clients", spent, plan.nodes.iter().filter(is_uncovered).count());
+}
+
+fn report(summary: &mut Summary, name: &str, spent: Spent, clients_not_covered: usize) {
+    // Clipping without noise is used as a defence, and claims no privacy.
+    if spent.epsilon.is_infinite() && !summary.metrics.contains_key(name) {
+        return;
     }
-    values
+    summary.metrics.insert(name.to_owned(), spent.epsilon);
+    let terms = PrivacyTerms {
+        delta: spent.delta,
+        neighbouring_relation: spent.relation.to_owned(),
+        secret_noise: spent.is_secret,
+        clients_not_covered,
+    };
+    summary.privacy.insert(name.to_owned(), terms);
 }
 
 /// For each node the steps that the scenario's privacy budget allows.

@@ -39,6 +39,24 @@ pub struct Settings {
     pub data_on_device: Option<std::path::PathBuf>,
     /// First port of the figures for Prometheus; 0 for none.
     pub metrics_port: u16,
+    /// The source of privacy noise. Runs that are older than this key had seeded noise.
+    #[serde(default = "seeded")]
+    pub noise: NoiseMode,
+}
+
+/// The source of differential-privacy noise and sampling on deployed nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum NoiseMode {
+    /// A cryptographic generator keyed by the device's operating system. The run cannot be replayed.
+    Secret,
+    /// The scenario's seeds, as in a simulation. The run can be replayed, and its epsilon is no guarantee.
+    Seeded,
+}
+
+fn seeded() -> NoiseMode {
+    NoiseMode::Seeded
 }
 
 impl Settings {
@@ -63,6 +81,7 @@ impl Default for Settings {
             paced: false,
             data_on_device: None,
             metrics_port: 0,
+            noise: NoiseMode::Secret,
         }
     }
 }

@@ -55,6 +55,11 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     if let Some(loss) = summary.loss {
         say("final loss", Quantity::Plain.text(loss));
     }
+    for (name, terms) in &summary.privacy {
+        if let Some(epsilon) = summary.metrics.get(name) {
+            say(name, format!("{} {}", Quantity::Plain.text(*epsilon), terms.phrases().join("; ")));
+        }
+    }
     if let Some(time) = summary.time_to_target_s {
         say("time to target", Quantity::Seconds.text(time));
     }

@@ -11,6 +11,7 @@ use hcddl_core::node::work::{Outcome, Train, Trained, Work};
 use hcddl_core::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -102,13 +103,24 @@ pub struct Core<'a, R> {
     pub counted: BTreeMap<(NodeId, NodeId), u64>,
     /// One buffer serves all events.
     effects: Effects,
+    /// The incarnation and the sampling of each server.
+    pub(super) servers: BTreeMap<NodeId, (u32, Cohorts)>,
 }
 
 impl<'a, R: Runner> Core<'a, R> {
     /// No nodes yet.
     pub fn new(plan: &'a Plan, factory: Factory<'a>, runner: R, tools: Tools) -> Self {
         let (account, counted, effects) = (Account::new(plan), BTreeMap::new(), Effects::default());
-        Self { plan, factory, runner, tools: Arc::new(tools), account, counted, effects }
+        Self {
+            plan,
+            factory,
+            runner,
+            tools: Arc::new(tools),
+            account,
+            counted,
+            effects,
+            servers: BTreeMap::new(),
+        }
     }
 
     /// A node of the plan.
@@ -135,6 +147,7 @@ impl<'a, R: Runner> Core<'a, R> {
         life: u32,
         down: &BTreeSet<NodeId>,
     ) -> Result<(), RunError> {
+        self.prepare_privacy(id, life, down);
         let node = self.factory.node(id, how, life, down).map_err(RunError::Build)?;
         self.runner.place(id, node).await
     }
@@ -143,6 +156,9 @@ impl<'a, R: Runner> Core<'a, R> {
     #[inline]
     pub fn hand(&mut self, now: Time, node: NodeId, event: Event) {
         self.account.events += 1;
+        if let Event::Up(other) | Event::Down(other) = &event {
+            self.note_absence(node, *other, matches!(event, Event::Down(_)));
+        }
         self.runner.hand(&Cx { now, me: node, seeds: self.plan.seeds }, event, &mut self.effects);
     }
 
@@ -255,7 +271,10 @@ pub trait Carrier<'a> {
     ) -> Option<Commit> {
         for effect in effects {
             match effect {
-                Effect::Run { job, work } => {
+                Effect::Run { job, mut work } => {
+                    if let Work::Fold(fold) = &mut work {
+                        self.core().record_release(node, fold);
+                    }
                     self.core().account.job_started(now, node);
                     self.start_job(now, node, job, work);
                 }

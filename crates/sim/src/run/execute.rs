@@ -4,6 +4,7 @@
 use hcddl_core::attack::Lie;
 use hcddl_core::compress::Codec;
 use hcddl_core::domain::cache::prefetch;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::work::{
     Activations, Around, HalfMade, HalfStep, Honest, Passed, SliceMade, SliceStep, SliceWay, UpdateKind,
 };
@@ -17,6 +18,7 @@ use hcddl_plan::factory::codecs;
 use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_plan::registry::{Host, Registry};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use thin_vec::thin_vec;
@@ -42,6 +44,8 @@ pub struct Tools {
     /// Who lies about what it has computed.
     lies: Arc<[Lie]>,
     host: Option<Arc<dyn Host>>,
+    /// Where DP-SGD draws from, on nodes that do not use the plain seeds.
+    pub(super) noise: BTreeMap<NodeId, NoiseSource>,
 }
 
 impl Tools {
@@ -72,6 +76,7 @@ impl Tools {
             seeds: plan.seeds,
             timing_only: plan.timing_only,
             host: registry.host.clone(),
+            noise: BTreeMap::new(),
         })
     }
 
@@ -134,7 +139,10 @@ impl Tools {
                 })
             }
             Work::Train(job) => {
-                let train = |job: &Train| self.learner.train_while(node, job, go_on);
+                let train = |job: &Train| match self.noise.get(&node) {
+                    Some(noise) => self.learner.train_with_noise(node, job, go_on, noise),
+                    None => self.learner.train_while(node, job, go_on),
+                };
                 let trained = match self.method(node) {
                     Some(method) => {
                         local::practise(method, &job, self.learner.params_len(), &self.statistics, train)

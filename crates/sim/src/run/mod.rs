@@ -6,6 +6,7 @@ pub mod compute;
 pub mod execute;
 pub mod jobs;
 pub mod pool;
+mod privacy;
 pub mod probe;
 pub mod rules;
 

@@ -143,6 +143,7 @@ impl<R: Runner> Conductor<'_, R> {
         let traces = std::mem::take(&mut checkpoint.traces);
         let from_format_3 = checkpoint.from_format_3;
         self.restore(checkpoint, network.injected.clone()).await?;
+        self.core.reconstruct_ledgers(&self.down);
         if from_format_3 {
             self.finish_migration(network);
             return Ok(());

@@ -353,13 +353,8 @@ impl<'a, R: Runner> Conductor<'a, R> {
         let last = self.probe.state.last.clone();
         let mut metrics = std::mem::take(&mut self.core.account.metrics);
         metrics.extend(last.clone());
-        // Jobs after the last evaluation have told something, too.
-        if let Some(epsilon) = metrics.get_mut("epsilon") {
-            let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);
-            *epsilon = spent.unwrap_or(*epsilon);
-        }
         let reason = self.finished.clone().expect("the run is over");
-        let summary = Summary {
+        let mut summary = Summary {
             time_to_target_s: self.probe.state.target_reached.map(Time::seconds),
             virtual_time_s: self.now.seconds(),
             wall_time_s: started.elapsed().as_secs_f64(),
@@ -384,6 +379,12 @@ impl<'a, R: Runner> Conductor<'a, R> {
             kernels: Isa::best().name().to_owned(),
             ..Summary::of(self.plan, reason, metrics)
         };
+        // Jobs after the last evaluation count too.
+        let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);
+        if let Some((settings, epsilon)) = self.plan.learning.rule.privacy.zip(spent) {
+            privacy::report_samples(&mut summary, &settings, epsilon, false);
+        }
+        privacy::report_clients(&mut summary, self.plan, &self.core.account.ledgers);
         let best = self.probe.state.best.take().map(|(_, model)| model);
         Ok(RunResult { summary, model, models: self.models, best })
     }

@@ -95,6 +95,7 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
     (Revision::FIRST, "[]", &["attacks", "traces"]),
     (Revision::FIRST, "0", &["evaluation.fine_tune"]),
     (Revision::FIRST, "\"metropolis\"", &["peers.mixing"]),
+    (Revision::SECOND, "\"secret\"", &["deploy.noise"]),
 ];
 
 /// A scenario and its topology as a revision serialised them.

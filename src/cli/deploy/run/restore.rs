@@ -113,8 +113,8 @@ impl Run<'_> {
 
 /// 0.1.0 did not fetch what clients had spent of their privacy budgets. They must not begin at zero again.
 fn check_privacy_counts(plan: &Plan, dir: &Path) -> anyhow::Result<()> {
-    let has_counts =
-        plan.nodes.iter().any(|node| dir.join("nodes").join(&node.name).join(node_file::SPENT).is_file());
+    let has = |file| plan.nodes.iter().any(|node| dir.join("nodes").join(&node.name).join(file).is_file());
+    let has_counts = has(node_file::LEDGER) || has(node_file::SPENT);
     anyhow::ensure!(
         plan.learning.rule.privacy.is_none() || has_counts,
         "`{}` does not record how much of their privacy budgets the clients have spent, so it cannot be resumed; start a new run",

@@ -16,6 +16,9 @@ use std::sync::Arc;
 pub struct ChildState {
     round: Option<Round>,
     jobs: u64,
+    /// The nonce of the last assignment.
+    #[serde(default)]
+    nonce: u64,
 }
 
 /// What it does about one version of its server's model.
@@ -40,6 +43,9 @@ struct Round {
     masking: Option<(JobId, Head)>,
     /// Shares are shown once: of a child either these or those.
     has_revealed: bool,
+    /// Masks are used once: two updates under the same ones would reveal their difference.
+    #[serde(default)]
+    has_masked: bool,
 }
 
 /// See the module.
@@ -49,6 +55,7 @@ pub struct Child {
     config: SecureConfig,
     secret: Secret,
     state: ChildState,
+    incarnation: u32,
 }
 
 /// Jobs of the wrapper have this bit.
@@ -64,12 +71,24 @@ impl Child {
         secret: Secret,
         state: Option<ChildState>,
     ) -> Self {
-        Self { inner, parent, config, secret, state: state.unwrap_or_default() }
+        Self { inner, parent, config, secret, state: state.unwrap_or_default(), incarnation: 0 }
     }
 
-    /// A secret of this child for one version.
+    /// The same after so many restarts, with nonces that no earlier incarnation had.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_incarnation(self, incarnation: u32) -> Self {
+        Self { incarnation, ..self }
+    }
+
+    /// A secret of this child for the current assignment. The version alone would not do: a resumed server repeats versions.
     fn own(&self, cx: &Cx, purpose: &str, version: u64) -> Secret {
-        keys::derived(&self.secret, purpose, [u64::from(cx.me.0), version])
+        let secret = match self.state.nonce {
+            // A round in a checkpoint of 0.1.0 ends with the keys that it has published.
+            0 => self.secret,
+            nonce => keys::derived(&self.secret, "assignment", [nonce, 0]),
+        };
+        keys::derived(&secret, purpose, [u64::from(cx.me.0), version])
     }
 
     fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
@@ -98,6 +117,7 @@ impl Child {
             Some(Data::Coded(coded)) => (coded.len, coded.payload.is_some()),
             None => (0, false),
         };
+        self.state.nonce = self.state.nonce.max(u64::from(self.incarnation) << 32) + 1;
         self.state.round = Some(Round { version, len, is_real, ..Round::default() });
         let key = |purpose| keys::public(&self.own(cx, purpose, version));
         out.send(self.parent, message(KEYS, version, [key("shares"), key("masks")].concat()));
@@ -112,6 +132,11 @@ impl Child {
                 (node, (shares.try_into().expect("32 bytes"), masks.try_into().expect("32 bytes")))
             })
             .collect();
+        let published = keys::public(&self.own(cx, "masks", version));
+        if members.get(&cx.me).is_some_and(|(_, key)| *key != published) {
+            // These are the keys of an earlier assignment, so masks would not cancel. The server excludes a client without shares.
+            return out.send(self.parent, message(SHARES, version, Vec::new()));
+        }
         if self.config.scheme == Scheme::Coded {
             return self.cut(cx, members, out);
         }
@@ -219,8 +244,12 @@ impl Child {
 
     /// Masks the update, once it is there and everybody has the shares.
     fn mask(&mut self, cx: &Cx, out: &mut Effects) {
-        let Some(round) = self.state.round.as_mut().filter(|round| round.is_ready) else { return };
+        let Some(round) = self.state.round.as_mut().filter(|round| round.is_ready && !round.has_masked)
+        else {
+            return;
+        };
         let Some(update) = round.update.take() else { return };
+        round.has_masked = true;
         let version = round.version;
         let others: Vec<(NodeId, Secret)> = round
             .members

@@ -46,6 +46,7 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Arc<dyn FoldRule>, Opti
     let Options { size, then } = choice.options()?;
     OptionError::check(size > 0, "size", size, "1 or more")?;
     let inner = then.build(tables).map_err(|error| error.below("then"))?;
+    super::private::check_not_nested(inner.as_ref())?;
     if inner.needs_snapshots() || inner.knows_children() {
         let message = format!("`{}` needs individual updates, not their means", inner.name());
         return Err(OptionError::new(

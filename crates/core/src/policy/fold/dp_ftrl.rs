@@ -6,11 +6,14 @@
 //! (sum_i u_i min(1, clip / |u_i|)) / n, gets the noises of the few nodes that together have these t leaves, so that the noise on the
 //! model grows with ln t and not with t. A commit adds what the sum changes by. With a server optimiser that is plain SGD the model
 //! is the paper's; with momentum it is its DP-FTRLM.
+//!
+//! A restarted server begins a new tree: it may repeat commits, and the key of its old noise is gone.
 
 use super::robust::{counted, squared_norm};
 use super::{ClientPrivacy, FoldRow, FoldRule, Origin, Slice, bucketing, linear};
+use crate::domain::noise::NoiseSource;
 use crate::domain::work::FoldInput;
-use crate::domain::{Choice, NodeId, OptionError, Stream, Tables, options};
+use crate::domain::{Choice, NodeId, OptionError, Tables, options};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -23,7 +26,7 @@ pub(super) const ROW: FoldRow = FoldRow {
     build,
 };
 
-#[derive(Debug, Deserialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct DpFtrl {
     /// Updates are clipped to this L2 norm.
@@ -32,11 +35,13 @@ struct DpFtrl {
     noise: f64,
     /// The delta of differential privacy. Choose it well below 1/N for N clients.
     delta: f64,
+    #[serde(skip)]
+    source: NoiseSource,
 }
 
 impl Default for DpFtrl {
     fn default() -> Self {
-        Self { clip: 1.0, noise: 4.0, delta: 1e-5 }
+        Self { clip: 1.0, noise: 4.0, delta: 1e-5, source: NoiseSource::default() }
     }
 }
 
@@ -55,16 +60,21 @@ fn changed(t: u64) -> ((u64, u64), impl Iterator<Item = (u64, u64)>) {
     ((level, t >> level), (0..level).map(move |below| (below, (t - 1) >> below)))
 }
 
-/// What is kept from commit to commit: their number and the name of the noises, in parts that an f32 holds exactly.
+/// What is kept from commit to commit: their number, the name of the tree and its incarnation, in parts that an f32 holds exactly.
 struct Book<'a>(&'a mut Vec<f32>);
 
 impl Book<'_> {
     const PART: u64 = 1 << 16;
 
-    fn begun(&mut self, base: &[f32], by: NodeId) {
-        let name = bucketing::drawn_from(base, "privacy", by).word();
+    fn begun(&mut self, base: &[f32], by: NodeId, source: &NoiseSource) {
+        let name = source.fresh(bucketing::drawn_from(base, "privacy", by)).word();
         let parts = (0..4).map(|part| ((name >> (16 * part)) % Self::PART) as f32);
-        *self.0 = [0.0, 0.0].into_iter().chain(parts).collect();
+        *self.0 = [0.0, 0.0].into_iter().chain(parts).chain([source.incarnation() as f32]).collect();
+    }
+
+    /// Checkpoints of 0.1.0 do not store it.
+    fn incarnation(&self) -> u32 {
+        self.0.get(6).map_or(0, |incarnation| *incarnation as u32)
     }
 
     /// The number of the next commit.
@@ -75,7 +85,7 @@ impl Book<'_> {
     }
 
     fn name(&self) -> u64 {
-        self.0[2..].iter().rev().fold(0, |name, part| name * Self::PART + *part as u64)
+        self.0[2..6].iter().rev().fold(0, |name, part| name * Self::PART + *part as u64)
     }
 }
 
@@ -106,8 +116,8 @@ impl FoldRule for DpFtrl {
     ) {
         let inputs = counted(inputs);
         let mut book = Book(&mut state[0]);
-        if book.0.is_empty() {
-            book.begun(base, origin.by);
+        if book.0.is_empty() || book.incarnation() != self.source.incarnation() {
+            book.begun(base, origin.by, &self.source);
         }
         // Noises of one commit are taken off again in another: all of them, if both have as many updates.
         let count = inputs.len().max(1) as f64;
@@ -126,8 +136,7 @@ impl FoldRule for DpFtrl {
         }
         let name = book.name();
         let mut add = |(level, place): (u64, u64), by: f64| {
-            let mut stream = Stream::new(name, "tree", level, place);
-            out.iter_mut().for_each(|value| *value += (by * stream.normal()) as f32);
+            self.source.tree_node(name, level, place).add_gaussian_singly(out, by);
         };
         let (begins, ends) = changed(t);
         add(begins, deviation);
@@ -149,6 +158,10 @@ impl FoldRule for DpFtrl {
 
     fn privacy(&self) -> Option<ClientPrivacy> {
         Some(ClientPrivacy { noise: self.noise, delta: self.delta, is_tree: true })
+    }
+
+    fn with_noise(&self, source: NoiseSource, _: Option<usize>) -> Option<Arc<dyn FoldRule>> {
+        Some(Arc::new(Self { source, ..self.clone() }))
     }
 
     /// The norms, and two draws for each value on average.

@@ -35,6 +35,7 @@ mod trimmed_mean;
 mod weighted;
 mod zeno;
 
+use crate::domain::noise::NoiseSource;
 use crate::domain::work::{FoldInput, OptState, UpdateKind};
 use crate::domain::{Build, NodeId, Params, Pluggable, Row, Table};
 use crate::policy::local::LocalMethod;
@@ -151,6 +152,12 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
     }
     /// What a rule promises that keeps clients private.
     fn privacy(&self) -> Option<ClientPrivacy> {
+        None
+    }
+    /// A private rule for one aggregation, with its source of noise. `expected` is the mean size of a Poisson cohort, whose
+    /// actual size must not show in the result.
+    #[doc(hidden)]
+    fn with_noise(&self, _source: NoiseSource, _expected: Option<usize>) -> Option<Arc<dyn FoldRule>> {
         None
     }
     /// What a state vector holds before the first fold, on this model. Of a rule that [keeps wholes](Self::keeps_wholes) it may

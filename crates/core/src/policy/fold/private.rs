@@ -9,13 +9,13 @@
 //! Adaptive Clipping, arXiv 1905.03871). What that noise costs is made up for by more noise on the mean, so that the whole is as
 //! private as `noise` says.
 //!
-//! A fold is a pure function of its inputs, so the noise is drawn from the bits of the server's model and its place in the tree: a run
-//! can be repeated, and whoever knows the model could take the noise off again. It measures what privacy costs; it protects nobody
-//! from the server.
+//! Seeded noise is named by the bits of the server's model and its place in the tree. Deployed servers use a secret
+//! [`NoiseSource`] instead.
 
 use super::bucketing::drawn_from;
 use super::robust::{counted, squared_norm};
 use super::{ClientPrivacy, FoldRow, FoldRule, Origin, Slice, linear};
+use crate::domain::noise::NoiseSource;
 use crate::domain::work::FoldInput;
 use crate::domain::{Choice, NodeId, OptionError, Tables, math, options};
 use serde::Deserialize;
@@ -30,7 +30,7 @@ pub(super) const ROW: FoldRow = FoldRow {
     build,
 };
 
-#[derive(Debug, Deserialize, schemars::JsonSchema)]
+#[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Private {
     /// Updates are clipped to this L2 norm (S).
@@ -43,11 +43,23 @@ struct Private {
     rate: f64,
     /// The delta of differential privacy. Choose it well below 1/N for N clients.
     delta: f64,
+    #[serde(skip)]
+    source: NoiseSource,
+    #[serde(skip)]
+    expected: Option<usize>,
 }
 
 impl Default for Private {
     fn default() -> Self {
-        Self { clip: 1.0, noise: 1.0, quantile: None, rate: 0.2, delta: 1e-5 }
+        Self {
+            clip: 1.0,
+            noise: 1.0,
+            quantile: None,
+            rate: 0.2,
+            delta: 1e-5,
+            source: NoiseSource::default(),
+            expected: None,
+        }
     }
 }
 
@@ -61,6 +73,15 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn FoldRule>, OptionErr
     OptionError::check(positive(rule.rate), "rate", rule.rate, "above 0")?;
     OptionError::check(rule.delta > 0.0 && rule.delta < 1.0, "delta", rule.delta, "between 0 and 1")?;
     Ok(Arc::new(rule))
+}
+
+/// Refuses a private rule as the option `then` of another: it would clip means of clients, and no ledger would count it.
+pub(super) fn check_not_nested(inner: &dyn FoldRule) -> Result<(), OptionError> {
+    if inner.privacy().is_none() {
+        return Ok(());
+    }
+    let message = "differential privacy needs individual updates, not their means";
+    Err(OptionError::new("then", message, "an aggregator without noise, such as median"))
 }
 
 impl Private {
@@ -110,7 +131,8 @@ impl FoldRule for Private {
         let inputs = counted(inputs);
         let clip = state.first().map_or(self.clip, |state| f64::from(state[0]));
         let norms: Vec<f64> = inputs.iter().map(|input| squared_norm(input).sqrt()).collect();
-        let count = inputs.len().max(1) as f64;
+        let clients = self.expected.unwrap_or(inputs.len());
+        let count = clients.max(1) as f64;
         let factors = norms.iter().map(|norm| (clip / norm).min(1.0) / count);
         let shortened: Vec<Slice<'_>> = inputs
             .iter()
@@ -118,16 +140,18 @@ impl FoldRule for Private {
             .map(|(input, factor)| Slice { weight: (f64::from(input.weight) * factor) as f32, ..**input })
             .collect();
         linear(&shortened, out);
-        let (sum, counting) = self.deviations(inputs.len());
-        let mut stream = drawn_from(base, "privacy", origin.by);
+        let (sum, counting) = self.deviations(clients);
+        let mut stream = self.source.fresh(drawn_from(base, "privacy", origin.by));
         if let (Some(quantile), Some(state)) = (self.quantile, state.first_mut()) {
             let within = norms.iter().filter(|norm| **norm <= clip).count() as f64;
+            // An absent client counts one half, so that adding one moves the count by no more than that.
+            let within = within + 0.5 * (clients as f64 - inputs.len() as f64);
             let share = (within + counting * stream.normal()) / count;
             state[0] = (clip * math::exp(-self.rate * (share - quantile))) as f32;
         }
         let deviation = sum * clip / count;
         if deviation > 0.0 {
-            out.iter_mut().for_each(|value| *value += (deviation * stream.normal()) as f32);
+            stream.add_gaussian_singly(out, deviation);
         }
     }
 
@@ -142,6 +166,10 @@ impl FoldRule for Private {
 
     fn privacy(&self) -> Option<ClientPrivacy> {
         Some(ClientPrivacy { noise: self.noise, delta: self.delta, is_tree: false })
+    }
+
+    fn with_noise(&self, source: NoiseSource, expected: Option<usize>) -> Option<Arc<dyn FoldRule>> {
+        Some(Arc::new(Self { source, expected, ..self.clone() }))
     }
 
     /// The norms, and a draw for each value.

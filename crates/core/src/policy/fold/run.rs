@@ -71,7 +71,8 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>]) -> Folded {
     let weights = rule.weights(&inputs);
     opt.step += 1;
     let served = || local.as_ref().map(|local| local.vectors.clone()).unwrap_or_default();
-    if inputs.is_empty() && !strange.is_empty() {
+    // Under privacy, an unchanged model would reveal that all inputs were refused.
+    if inputs.is_empty() && !strange.is_empty() && rule.privacy().is_none() {
         let aggregate = keep_aggregate.then(|| Params::new(vec![0.0; base.len()]));
         return Folded { model: base, opt, served: served(), aggregate, weights, strange };
     }
@@ -119,7 +120,7 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>]) -> Folded {
             snapshot: input.snapshot.as_ref().and_then(Params::values),
         })
         .collect();
-    let len = slices.first().map_or(0, |s| s.values.len());
+    let len = slices.first().map_or(base_values.len(), |s| s.values.len());
     let slots = rule.slots() + apply.as_ref().map_or(0, |a| a.slots());
     let mut state: Vec<Vec<f32>> = opt.slots.drain(..).filter_map(Params::into_values).collect();
     while state.len() < rule.slots() {

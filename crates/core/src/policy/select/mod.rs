@@ -7,6 +7,7 @@
 mod by_samples;
 mod fedml;
 mod oort;
+mod poisson;
 mod power_of_choice;
 mod round_robin;
 #[cfg(test)]
@@ -15,6 +16,7 @@ mod tifl;
 mod uniform;
 
 use super::ServerView;
+use crate::domain::noise::NoiseSource;
 use crate::domain::{Build, ByNode, NodeId, Pluggable, Row, Span, Stream, Table};
 pub use uniform::Uniform;
 
@@ -47,6 +49,17 @@ pub trait Selector: Send {
     /// Whether children with more samples are chosen more often, so that the server takes the plain mean of what they send.
     fn draws_by_samples(&self) -> bool {
         false
+    }
+    /// Whether it samples each client independently. `wanted` is then the mean size of a cohort when all clients are
+    /// available, and a cohort may be empty.
+    #[doc(hidden)]
+    fn is_poisson(&self) -> bool {
+        false
+    }
+    /// The same selector drawing from this source, if its sampling amplifies differential privacy.
+    #[doc(hidden)]
+    fn with_noise(&self, _source: NoiseSource) -> Option<Box<dyn Selector>> {
+        None
     }
     /// Its state as JSON.
     fn save(&self) -> String;
@@ -88,6 +101,7 @@ type SelectorRow = Row<BuildSelector>;
 pub fn table() -> Table<BuildSelector> {
     Table::new::<dyn Selector>(vec![
         uniform::ROW,
+        poisson::ROW,
         by_samples::ROW,
         round_robin::ROW,
         power_of_choice::ROW,

@@ -33,6 +33,7 @@ impl Server {
         self.round += 1;
         let chosen = self.selector.select(wanted, candidates, self.round - 1, &view);
         let distinct: BTreeSet<NodeId> = chosen.iter().copied().collect();
+        let wanted = if self.selector.is_poisson() { chosen.len() } else { wanted };
         assert_eq!((chosen.len(), distinct.len()), (wanted, wanted), "{chosen:?} of {candidates:?}");
         assert!(chosen.iter().all(|child| candidates.contains(child)), "{chosen:?} of {candidates:?}");
         chosen

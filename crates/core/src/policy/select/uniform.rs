@@ -1,6 +1,7 @@
 //! Every child is as likely as the others, in each round anew (FedAvg, arXiv 1602.05629).
 
 use super::{Selector, SelectorRow};
+use crate::domain::noise::NoiseSource;
 use crate::domain::{Choice, NoOptions, NodeId, OptionError, Tables, options};
 use crate::policy::{ServerView, state_is_self};
 use serde::{Deserialize, Serialize};
@@ -32,8 +33,9 @@ impl Uniform {
         of: usize,
         round: u64,
         view: &ServerView<'_>,
+        source: &NoiseSource,
     ) -> impl Iterator<Item = usize> {
-        let (mut stream, mut moved) = (view.stream("select", round), BTreeMap::new());
+        let (mut stream, mut moved) = (source.fresh(view.stream("select", round)), BTreeMap::new());
         (0..wanted).map(move |i| {
             let j = i + stream.below((of - i) as u64) as usize;
             moved.insert(j, moved.get(&i).copied().unwrap_or(i)).unwrap_or(j)
@@ -49,8 +51,36 @@ impl Selector for Uniform {
         round: u64,
         view: &ServerView<'_>,
     ) -> Vec<NodeId> {
-        Self::places(wanted, candidates.len(), round, view).map(|place| candidates[place]).collect()
+        PrivateUniform(NoiseSource::default()).select(wanted, candidates, round, view)
+    }
+
+    fn with_noise(&self, source: NoiseSource) -> Option<Box<dyn Selector>> {
+        Some(Box::new(PrivateUniform(source)))
     }
 
     state_is_self!();
+}
+
+struct PrivateUniform(NoiseSource);
+
+impl Selector for PrivateUniform {
+    fn select(
+        &mut self,
+        wanted: usize,
+        candidates: &[NodeId],
+        round: u64,
+        view: &ServerView<'_>,
+    ) -> Vec<NodeId> {
+        Uniform::places(wanted, candidates.len(), round, view, &self.0)
+            .map(|place| candidates[place])
+            .collect()
+    }
+
+    fn save(&self) -> String {
+        Uniform.save()
+    }
+
+    fn load(&mut self, state: &str) -> Result<(), serde_json::Error> {
+        Uniform.load(state)
+    }
 }

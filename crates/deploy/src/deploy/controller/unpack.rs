@@ -29,13 +29,14 @@ pub(super) enum Expected<'a> {
 }
 
 /// Files in the directory of a node.
-const OF_NODE: [&str; 7] = [
+const OF_NODE: [&str; 8] = [
     node_file::PROGRESS,
     node_file::LOG,
     node_file::ORDER,
     node_file::LIVES,
     node_file::CHECKPOINT,
     node_file::SPENT,
+    node_file::LEDGER,
     node_file::DATA,
 ];
 /// Files in the directory of a life of a node.

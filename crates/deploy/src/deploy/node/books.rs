@@ -6,7 +6,6 @@ use super::ending::End;
 use super::jobs::Running;
 use super::{Place, write_progress};
 use crate::deploy::deployment::{NodeProgress, NodeState};
-use crate::deploy::node_file;
 use crate::deploy::result::NodeResult;
 use crate::deploy::trace::{Row, Writer};
 use crate::transport::links::Traffic;
@@ -123,23 +122,9 @@ impl<'a> Books<'a> {
         (result.version == self.version.0 && model != self.model).then_some(model)
     }
 
-    /// Steps that former lives of this node have made or begun, where samples are private.
-    pub fn spent(&self) -> anyhow::Result<u64> {
-        super::read_count(&self.place.own.join(node_file::SPENT))
-    }
-
-    /// Whether this node may make so many more steps. They are on the disk before they are made: updates that have left
-    /// must still count after a crash or a power cut.
-    pub fn allows(&self, steps: u64, account: &Account) -> std::io::Result<bool> {
-        if self.plan.learning.rule.privacy.is_none() {
-            return Ok(true);
-        }
-        let allows = self.probe.allows(self.place.me, steps, account);
-        if allows {
-            let all = account.batches[self.place.me.index()].saturating_add(steps);
-            hcddl_files::atomic::replace(&self.place.own.join(node_file::SPENT), all.to_string().as_bytes())?;
-        }
-        Ok(allows)
+    /// Whether the privacy budget allows this node so many more steps.
+    pub fn allows(&self, steps: u64, account: &Account) -> bool {
+        self.probe.allows(self.place.me, steps, account)
     }
 
     /// With what the training of this node has cost of the privacy of its samples.
@@ -197,7 +182,7 @@ impl<'a> Books<'a> {
     pub fn trained(&mut self, trained: &Trained, account: &Account) {
         if self.plan.nodes[self.place.me.index()].children.is_empty() && self.plan.peers.is_none() {
             self.progress.commits = account.client_fits;
-            self.progress.loss = Some(f64::from(trained.loss));
+            self.progress.loss = Some(f64::from(trained.loss)).filter(|loss| !loss.is_nan());
         }
     }
 

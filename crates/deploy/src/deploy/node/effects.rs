@@ -19,12 +19,11 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
     }
 
     fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
-        if let Work::Train(train) = &work {
-            match self.books.allows(train.steps, &self.core.account) {
-                Ok(true) => {}
-                Ok(false) => return self.spent(),
-                Err(error) => return self.fail(format!("cannot record the spent privacy budget: {error}")),
-            }
+        if matches!(&work, Work::Train(train) if !self.books.allows(train.steps, &self.core.account)) {
+            return self.spent();
+        }
+        if let Err(error) = super::privacy::record(&self.place, &self.core, &work) {
+            return self.fail(format!("{error:#}"));
         }
         let modelled = match &mut self.pace {
             Some(pace) => {

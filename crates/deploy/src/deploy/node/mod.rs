@@ -13,6 +13,7 @@ mod jobs;
 mod late;
 mod limits;
 mod metrics;
+mod privacy;
 mod process;
 pub(crate) mod stage;
 mod timers;

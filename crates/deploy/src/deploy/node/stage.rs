@@ -13,13 +13,14 @@ use super::{Place, evaluates, limits};
 use crate::deploy::deployment::NodeState;
 use crate::transport::links::Input;
 use crate::transport::wire::Limits;
+use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::planted::Planted;
 use hcddl_core::domain::{JobId, NodeId, Params, Span, Time};
 use hcddl_core::node::work::Outcome;
 use hcddl_core::node::{Event, Reason};
 use hcddl_learn::Learner;
 use hcddl_plan::factory::{Begin, Factory};
-use hcddl_plan::plan::{Plan, Settings};
+use hcddl_plan::plan::{NoiseMode, Plan, Settings};
 use hcddl_plan::registry::Registry;
 use hcddl_sim::record::order::{Entry, What};
 use hcddl_sim::run::carrier::{Carrier, Core};
@@ -110,7 +111,11 @@ impl<'a, W: World> Stage<'a, W> {
         let mut books = Books::new(&place, plan, registry, tools.clone(), init.clone())?;
         books.born(offset + world.age());
         let factory = Factory::new(plan, registry, learner.as_ref(), init).over_streams();
-        let factory = factory.with_secret(world.secret());
+        let noise = match settings.noise {
+            NoiseMode::Seeded => NoiseSource::default(),
+            _ => NoiseSource::secret(world.secret()),
+        };
+        let factory = factory.with_secret(world.secret()).with_noise(noise);
         let mut core = Core::new(plan, factory, runner, tools);
         if evaluates(plan, me) && plan.evaluation.at_start && life == 0 {
             books.evaluate(Time::ZERO, &core.account);
@@ -121,7 +126,7 @@ impl<'a, W: World> Stage<'a, W> {
             None => Begin::Restart(None),
         };
         core.account.presence.all_there();
-        core.account.batches[me.index()] = core.account.batches[me.index()].max(books.spent()?);
+        super::privacy::restore(&place, &mut core)?;
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));

@@ -14,6 +14,11 @@ struct Correction {
 
 const CORRECTIONS: &[Correction] = &[
     Correction {
+        until: Revision::SECOND,
+        affects: crate::measure::privacy::adds_noise,
+        text: "privacy noise is fresh after a restart and when a server aggregates twice on one model",
+    },
+    Correction {
         until: Revision::FIRST,
         affects: |plan| plan.tiers.iter().any(|tier| tier.update != UpdateKind::Gradient),
         text: "deltas and models are weighted by the sender's shard size, not by the samples of its steps",

@@ -2,7 +2,7 @@
 
 use super::Revision;
 use super::derived::component;
-use crate::plan::{NodePlan, Plan, Role, TierPlan, UplinkPlan};
+use crate::plan::{NodePlan, NoiseMode, Plan, Role, TierPlan, UplinkPlan};
 use crate::registry::Registry;
 use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
 use crate::scenario::{Written, resolve};
@@ -26,7 +26,8 @@ const SETTINGS: &[(Revision, RestoreSetting)] = &[
     (Revision::FIRST, unbounded_uplink_window),
 ];
 
-const PLANS: &[(Revision, RestorePlan)] = &[(Revision::FIRST, wan_bypasses_the_shared_lan)];
+const PLANS: &[(Revision, RestorePlan)] =
+    &[(Revision::FIRST, wan_bypasses_the_shared_lan), (Revision::SECOND, seeded_noise)];
 
 pub(super) fn restore_settings(
     revision: Revision,
@@ -115,6 +116,10 @@ fn wan_bypasses_the_shared_lan(file: &ScenarioFile, plan: &mut Plan) {
         let links: Vec<u16> = local_servers(plan).map(|(_, node, _)| node.link).collect();
         links.into_iter().for_each(|link| plan.network.links[usize::from(link)].segments.clear());
     }
+}
+
+fn seeded_noise(_: &ScenarioFile, plan: &mut Plan) {
+    plan.deploy.settings.noise = NoiseMode::Seeded;
 }
 
 fn local_servers(plan: &Plan) -> impl DoubleEndedIterator<Item = (usize, &NodePlan, &TierPlan)> {

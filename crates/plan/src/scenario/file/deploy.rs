@@ -1,7 +1,7 @@
 //! The section `deploy`. Its keys depend on no other section, so their bounds and their meaning stand here with them: a new
 //! key changes this file, [`Settings`], and who uses it.
 
-use crate::plan::Settings;
+use crate::plan::{NoiseMode, Settings};
 use crate::scenario::Source;
 use hcddl_core::domain::Span;
 use hcddl_core::domain::units::Duration;
@@ -47,6 +47,9 @@ pub struct DeployFile {
     /// First TCP port on which servers and peers serve Prometheus metrics at `/metrics`. Nodes on one host use
     /// consecutive ports. 0 disables metrics.
     pub metrics_port: u16,
+    /// The source of differential-privacy noise and sampling. `secret` protects the data. `seeded` makes the run
+    /// replayable, and its epsilon is then no guarantee.
+    pub noise: NoiseMode,
 }
 
 impl Default for DeployFile {
@@ -65,6 +68,7 @@ impl Default for DeployFile {
             threads: usual.threads,
             paced: usual.paced,
             metrics_port: usual.metrics_port,
+            noise: usual.noise,
         }
     }
 }
@@ -126,6 +130,7 @@ impl DeployFile {
             threads: self.threads,
             paced: self.paced,
             metrics_port: self.metrics_port,
+            noise: self.noise,
         })
     }
 }

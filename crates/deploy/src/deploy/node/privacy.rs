@@ -1,0 +1,73 @@
+//! Keeps a node's privacy ledger on its disk.
+
+use super::{Place, read_count};
+use crate::deploy::ledger::{NodeLedger, is_kept_by};
+use crate::deploy::node_file;
+use hcddl_core::node::Work;
+use hcddl_sim::record::order::{self, What};
+use hcddl_sim::run::carrier::{Core, Runner};
+
+/// Takes over what earlier incarnations have spent, in place of what the checkpoint says.
+pub(super) fn restore<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Result<()> {
+    let (me, is_secret) = (place.me, core.factory.noise().is_secret());
+    match NodeLedger::read(&place.own)? {
+        Some(NodeLedger::DpSgd { steps, seeded, .. }) => {
+            anyhow::ensure!(
+                !(seeded && is_secret),
+                "this run began with seeded noise; start a new run for `deploy.noise: secret`"
+            );
+            core.account.batches[me.index()] = steps;
+        }
+        Some(NodeLedger::Aggregator(ledger)) => _ = core.account.ledgers.insert(me, ledger),
+        None if is_kept_by(core.plan, core.node(me)) => {
+            if place.life > 0 {
+                reconstruct(place, core)?;
+            }
+            write(place, core, 0)?;
+        }
+        None => {}
+    }
+    Ok(())
+}
+
+/// Counts what a node has spent under 0.1.0, which kept no ledger.
+fn reconstruct<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Result<()> {
+    let (_, log) = order::read(&place.own.join(node_file::ORDER))?;
+    let has_computed = log.iter().any(|entry| matches!(entry.what, What::Done { .. }));
+    anyhow::ensure!(
+        !(has_computed && core.factory.noise().is_secret()),
+        "the privacy ledger `{}` is missing; restore it, or start a new run",
+        place.own.join(node_file::LEDGER).display()
+    );
+    if has_computed {
+        let logged = log.iter().filter(|entry| matches!(entry.what, What::Commit { .. })).count() as u64;
+        let commits = core.account.commits;
+        core.reconstruct_ledger(place.me, commits, logged.saturating_sub(commits));
+    }
+    let steps = &mut core.account.batches[place.me.index()];
+    *steps = read_count::<u64>(&place.own.join(node_file::SPENT))?.max(*steps);
+    Ok(())
+}
+
+/// Makes the cost of a job durable. The job must not begin if this fails.
+pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) -> anyhow::Result<()> {
+    match work {
+        Work::Train(train) if core.plan.learning.rule.privacy.is_some() => write(place, core, train.steps),
+        Work::Fold(fold) if fold.rule.privacy().is_some() => write(place, core, 0),
+        _ => Ok(()),
+    }
+}
+
+fn write<R: Runner>(place: &Place, core: &Core<'_, R>, next_steps: u64) -> anyhow::Result<()> {
+    let (me, learner) = (place.me, &core.tools.learner);
+    let ledger = match core.node(me).role.tier() {
+        Some(_) => NodeLedger::Aggregator(core.account.ledgers.get(&me).cloned().unwrap_or_default()),
+        None => NodeLedger::DpSgd {
+            steps: core.account.batches[me.index()].saturating_add(next_steps),
+            batch_size: learner.batch_of(me),
+            samples: learner.shard_len(me),
+            seeded: !core.factory.noise().is_secret(),
+        },
+    };
+    ledger.write(&place.own)
+}
