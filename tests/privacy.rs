@@ -136,8 +136,9 @@ fn the_trees_of_all_incarnations_count() {
 #[test]
 fn noise_cannot_hide_in_another_aggregator() {
     for outer in ["bucketing", "by_child"] {
-        let text =
-            format!("topology: flat(8)\ntiers: {{global: {{fold: {{name: {outer}, then: private}}}}}}");
+        let text = format!(
+            "topology: flat(8)\nmodel: softmax\ntiers: {{global: {{fold: {{name: {outer}, then: private}}}}}}"
+        );
         let written = hcddl::scenario::parse("scenario.yml", &text, &[]).unwrap();
         let error = hcddl::scenario::resolve(&written, &hcddl::Registry::default()).unwrap_err();
         assert!(error.to_string().contains("privacy needs individual updates"), "{error}");
