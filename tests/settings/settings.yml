@@ -98,7 +98,7 @@ groups:
       - '{name: async_diloco, every: <2|3>, beta: <0.5|0.9>}'
       - '{name: streaming_diloco, fragments: <2|3>, alpha: <0.2|0.5>}'
       - '{name: decoupled_diloco, beta: <0.5|0.9>}'
-    tiers.TIER.selector: [uniform, by_samples, '{name: round_robin, rounds: <1|2>}', power_of_choice, oort, 'tifl(2)', fedml]
+    tiers.TIER.selector: [uniform, poisson, by_samples, '{name: round_robin, rounds: <1|2>}', power_of_choice, oort, 'tifl(2)', fedml]
     tiers.TIER.aggregator:
       - mean
       - weighted

@@ -100,7 +100,11 @@ fn aggregator(cx: &Resolver<'_>, server: &Server<'_>) -> Declaration {
 fn selector(cx: &Resolver<'_>, server: &Server<'_>) -> Option<Declaration> {
     let (selector, choice) = server.selector.as_ref().zip(server.tier.select.as_ref())?;
     let declaration = Declaration::new(cx, &server.keys.path("select"), &choice.name);
-    Some(declaration.consumes_if(selector.uses_losses(), &[PrivateLosses], USES_LOSSES))
+    Some(declaration.consumes_if(selector.uses_losses(), &[PrivateLosses], USES_LOSSES).consumes_if(
+        selector.is_poisson(),
+        &[FixedCohorts],
+        "draws cohorts of varying size",
+    ))
 }
 
 fn codec(cx: &Resolver<'_>, plan: &Plan, index: u16, path: &str) -> Result<Declaration, UserError> {
