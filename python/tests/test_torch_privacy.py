@@ -12,8 +12,9 @@ def simulate(name, norm):
         return nn.Sequential(nn.Conv2d(1, 2, 3), nn.Sequential(norm()), nn.Flatten(), nn.Linear(72, 10))
 
     hcddl.torch.model(make, name=name, flops=1000)
-    training = {"rounds": 1, "batch_size": 4, "privacy": {"noise_multiplier": 1}}
-    return hcddl.simulate({"topology": "flat(2)", "model": name, "training": training}, threads=1)
+    training = {"rounds": 1, "batch_size": 4, "local": {"steps": 1}, "privacy": {"noise_multiplier": 1}}
+    tiers = {"global": {"policy": "fedavg"}}
+    return hcddl.simulate({"topology": "flat(2)", "model": name, "training": training, "tiers": tiers}, threads=1)
 
 
 @pytest.mark.parametrize(
