@@ -256,6 +256,33 @@ fn a_cell_of_wifi_is_one_medium() {
     }
 }
 
+/// A wired server, a `wifi4` station, and a second station of the same cell.
+fn two_stations(contention: &str, second: &str, cable: &str) -> Case {
+    inline(&format!(
+        "topology: flat(2)\nmodel: {{name: llm, parameters: 500000}}\ntiming_only: true\ntraining: {{rounds: 3}}\n\
+         devices: {{servers: pc, workers: {{name: fixed, step_time: 1ms, nic: wifi4}}, \
+         nodes: {{worker2: {{name: fixed, step_time: 1ms, nic: {second}}}}}}}\n\
+         network: {{contention: {contention}, cells: {{room: [worker1, worker2]}}, lines: {{global: {{rate: {cable}}}}}}}\n"
+    ))
+}
+
+#[test]
+fn airtime_is_charged_in_the_cell_and_not_on_a_cable() {
+    for contention in ["tcp", "{name: tcp, resolution: packets}", "fair_share", "fifo", "none"] {
+        let with_faster_station = |cable| {
+            let seconds = |second| two_stations(contention, second, cable).repeats(1).summary.virtual_time_s;
+            seconds("wifi5") / seconds("wifi4")
+        };
+        // TCP shares the cable unevenly, so one upload may overlap the other download: 3 transfer times instead of 4.
+        let least = if contention.contains("tcp") { 0.75 } else { 0.99 };
+        let (narrow, wide) = (with_faster_station("8mbit"), with_faster_station("1gbit"));
+        assert!((least..1.02).contains(&narrow), "{contention}: {narrow}");
+        // The slow station still needs its airtime: (1/40 + 1/90) / (2/40) of the time.
+        let expected = if contention == "none" { 1.0 } else { 0.72 };
+        assert!((wide - expected).abs() < 0.1, "{contention}: {wide}");
+    }
+}
+
 #[test]
 fn two_cells_carry_twice_as_much() {
     let (_, one) = throughput("ring(4)", "", "fair_share");

@@ -7,7 +7,7 @@
 //! in a network card. A lower and upper bound for what TCP does, and cheap: O(log n) for each transfer.
 
 use super::pace::{Pace, Speed, amount, whole_bytes};
-use super::{Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId};
+use super::{Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId, PortLoads};
 use crate::domain::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +26,8 @@ pub struct Fifo {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Queued {
     spec: FlowSpec,
+    #[serde(default)]
+    loads: PortLoads,
     /// Place in the order of starts.
     place: u64,
     /// Of a flow that waits the speed is zero.
@@ -50,13 +52,13 @@ impl Fifo {
             |port: &PortId| self.queues[port.0 as usize].first_key_value().map(|e| *e.1) == Some(flow);
         if queued.spec.ports.iter().all(is_first) {
             queued.pace.end().map(|end| self.ends.remove(&(end, flow)));
-            queued.pace.set(now, Speed::new(self.capacities.alone(&queued.spec)));
+            queued.pace.set(now, Speed::new(self.capacities.alone(&queued.spec, &queued.loads)));
             queued.pace.end().map(|end| self.ends.insert((end, flow)));
         }
     }
 
     fn remove(&mut self, now: Time, flow: FlowId) -> Option<u64> {
-        let Queued { spec, place, pace } = self.flows.remove(&flow)?;
+        let Queued { spec, place, pace, .. } = self.flows.remove(&flow)?;
         pace.end().map(|end| self.ends.remove(&(end, flow)));
         for port in &spec.ports {
             self.queues[port.0 as usize].remove(&place);
@@ -75,6 +77,10 @@ impl Fifo {
 
 impl Fabric for Fifo {
     fn start(&mut self, now: Time, flow: FlowId, spec: FlowSpec) {
+        self.start_with_loads(now, flow, spec, PortLoads::default());
+    }
+
+    fn start_with_loads(&mut self, now: Time, flow: FlowId, spec: FlowSpec, loads: PortLoads) {
         let place = self.started;
         self.started += 1;
         for port in &spec.ports {
@@ -82,7 +88,7 @@ impl Fabric for Fifo {
         }
         let pace = Pace::new(amount(spec.bytes), now, Speed::ZERO);
         pace.end().map(|end| self.ends.insert((end, flow)));
-        let before = self.flows.insert(flow, Queued { spec, place, pace });
+        let before = self.flows.insert(flow, Queued { spec, loads, place, pace });
         assert!(before.is_none(), "{flow:?} runs already");
         self.serve(now, flow);
     }

@@ -5,6 +5,7 @@ pub mod contention;
 pub mod fair;
 pub mod fifo;
 pub mod latency;
+mod loads;
 mod mix;
 pub mod none;
 mod pace;
@@ -15,6 +16,7 @@ pub mod transfer;
 
 use crate::domain::{Span, Time};
 pub use arena::{Arena, Slot, Wanted};
+pub use loads::PortLoads;
 pub use mix::MixHasher;
 pub use tcp::{Bottleneck, Congestion, Resolution, TcpSettings};
 
@@ -117,6 +119,10 @@ impl Contention {
 pub trait Fabric: Send {
     /// Starts a flow.
     fn start(&mut self, now: Time, flow: FlowId, spec: FlowSpec);
+    /// Starts a flow of which some ports carry only a fraction. By default, all ports carry all of it.
+    fn start_with_loads(&mut self, now: Time, flow: FlowId, spec: FlowSpec, _loads: PortLoads) {
+        self.start(now, flow, spec);
+    }
     /// The next completion and its moment, `None` when nothing runs or all that runs is stopped.
     ///
     /// Ties: the smallest flow; under fair share, of two flows on one constraint that drain within the same
@@ -204,8 +210,8 @@ impl Capacities {
     }
 
     /// The largest rate that a flow could have if it were alone.
-    fn alone(&self, spec: &FlowSpec) -> f64 {
-        spec.ports.iter().map(|port| self.get(*port)).fold(spec.rate_max, f64::min)
+    fn alone(&self, spec: &FlowSpec, loads: &PortLoads) -> f64 {
+        spec.ports.iter().map(|port| self.get(*port) / loads.at(*port)).fold(spec.rate_max, f64::min)
     }
 }
 

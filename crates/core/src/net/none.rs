@@ -4,7 +4,7 @@
 //! are tiny; for a parameter server it is far too fast (32 simultaneous pushes take 32 times as long as one).
 
 use super::pace::{Pace, Speed, amount, whole_bytes};
-use super::{Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId};
+use super::{Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId, PortLoads};
 use crate::domain::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Independent {
     capacities: Capacities,
     flows: BTreeMap<FlowId, (FlowSpec, Pace)>,
+    /// Only those that are not uniform.
+    #[serde(default)]
+    loads: BTreeMap<FlowId, PortLoads>,
     ends: BTreeSet<(Time, FlowId)>,
 }
 
@@ -26,6 +29,7 @@ impl Independent {
 
     fn remove(&mut self, flow: FlowId) -> Option<Pace> {
         let (_, pace) = self.flows.remove(&flow)?;
+        self.loads.remove(&flow);
         pace.end().map(|end| self.ends.remove(&(end, flow)));
         Some(pace)
     }
@@ -33,7 +37,14 @@ impl Independent {
 
 impl Fabric for Independent {
     fn start(&mut self, now: Time, flow: FlowId, spec: FlowSpec) {
-        let speed = Speed::new(self.capacities.alone(&spec));
+        self.start_with_loads(now, flow, spec, PortLoads::default());
+    }
+
+    fn start_with_loads(&mut self, now: Time, flow: FlowId, spec: FlowSpec, loads: PortLoads) {
+        let speed = Speed::new(self.capacities.alone(&spec, &loads));
+        if !loads.is_uniform() {
+            self.loads.insert(flow, loads);
+        }
         let pace = Pace::new(amount(spec.bytes), now, speed);
         pace.end().map(|end| self.ends.insert((end, flow)));
         assert!(self.flows.insert(flow, (spec, pace)).is_none(), "{flow:?} runs already");
@@ -56,7 +67,8 @@ impl Fabric for Independent {
         self.capacities.set(port, bytes_per_second);
         for (flow, (spec, pace)) in self.flows.iter_mut().filter(|(_, f)| f.0.ports.contains(&port)) {
             pace.end().map(|end| self.ends.remove(&(end, *flow)));
-            pace.set(now, Speed::new(self.capacities.alone(spec)));
+            let loads = self.loads.get(flow).cloned().unwrap_or_default();
+            pace.set(now, Speed::new(self.capacities.alone(spec, &loads)));
             pace.end().map(|end| self.ends.insert((end, *flow)));
         }
     }

@@ -60,7 +60,8 @@ impl ModelledNetwork<'_> {
         };
         // A loss does not slow it down, as it does TCP: what tells it to is the queue.
         let most = route.link.rate_max;
-        let rate = route.way().map(|port| self.rate(*port)).fold(most * route.airtime, f64::min);
+        let rate =
+            route.way().map(|port| self.rate(*port) / route.load(*port)).fold(most * route.airtime, f64::min);
         let wait = route.way().map(|port| self.fabric.wait(now, *port)).max().unwrap_or_default();
         if rate <= 0.0 {
             // Perhaps for ever, and nobody waits for them so long: looking again and again would keep a run going that has stalled.
@@ -81,7 +82,7 @@ impl ModelledNetwork<'_> {
         let mut spec = self.spec(&route, bytes, pair(from, to) | CONNECTION, packet.number + 1);
         (spec.weight, spec.rate_max, spec.way.loss) = (WEIGHT, most * route.airtime, 0.0);
         let id = self.next_flow();
-        self.fabric.start(now, FlowId(id), spec);
+        self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
         self.state.flows.insert(id, Flow { packet, latency, started: now, duplicate: false });
         None
     }

@@ -13,7 +13,7 @@ use hcddl_core::inject::InjectState;
 use hcddl_core::net::tcp::SEGMENT_BYTES;
 use hcddl_core::net::transfer::{rate_cap, wire_bytes};
 use hcddl_core::net::{
-    Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, Ports, Way,
+    Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, PortLoads, Ports, Way,
 };
 use hcddl_plan::plan::{Changing, Contention, HostPlan, LinkPlan, NodePlan, Plan};
 use serde::{Deserialize, Serialize};
@@ -112,15 +112,15 @@ pub(crate) struct ModelledNetwork<'a> {
     pub state: NetworkState,
 }
 
-/// How much of its ports' rates a byte from one machine to another takes. From station to station of a cell of WiFi it
+/// How much of each end's rate a byte from one machine to another takes. From station to station of a cell of WiFi it
 /// crosses the medium twice; stations share airtime (as access points with fq_codel do), so the time that a station
 /// keeps the medium busy counts, not its bytes (T. Høiland-Jørgensen et al., Ending the Anomaly, USENIX ATC 2017).
-fn airtime(sender: &HostPlan, receiver: &HostPlan) -> f64 {
+fn airtime(sender: &HostPlan, receiver: &HostPlan) -> [f64; 2] {
     match sender.up == receiver.down {
-        true => sender.airtime + receiver.airtime,
-        false => sender.airtime.max(receiver.airtime),
+        true => [sender.airtime + receiver.airtime; 2],
+        false => [sender.airtime, receiver.airtime],
     }
-    .max(1.0)
+    .map(|airtime| airtime.max(1.0))
 }
 
 /// The mean of a latency; where it has none, as some with heavy tails, the median of 101 draws.
@@ -145,8 +145,10 @@ pub(super) struct Route<'a> {
     pub(super) ports: [Option<PortId>; 4],
     /// The same of the other direction, which acknowledgements pass.
     back: [Option<PortId>; 4],
-    /// Bytes that each byte takes of the ports: more than 1 where a slow station, or two of them, use a cell.
+    /// Bytes that each byte takes of the busiest cell: more than 1 where a slow station, or two of them, use it.
     pub(super) airtime: f64,
+    /// The same at the sender's port and at the receiver's.
+    airtime_at_ends: [f64; 2],
 }
 
 impl Route<'_> {
@@ -154,6 +156,20 @@ impl Route<'_> {
     pub(super) fn way(&self) -> impl Iterator<Item = &PortId> {
         let [card, other, access, second] = &self.ports;
         card.iter().chain(access).chain(&self.link.segments).chain(second).chain(other)
+    }
+
+    /// The fraction of the inflated bytes that a port carries: only a cell is charged for airtime.
+    pub(super) fn load(&self, port: PortId) -> f64 {
+        let end = self.ports.iter().zip(self.airtime_at_ends).find(|(end, _)| **end == Some(port));
+        end.map_or(1.0, |(_, airtime)| airtime) / self.airtime
+    }
+
+    /// The loads of all ports that data or acknowledgements pass.
+    pub(super) fn loads(&self) -> PortLoads {
+        if self.airtime == 1.0 {
+            return PortLoads::default();
+        }
+        self.way().chain(self.back.iter().flatten()).map(|port| (*port, self.load(*port))).collect()
     }
 }
 
@@ -236,6 +252,7 @@ impl<'a> ModelledNetwork<'a> {
         let ports = [Some(sender.up), Some(receiver.down), access[0], access[1]];
         let back = [Some(receiver.up), Some(sender.down), access_back[0], access_back[1]];
         let link_index = usize::from(link);
+        let airtime_at_ends = airtime(sender, receiver);
         Some(Route {
             link: &self.plan.network.links[link_index],
             index: link,
@@ -243,7 +260,8 @@ impl<'a> ModelledNetwork<'a> {
             cap: self.caps[link_index],
             ports,
             back,
-            airtime: airtime(sender, receiver),
+            airtime: airtime_at_ends[0].max(airtime_at_ends[1]),
+            airtime_at_ends,
         })
     }
 
@@ -292,7 +310,7 @@ impl<'a> ModelledNetwork<'a> {
         if self.is_cut(from, to) {
             self.state.paused.insert(id, (flow, spec.bytes));
         } else {
-            self.fabric.start(now, FlowId(id), spec);
+            self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
             self.state.flows.insert(id, flow);
         }
         Sent::Flows
@@ -350,7 +368,7 @@ impl<'a> ModelledNetwork<'a> {
             if let Some(route) = self.route(*from, *to) {
                 let bytes = wire_bytes(message.bytes(), route.link.efficiency);
                 let spec = self.spec(&route, bytes, pair(*from, *to), number + 1);
-                self.fabric.start(now, FlowId(id), spec);
+                self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
                 self.state.flows.insert(id, flow);
             }
         }

@@ -176,7 +176,10 @@ impl ModelledNetwork<'_> {
         heap: &mut Heap,
     ) -> Option<Arrival> {
         let bytes = wire_bytes(alone.packet.message.bytes(), route.link.efficiency);
-        let rate = route.way().map(|port| self.rate(*port)).fold(route.cap * route.airtime, f64::min);
+        let rate = route
+            .way()
+            .map(|port| self.rate(*port) / route.load(*port))
+            .fold(route.cap * route.airtime, f64::min);
         if rate <= 0.0 {
             self.state.stopped.push(alone);
             return None;

@@ -95,18 +95,20 @@ impl Mesh {
             .members
             .iter()
             .map(|id| {
-                let spec = &flows[id].spec;
+                let Flow { spec, loads, .. } = &flows[id];
                 let mut demand = Demand { weight: spec.weight, cap: spec.rate_max.max(0.0), ports: vec![] };
                 for port in &spec.ports {
                     match part.shared.binary_search(port) {
-                        Ok(shared) => demand.ports.push(shared),
-                        Err(_) => demand.cap = demand.cap.min(capacities.get(*port).max(0.0)),
+                        Ok(shared) => demand.ports.push((shared, loads.at(*port))),
+                        Err(_) => {
+                            demand.cap = demand.cap.min(capacities.get(*port).max(0.0) / loads.at(*port))
+                        }
                     }
                 }
                 demand
             })
             .collect();
-        let rates = fill(&demands, &limits);
+        let rates = fair_rates(demands, &limits);
         let mut mesh = Mesh { flows: part.members.iter().copied().collect(), ends: BTreeSet::new() };
         for (id, rate) in part.members.iter().zip(rates) {
             let flow = flows.get_mut(id).expect("a member runs");
@@ -157,11 +159,36 @@ pub(super) fn parts(members: &[FlowId], flows: &Flows) -> Vec<Part> {
 struct Demand {
     weight: f64,
     cap: f64,
-    ports: Vec<usize>,
+    /// Each with the fraction of the flow's bytes that it carries.
+    ports: Vec<(usize, f64)>,
 }
 
-/// The weighted max-min fair rates in bytes per second.
-fn fill(demands: &[Demand], limits: &[f64]) -> Vec<f64> {
+/// Bounds the search for each flow's bottleneck. Every pass gives rates that fill a constraint or cap of each flow.
+const PASSES_MAX: usize = 4;
+
+/// Rates at which flows with the same bottleneck share what it carries: airtime in a WiFi cell, bytes on a cable.
+fn fair_rates(mut demands: Vec<Demand>, limits: &[f64]) -> Vec<f64> {
+    let weights: Vec<f64> = demands.iter().map(|demand| demand.weight).collect();
+    let mut shares = fill(&demands, limits);
+    for _ in 1..PASSES_MAX {
+        let mut changed = false;
+        for ((demand, weight), (_, bottleneck)) in demands.iter_mut().zip(&weights).zip(&shares) {
+            if let Some((_, load)) = demand.ports.iter().find(|(port, _)| Some(*port) == *bottleneck) {
+                changed |= demand.weight != weight / load;
+                demand.weight = weight / load;
+            }
+        }
+        if !changed {
+            break;
+        }
+        shares = fill(&demands, limits);
+    }
+    shares.into_iter().map(|(rate, _)| rate).collect()
+}
+
+/// The weighted max-min fair rates in bytes per second, each with the shared constraint that limits it.
+fn fill(demands: &[Demand], limits: &[f64]) -> Vec<(f64, Option<usize>)> {
+    let mut bottlenecks = vec![None; demands.len()];
     let mut filling = Filling::new(demands, limits);
     let mut caps: Vec<(Ordered, usize)> =
         demands.iter().enumerate().map(|(i, d)| (Ordered::new(d.cap / d.weight), i)).collect();
@@ -174,6 +201,7 @@ fn fill(demands: &[Demand], limits: &[f64]) -> Vec<f64> {
                 for i in std::mem::take(&mut filling.users[port]) {
                     if filling.rates[i].is_none() {
                         filling.freeze(i, demands[i].weight * level.value());
+                        bottlenecks[i] = Some(port);
                     }
                 }
             }
@@ -181,7 +209,7 @@ fn fill(demands: &[Demand], limits: &[f64]) -> Vec<f64> {
             (_, None) => break,
         }
     }
-    filling.rates.into_iter().map(|rate| rate.unwrap_or(0.0)).collect()
+    filling.rates.into_iter().map(|rate| rate.unwrap_or(0.0)).zip(bottlenecks).collect()
 }
 
 struct Filling<'a> {
@@ -208,9 +236,9 @@ impl<'a> Filling<'a> {
             levels: BTreeSet::new(),
         };
         for (i, demand) in demands.iter().enumerate() {
-            for port in &demand.ports {
+            for (port, load) in &demand.ports {
                 filling.users[*port].push(i);
-                filling.weights[*port] += weight_units(demand.weight);
+                filling.weights[*port] += weight_units(demand.weight * load);
             }
         }
         for port in 0..limits.len() {
@@ -227,10 +255,10 @@ impl<'a> Filling<'a> {
     /// Fixes a flow's rate.
     fn freeze(&mut self, i: usize, rate: f64) {
         self.rates[i] = Some(rate);
-        for port in &self.demands[i].ports {
+        for (port, load) in &self.demands[i].ports {
             self.level(*port).map(|level| self.levels.remove(&level));
-            self.free[*port] = (self.free[*port] - rate).max(0.0);
-            self.weights[*port] -= weight_units(self.demands[i].weight);
+            self.free[*port] = (self.free[*port] - rate * load).max(0.0);
+            self.weights[*port] -= weight_units(self.demands[i].weight * load);
             self.levels.extend(self.level(*port));
         }
     }

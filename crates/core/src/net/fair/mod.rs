@@ -19,7 +19,7 @@ mod star;
 mod tests;
 
 use super::pace::{Amount, Bits, Pace, Speed, amount, whole_bytes};
-use super::{Arena, Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId};
+use super::{Arena, Capacities, Fabric, FabricState, FlowId, FlowSpec, PortId, PortLoads};
 use crate::domain::Time;
 use mesh::Mesh;
 use serde::{Deserialize, Serialize};
@@ -55,6 +55,8 @@ struct PortUse {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Flow {
     spec: FlowSpec,
+    #[serde(default)]
+    loads: PortLoads,
     group: GroupId,
     /// The least of its own maximum and of the constraints that it has to itself, when last solved.
     cap: Bits,
@@ -214,7 +216,10 @@ impl Fair {
         self.visits += members.len() as u64;
         self.drop_group(id);
         for part in mesh::parts(members, &self.flows) {
-            let shape = if part.shared.len() <= 1 {
+            // A star's virtual time counts every byte in full.
+            let carries_all =
+                |port: &PortId| part.members.iter().all(|id| self.flows[id].loads.at(*port) == 1.0);
+            let shape = if part.shared.len() <= 1 && part.shared.iter().all(carries_all) {
                 let mut star = Star::new(part.shared.first().copied(), self.now);
                 for flow in &part.members {
                     star.add(*flow, self.now, &self.capacities, &mut self.flows);
@@ -259,7 +264,11 @@ impl Fair {
 }
 
 impl Fabric for Fair {
-    fn start(&mut self, now: Time, flow: FlowId, mut spec: FlowSpec) {
+    fn start(&mut self, now: Time, flow: FlowId, spec: FlowSpec) {
+        self.start_with_loads(now, flow, spec, PortLoads::default());
+    }
+
+    fn start_with_loads(&mut self, now: Time, flow: FlowId, mut spec: FlowSpec, loads: PortLoads) {
         self.tick(now);
         self.visits += 1;
         spec.weight = star::quantised(spec.weight);
@@ -268,14 +277,18 @@ impl Fabric for Fair {
             spec.ports.iter().filter(busy).map(|port| (*port, self.ports[port.0 as usize].group));
         let joined = match (shared.next(), shared.next()) {
             (None, _) => Ok(None),
-            (Some((port, id)), None) if self.is_star_around(id, port) || self.is_mesh(id) => Ok(Some(id)),
+            (Some((port, id)), None)
+                if (self.is_star_around(id, port) && loads.at(port) == 1.0) || self.is_mesh(id) =>
+            {
+                Ok(Some(id))
+            }
             (first, second) => {
                 Err(first.into_iter().chain(second).chain(shared).map(|entry| entry.1).collect())
             }
         };
         spec.ports.iter().for_each(|port| self.ports[port.0 as usize].flows += 1);
         let share = Share::Own(Pace::new(amount(spec.bytes), now, Speed::ZERO));
-        self.flows.insert(flow, Flow { spec, group: 0, cap: Bits(0.0), share });
+        self.flows.insert(flow, Flow { spec, loads, group: 0, cap: Bits(0.0), share });
 
         let id = match joined {
             Ok(Some(group)) => group,

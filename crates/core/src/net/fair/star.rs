@@ -73,7 +73,7 @@ pub(super) struct Star {
 /// The rate that everything a flow does not share with others of its group allows.
 fn cap(flow: &Flow, anchor: Option<PortId>, capacities: &Capacities) -> f64 {
     let own = flow.spec.ports.iter().filter(|port| Some(**port) != anchor);
-    own.map(|port| capacities.get(*port)).fold(flow.spec.rate_max, f64::min).max(0.0)
+    own.map(|port| capacities.get(*port) / flow.loads.at(*port)).fold(flow.spec.rate_max, f64::min).max(0.0)
 }
 
 /// The level at which a flow reaches its cap.

@@ -3,7 +3,7 @@
 use super::sender::{Segment, Sender};
 use crate::domain::{Span, Time};
 use crate::net::tcp::OPENING;
-use crate::net::{FlowId, Ports, Way};
+use crate::net::{FlowId, PortLoads, Ports, Way};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -20,6 +20,8 @@ const OPENS: [Range<u64>; 3] = [0..22, 32..62, 72..OPENING];
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Connection {
     pub ports: Ports,
+    #[serde(default)]
+    pub loads: PortLoads,
     pub way: Way,
     pub sender: Sender,
     pub receiver: Receiver,

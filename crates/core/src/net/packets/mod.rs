@@ -15,7 +15,7 @@ mod tests;
 mod writes;
 
 use super::tcp::{QUEUE_MIN, SEGMENT_BYTES};
-use super::{Arena, Bottleneck, Fabric, FabricState, FlowId, FlowSpec, PortId, Slot, TcpSettings};
+use super::{Arena, Bottleneck, Fabric, FabricState, FlowId, FlowSpec, PortId, PortLoads, Slot, TcpSettings};
 use crate::domain::{Queue, Span, Stream, Time};
 use connection::{Connection, DELAYED, Receiver};
 use line::Line;
@@ -76,6 +76,10 @@ enum Event {
     Silence(Slot, u64),
 }
 
+fn ack_bytes(segment: u64) -> u32 {
+    (ACK_BYTES * segment / SEGMENT_BYTES) as u32
+}
+
 impl Packets {
     /// No flows yet; capacities in bytes per second, in order of [`PortId`].
     #[must_use]
@@ -104,7 +108,7 @@ impl Packets {
             Event::Writes => self.write(),
             Event::Leaves(port) => self.leave(port),
             Event::Answers(connection, number) => {
-                let bytes = (ACK_BYTES * self.connections[connection].way.segment / SEGMENT_BYTES) as u32;
+                let bytes = ack_bytes(self.connections[connection].way.segment);
                 self.forward(Packet { connection, number, bytes, hop: 0, is_ack: true });
             }
             Event::Acknowledged(slot, until) => {
@@ -162,13 +166,24 @@ impl Packets {
     }
 
     /// A packet comes to the next line on its way, or to its end.
-    fn forward(&mut self, packet: Packet) {
+    fn forward(&mut self, mut packet: Packet) {
         let is_in_card = self.is_in_card(packet);
-        let Connection { ports, way, sender, .. } = &mut self.connections[packet.connection];
+        let Connection { ports, loads, way, sender, .. } = &mut self.connections[packet.connection];
         match if packet.is_ack { &way.back } else { &*ports }.get(usize::from(packet.hop)).copied() {
             Some(port) => {
+                if !loads.is_uniform() {
+                    // The packet still has the size that it had on the line before.
+                    let full = if packet.is_ack {
+                        ack_bytes(way.segment)
+                    } else {
+                        sender.segment(packet.number).bytes
+                    };
+                    packet.bytes = loads.bytes(port, full.into()) as u32;
+                }
                 let line = &mut self.lines[port.0 as usize];
-                if !packet.is_ack && line.is_full(self.settings.queue, QUEUE_MIN * way.segment) {
+                if !packet.is_ack
+                    && line.is_full(self.settings.queue, loads.bytes(port, QUEUE_MIN * way.segment))
+                {
                     return self.drop(packet);
                 }
                 sender.in_card += u64::from(is_in_card);
@@ -251,17 +266,23 @@ impl Packets {
         }
         let (key, sender) = (way.connection, Sender::new(self.now, way.round_trip));
         let (receiver, messages) = (Receiver::new(way.is_dialled()), Default::default());
-        self.connections.insert(key, Connection { ports, way, sender, receiver, messages })
+        self.connections
+            .insert(key, Connection { ports, loads: PortLoads::default(), way, sender, receiver, messages })
     }
 }
 
 impl Fabric for Packets {
     fn start(&mut self, now: Time, id: FlowId, spec: FlowSpec) {
+        self.start_with_loads(now, id, spec, PortLoads::default());
+    }
+
+    fn start_with_loads(&mut self, now: Time, id: FlowId, spec: FlowSpec, loads: PortLoads) {
         self.advance(now);
         let bytes = spec.bytes;
         let slot = self.connections.slot(&spec.way.connection).unwrap_or_else(|| self.connect(spec));
         self.flows.insert(id, slot);
         let connection = &mut self.connections[slot];
+        connection.loads = loads;
         connection.messages.write(id, bytes.max(1));
         connection.sender.wake(self.now);
         if self.writing.is_empty() {

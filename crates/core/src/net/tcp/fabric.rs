@@ -5,18 +5,22 @@ use super::loss::Losses;
 use super::{Connection, Tcp, Window};
 use crate::domain::cache::prefetch;
 use crate::domain::{Span, Time};
-use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId, Wanted};
+use crate::net::{Fabric, FabricState, FlowId, FlowSpec, PortId, PortLoads, Wanted};
 use smallvec::SmallVec;
 
 impl Fabric for Tcp {
     fn start(&mut self, now: Time, id: FlowId, spec: FlowSpec) {
+        self.start_with_loads(now, id, spec, PortLoads::default());
+    }
+
+    fn start_with_loads(&mut self, now: Time, id: FlowId, spec: FlowSpec, loads: PortLoads) {
         let (seed, congestion, key) = (self.seed, self.settings.congestion, spec.way.connection);
         let connection = self.connections.slot(&key).unwrap_or_else(|| {
             let window = Window::new(congestion, now, spec.way.round_trip, seed, key);
             self.connections.insert(key, Connection { window, messages: SmallVec::new() })
         });
         let losses = Losses::new(self.seed, id, spec.way.loss);
-        let slot = self.flows.insert(id, Flow::new(now, spec, connection, losses));
+        let slot = self.flows.insert(id, Flow::new(now, spec, loads, connection, losses));
         let messages = &mut self.connections[connection].messages;
         messages.push(slot);
         if messages.len() == 1 {
@@ -69,7 +73,7 @@ impl Fabric for Tcp {
         let queued = in_trains.min((takes * flow.narrowest(&self.ports)) as u64);
         for port in &flow.spec.ports {
             let last = flow.trains.last().map_or(0, |train| train.bytes);
-            self.ports[port.0 as usize].take_back(now, flow.end, last);
+            self.ports[port.0 as usize].take_back(now, flow.end, flow.loads.bytes(*port, last));
         }
         Some(flow.missing.max(flow.left + queued))
     }

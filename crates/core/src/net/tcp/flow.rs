@@ -6,7 +6,7 @@ use super::trains::{Stop, Train};
 use super::window::Window;
 use super::{Bottleneck, TcpSettings};
 use crate::domain::{Span, Streams, Time};
-use crate::net::{FlowId, FlowSpec, PortId, Slot};
+use crate::net::{FlowId, FlowSpec, PortId, PortLoads, Slot};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -14,6 +14,8 @@ use smallvec::SmallVec;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Flow {
     pub spec: FlowSpec,
+    #[serde(default)]
+    pub loads: PortLoads,
     pub connection: Slot,
     /// Its next event is in the queue under this number, which is 0 if it has none.
     pub number: u64,
@@ -58,10 +60,11 @@ pub(super) struct Around<'a> {
 }
 
 impl Flow {
-    pub(super) fn new(now: Time, spec: FlowSpec, connection: Slot, losses: Losses) -> Self {
+    pub(super) fn new(now: Time, spec: FlowSpec, loads: PortLoads, connection: Slot, losses: Losses) -> Self {
         let (left, trains) = (spec.bytes, SmallVec::new());
         Self {
             spec,
+            loads,
             connection,
             number: 0,
             left,
@@ -83,7 +86,7 @@ impl Flow {
         self.spec
             .ports
             .iter()
-            .map(|port| ports[port.0 as usize].capacity())
+            .map(|port| ports[port.0 as usize].capacity() / self.loads.at(*port))
             .fold(self.spec.rate_max, f64::min)
     }
 
@@ -96,11 +99,11 @@ impl Flow {
         (self.trip, self.gap) = (way.round_trip, Span::from_seconds(way.segment as f64 / narrowest));
         if let (Bottleneck::Card, Some(card)) = (settings.bottleneck, self.spec.ports.first()) {
             self.in_card = super::in_card(narrowest, way.round_trip, way.segment);
-            around.ports[card.0 as usize].begins(self.in_card);
+            around.ports[card.0 as usize].begins(self.loads.bytes(*card, self.in_card));
         }
         // The first acknowledgement tells of two segments, which pass each line one after the other, or a shaper at once.
         if 2 * way.segment > settings.burst {
-            let one = |port: &PortId| 1.0 / around.ports[port.0 as usize].capacity();
+            let one = |port: &PortId| self.loads.at(*port) / around.ports[port.0 as usize].capacity();
             let seconds = 1.0 / narrowest + self.spec.ports.iter().map(one).sum::<f64>();
             self.trip += Span::from_seconds(seconds * way.segment as f64);
         }

@@ -148,7 +148,7 @@ impl Tcp {
             connection.window.rest();
         }
         if let Some(card) = flow.spec.ports.first() {
-            self.ports[card.0 as usize].is_over(flow.in_card);
+            self.ports[card.0 as usize].is_over(flow.loads.bytes(*card, flow.in_card));
         }
         connection.messages.retain(|message| *message != slot);
         let next = connection.messages.first().copied().filter(|_| was_first);

@@ -129,19 +129,23 @@ impl Flow {
 
     /// A train joins the queue of a line. Its first segment goes on without waiting for its last one.
     fn pass(&mut self, index: usize, hop: u16, around: &mut Around<'_>) {
-        let Some(port) = self.spec.ports.get(usize::from(hop)) else { return };
+        let Some(&id) = self.spec.ports.get(usize::from(hop)) else { return };
         let (now, segment, train) = (around.now, self.spec.way.segment, &mut self.trains[index]);
-        let (port, is_card) = (&mut around.ports[port.0 as usize], hop == 0 && self.in_card > 0);
+        let (port, is_card) = (&mut around.ports[id.0 as usize], hop == 0 && self.in_card > 0);
         // A card holds its senders back instead of dropping.
-        let room =
-            if is_card { f64::INFINITY } else { port.room(now, around.settings.queue, QUEUE_MIN * segment) };
+        let room = if is_card {
+            f64::INFINITY
+        } else {
+            port.room(now, around.settings.queue, self.loads.bytes(id, QUEUE_MIN * segment))
+                / self.loads.at(id)
+        };
         if room < train.bytes as f64 {
             // A segment passes in any case, so that no message needs time-outs to end.
             let dropped = train.bytes.saturating_sub((room as u64 / segment).max(1) * segment);
             (train.bytes, train.lost) = (train.bytes - dropped, train.lost + dropped);
             train.is_told &= dropped == 0;
         }
-        let passage = port.pass(now, train.bytes, around.settings.burst);
+        let passage = port.pass(now, self.loads.bytes(id, train.bytes), around.settings.burst);
         (train.at, train.next) = (passage.start, Stop::Line(hop + 1));
         train.waited += passage.start.since(now);
         self.end = self.end.max(passage.end);
@@ -158,10 +162,11 @@ impl Flow {
         let train = &mut self.trains[index];
         let mut waits = Span::ZERO;
         for port in &way.back {
+            let bytes = self.loads.bytes(*port, train.bytes);
             let port = &mut around.ports[port.0 as usize];
             if !port.is_stopped() {
                 waits = waits.max(port.short_wait(now));
-                port.pass(now, (train.bytes as f64 * ACKNOWLEDGED) as u64, 0);
+                port.pass(now, (bytes as f64 * ACKNOWLEDGED) as u64, 0);
             }
         }
         train.waited += waits;

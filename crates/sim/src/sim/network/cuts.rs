@@ -108,7 +108,7 @@ impl ModelledNetwork<'_> {
                 Some(route) => {
                     let spec =
                         FlowSpec { bytes: left, ..self.spec(&route, left, pair(from, to), number + 1) };
-                    self.fabric.start(now, FlowId(id), spec);
+                    self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
                     self.state.flows.insert(id, flow);
                 }
                 None => drop(self.state.paused.insert(id, (flow, left))),
