@@ -435,3 +435,18 @@ fn the_energy_of_all_hosts_is_the_sum_over_hosts() {
         assert!(off < 1e-12, "{} and {hosts}: seed {seed}", summary.energy_j);
     }
 }
+
+#[test]
+fn a_server_schedule_counts_commits_also_of_fragments() {
+    for policy in ["diloco", "streaming_diloco"] {
+        let after = |rounds: u32| {
+            let tier = format!("policy: {policy}, schedule: {{name: linear, over: 6, to: 0}}");
+            quadratic(&format!(
+                "topology: flat(2)\ntraining: {{rounds: {rounds}}}\ntiers: {{global: {{{tier}}}}}"
+            ))
+            .model()
+        };
+        assert_ne!(after(4), after(5), "{policy}");
+        assert_eq!(after(5), after(30), "{policy}");
+    }
+}

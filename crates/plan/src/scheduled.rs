@@ -22,7 +22,18 @@ impl ServerOptimizer for Scheduled {
     }
 
     fn step(&self, model: &mut [f32], gradient: &[f32], slots: &mut [Vec<f32>], step: u64) {
-        let factor = self.schedule.factor(step.saturating_sub(1), 1) as f32;
+        self.step_in_commit(model, gradient, slots, step, step);
+    }
+
+    fn step_in_commit(
+        &self,
+        model: &mut [f32],
+        gradient: &[f32],
+        slots: &mut [Vec<f32>],
+        step: u64,
+        commit: u64,
+    ) {
+        let factor = self.schedule.factor(commit.saturating_sub(1), 1) as f32;
         let before = if factor == 1.0 { Vec::new() } else { model.to_vec() };
         self.optimizer.step(model, gradient, slots, step);
         for (x, before) in model.iter_mut().zip(before) {

@@ -22,7 +22,8 @@ use std::ops::Range;
 /// Of a fragment of the model only that part and its part of the optimiser's state change.
 #[must_use]
 pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
-    let Some(fragment) = fold.fragment.take() else { return run_whole(fold, statistics) };
+    let commit = fold.opt.step + 1;
+    let Some(fragment) = fold.fragment.take() else { return run_whole(fold, statistics, commit) };
     let within = |range: &Range<usize>| {
         let (start, end) = (range.start.max(fragment.start), range.end.min(fragment.end));
         (start < end).then(|| start - fragment.start..end - fragment.start)
@@ -34,8 +35,8 @@ pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
     // Fragments have their turns one after the other: this one has had that many.
     let fragments = (base.len() as f64 / fragment.len().max(1) as f64).round().max(1.0) as u64;
     fold.opt.step = opt.step / fragments;
-    let mut folded = run_whole(fold, &statistics);
-    folded.opt.step = opt.step + 1;
+    let mut folded = run_whole(fold, &statistics, commit);
+    folded.opt.step = commit;
     folded.model = base.with(&fragment, &folded.model);
     let slots = folded.opt.slots.iter().enumerate();
     let whole = |(i, slot): (usize, &Params)| match opt.slots.get(i) {
@@ -46,7 +47,7 @@ pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
     folded
 }
 
-fn run_whole(fold: Fold, statistics: &[Range<usize>]) -> Folded {
+fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
     let Fold {
         rule,
         mut inputs,
@@ -154,7 +155,7 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>]) -> Folded {
             statistics.iter().for_each(|range| aggregate[range.clone()].fill(0.0));
             let before: Vec<f32> =
                 statistics.iter().flat_map(|range| &model[range.clone()]).copied().collect();
-            apply.step(&mut model, &aggregate, &mut state[rule.slots()..], opt.step);
+            apply.step_in_commit(&mut model, &aggregate, &mut state[rule.slots()..], opt.step, commit);
             let share = measured.share;
             measured.write(&mut model, statistics, |i, mean| before[i] + share * (mean - before[i]));
             Params::new(model)

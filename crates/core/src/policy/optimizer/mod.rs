@@ -24,6 +24,18 @@ pub trait ServerOptimizer: Send + Sync + std::fmt::Debug {
     fn slots(&self) -> usize;
     /// One step: `model` moves against `gradient`; `slots` hold one vector each; `step` counts from 1.
     fn step(&self, model: &mut [f32], gradient: &[f32], slots: &mut [Vec<f32>], step: u64);
+    /// As [`step`](Self::step), in the server's `commit`, counted from 1. The two counts differ where fragments of the model take
+    /// turns: moments follow the steps of their fragment, schedules follow commits.
+    fn step_in_commit(
+        &self,
+        model: &mut [f32],
+        gradient: &[f32],
+        slots: &mut [Vec<f32>],
+        step: u64,
+        _commit: u64,
+    ) {
+        self.step(model, gradient, slots, step);
+    }
 }
 
 /// Makes an optimiser from its options.
