@@ -30,6 +30,7 @@ mod registry;
 mod relay;
 mod report;
 mod resume;
+mod robustness;
 mod rules;
 mod scenarios;
 mod secure;

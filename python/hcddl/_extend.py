@@ -283,7 +283,7 @@ def _free(kind: str, name: str) -> str:
     return next(one for one in names if not (_hcddl.is_built_in(kind, one) or (kind, one) in _chosen or _used[kind, one]))
 
 
-def _row(thing: Callable[..., Any], called: bool, by_samples: bool = False) -> tuple[Callable[..., Any], str, list[str]]:
+def _row(thing: Callable[..., Any], called: bool, **flags: bool) -> tuple[Callable[..., Any], str, list[str]]:
     """What builds it, a line about it, and its options. What is `called` does its work when called, so that its options are its
     keyword-only parameters."""
     summary = (inspect.getdoc(thing) or "in Python").split("\n")[0]
@@ -294,7 +294,7 @@ def _row(thing: Callable[..., Any], called: bool, by_samples: bool = False) -> t
 
         def make(**options: Any) -> Callable[..., Any]:
             made = functools.partial(thing, **options)
-            made.by_samples = by_samples  # type: ignore[attr-defined]
+            vars(made).update(flags)
             return made
 
     else:
@@ -327,7 +327,7 @@ model = _decorator("models", "Registers a class that derives from `Model`.")
 learner = _decorator("learners", "Registers a class that derives from `Learner`.")
 
 
-def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = False) -> Any:
+def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = False, robust: bool = False) -> Any:
     """Registers an aggregator: a function from updates `[k, n]`, weights `[k]` and the server's model `[n]` to `[n]`.
 
     Args:
@@ -335,10 +335,12 @@ def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = Fa
         name: The name used in scenarios. Default: its own name in snake case.
         by_samples: Whether weights include each client's number of samples, as in `fedavg`. Otherwise
             they are only what the policy gives an update, usually 1.
+        robust: Whether it defends against faulty clients. Batch-norm statistics and extra vectors, such as SCAFFOLD's, are then
+            aggregated by their median instead of their mean.
     """
     if thing is None:
-        return functools.partial(fold, name=name, by_samples=by_samples)
-    add("folds", name or _snake(thing.__name__), thing, *_row(thing, True, by_samples))
+        return functools.partial(fold, name=name, by_samples=by_samples, robust=robust)
+    add("folds", name or _snake(thing.__name__), thing, *_row(thing, True, by_samples=by_samples, robust=robust))
     return thing
 
 

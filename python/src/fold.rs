@@ -17,16 +17,18 @@ struct InPython {
     object: Py<PyAny>,
     /// Whether the weights are those of samples, as of `fedavg`.
     by_samples: bool,
+    robust: bool,
     failure: Arc<Failure>,
 }
 
 /// Makes a fold of something that is called with updates `[k, n]`, weights `[k]` and the server's model `[n]`.
 pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn FoldRule>, OptionError> {
     let object = rows::make("folds", choice)?;
-    let by_samples = Python::attach(|py| {
-        object.bind(py).getattr("by_samples").and_then(|by_samples| by_samples.is_truthy()).unwrap_or(false)
+    let [by_samples, robust] = Python::attach(|py| {
+        ["by_samples", "robust"]
+            .map(|flag| object.bind(py).getattr(flag).and_then(|flag| flag.is_truthy()).unwrap_or(false))
     });
-    Ok(Arc::new(InPython { name: choice.name.clone(), object, by_samples, failure: Failure::here() }))
+    Ok(Arc::new(InPython { name: choice.name.clone(), object, by_samples, robust, failure: Failure::here() }))
 }
 
 /// Copies an array of floats that Python has made, which must be as long as `out`.
@@ -53,6 +55,10 @@ impl FoldRule for InPython {
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         let samples = |input: &FoldInput| if self.by_samples { input.counts as f32 } else { 1.0 };
         inputs.iter().map(|input| input.weight * samples(input)).collect()
+    }
+
+    fn is_robust(&self) -> bool {
+        self.robust
     }
 
     fn counts_samples(&self) -> bool {

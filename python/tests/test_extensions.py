@@ -308,6 +308,19 @@ def test_a_policy_may_remember_what_it_likes(tmp_path):
         hcddl.simulate(SMALL, policy=Cannot)
 
 
+def test_a_robust_aggregator_covers_control_variates():
+    @hcddl.fold(robust=True)
+    def own_median(updates, weights, model):
+        return np.median(updates, axis=0)
+
+    def weights(aggregator):
+        tiers = {"global": {"policy": "scaffold", "aggregator": aggregator}}
+        run = hcddl.simulate({"topology": "flat(5)", "model": "softmax", "training": {"rounds": 4}, "tiers": tiers})
+        return np.concatenate([w.ravel() for w in run.weights.values()])
+
+    assert np.array_equal(weights("own_median"), weights("median"))
+
+
 def test_a_fold_may_count_samples():
     @hcddl.fold(by_samples=True)
     def averaged(updates, weights, model):

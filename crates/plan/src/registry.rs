@@ -104,6 +104,21 @@ impl Registry {
         Ok(self.local(policy)?.method)
     }
 
+    /// The same for a tier: its [robust variant](LocalMethod::robust_variant) if the tier filters or clips updates.
+    ///
+    /// # Errors
+    /// As [`Registry::method`].
+    pub fn method_of_tier(
+        &self,
+        tier: &crate::plan::TierPlan,
+    ) -> Result<Option<Arc<dyn LocalMethod>>, OptionError> {
+        let Some(method) = self.method(&tier.policy)? else { return Ok(None) };
+        let Some(variant) = method.robust_variant() else { return Ok(Some(method)) };
+        let (row, choice) = self.folds.resolve(&tier.fold)?;
+        let is_defended = tier.max_norm.is_some() || (row.build)(&choice, self)?.is_robust();
+        Ok(Some(if is_defended { variant } else { method }))
+    }
+
     /// What this policy wants of its children beyond the usual.
     ///
     /// # Errors

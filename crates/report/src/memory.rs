@@ -48,7 +48,7 @@ impl Memory {
                 let (row, choice) = registry.policies.resolve(&tier.policy)?;
                 let built = (row.build)(&choice, registry)?;
                 let Vectors { kept, up, served, down } =
-                    built.local.method.map(|m| m.vectors()).unwrap_or_default();
+                    registry.method_of_tier(tier)?.map(|m| m.vectors()).unwrap_or_default();
                 let kept = kept + remembered + usize::from(tier.compress_up.is_some());
                 let children = node.children.len();
                 let at_once = if built.rounds { built.policy.updates(children) } else { children };

@@ -12,6 +12,7 @@ use super::{Claims, Composition, Local, LocalMethod, PolicyRow, choice};
 use crate::domain::work::LossTerms;
 use crate::domain::{Choice, OptionError, Params, Row, Tables, both};
 use serde::Deserialize;
+use std::sync::Arc;
 
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
@@ -48,7 +49,7 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     }
     Ok(Composition {
         fold: choice("mean", None),
-        local: Local::of(FedDyn { alpha: alpha as f32 }),
+        local: Local::of(FedDyn { alpha: alpha as f32, sends_state: false }),
         claims: Claims { sequential: false, ..averaging.claims },
         ..averaging
     })
@@ -57,12 +58,18 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
 #[derive(Debug)]
 struct FedDyn {
     alpha: f32,
+    /// Whether clients also send -l_i/alpha; -h/alpha then moves by |P|/m towards their aggregate.
+    sends_state: bool,
 }
 
 impl LocalMethod for FedDyn {
-    /// A child keeps l_i, the server -h/alpha; nothing more than in FedAvg travels.
+    /// A child keeps l_i, the server -h/alpha.
     fn vectors(&self) -> Vectors {
-        Vectors { kept: 1, served: 1, ..Vectors::default() }
+        Vectors { kept: 1, up: usize::from(self.sends_state), served: 1, ..Vectors::default() }
+    }
+
+    fn robust_variant(&self) -> Option<Arc<dyn LocalMethod>> {
+        Some(Arc::new(Self { sends_state: true, ..*self }))
     }
 
     fn before(&self, given: &Given<'_>) -> Steps {
@@ -77,13 +84,15 @@ impl LocalMethod for FedDyn {
     fn after(&self, given: &Given<'_>, made: &Made<'_>) -> Leaves {
         let own = |i: usize| given.kept.first().map_or(0.0, |l| l[i]);
         let moved = made.end.iter().zip(given.model).map(|(w, x)| w - x);
-        let new = moved.enumerate().map(|(i, moved)| own(i) - self.alpha * moved).collect();
-        Leaves { kept: vec![new], ..Leaves::default() }
+        let new: Vec<f32> = moved.enumerate().map(|(i, moved)| own(i) - self.alpha * moved).collect();
+        let sent = self.sends_state.then(|| new.iter().map(|l| -l / self.alpha).collect::<Vec<f32>>());
+        Leaves { kept: vec![new], beside: sent.into_iter().collect(), ..Leaves::default() }
     }
 
     fn serve(&self, round: &Round<'_>, served: &mut [Vec<f32>], model: &mut [f32]) {
-        for ((x, h), change) in model.iter_mut().zip(&mut served[0]).zip(round.aggregate) {
-            *h += round.share * change;
+        let received = if self.sends_state { round.beside[0].as_slice() } else { round.aggregate };
+        for ((x, h), sent) in model.iter_mut().zip(&mut served[0]).zip(received) {
+            *h += round.share * if self.sends_state { sent - *h } else { *sent };
             *x += *h;
         }
     }
@@ -99,7 +108,7 @@ mod tests {
     /// l = .1 + .09 = .19, -h/alpha = -.05 - .045 = -.095 and x = -.24 - .095 = -.335.
     #[test]
     fn two_rounds_by_hand() {
-        let method = FedDyn { alpha: 1.0 };
+        let method = FedDyn { alpha: 1.0, sends_state: false };
         let mut child = Child::new(&method, 1, |_| 1.0);
         let mut server = Server::new(&method, 2, 0.0);
         for (l, x) in [(0.1, -0.15), (0.19, -0.335)] {

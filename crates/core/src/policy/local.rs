@@ -104,6 +104,13 @@ pub trait LocalMethod: Send + Sync + std::fmt::Debug {
         let _ = tensors;
         Ok(None)
     }
+    /// The variant to use where the server filters or clips what it receives, if it needs one.
+    ///
+    /// A server that tracks the mean of its clients' state by adding up their changes needs exact means. The errors of a median or
+    /// of clipping would add up until training diverges, so the variant's clients send their whole state.
+    fn robust_variant(&self) -> Option<Arc<dyn LocalMethod>> {
+        None
+    }
     /// After a child's steps: what it keeps and sends.
     fn after(&self, given: &Given<'_>, made: &Made<'_>) -> Leaves {
         let _ = (given, made);
@@ -168,7 +175,7 @@ pub struct Leaves {
 pub struct Round<'a> {
     /// The aggregate: a gradient, or the mean or sum of changes.
     pub aggregate: &'a [f32],
-    /// For each vector that travels beside the updates, its plain mean over them.
+    /// For each vector that travels beside the updates, its plain mean over them; under a robust aggregator, its median.
     pub beside: &'a [Vec<f32>],
     /// Updates that were folded, as a share of all children.
     pub share: f32,

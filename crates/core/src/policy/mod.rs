@@ -94,6 +94,10 @@ pub trait Policy: Send {
     fn updates(&self, children: usize) -> usize {
         children
     }
+    /// Whether it commits each update on arrival, although its clients work in rounds.
+    fn commits_within_rounds(&self) -> bool {
+        false
+    }
     /// Lets a selector say who takes part in its rounds; false (the default) of a policy that does not choose.
     fn choose_by(&mut self, selector: Box<dyn select::Selector>) -> bool {
         let _ = selector;
@@ -246,7 +250,7 @@ impl Composition {
     /// Whether a commit usually has updates of several children: its folds and liars can compare them.
     #[must_use]
     pub fn commits_several(&self) -> bool {
-        self.rounds || self.claims.gathers
+        (self.rounds || self.claims.gathers) && !self.policy.commits_within_rounds()
     }
 }
 

@@ -13,6 +13,7 @@ use super::{Composition, Local, LocalMethod, PolicyRow, choice};
 use crate::domain::work::{Extra, LossTerms};
 use crate::domain::{Choice, OptionError, Params, Row, Tables, both};
 use serde::Deserialize;
+use std::sync::Arc;
 
 pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
@@ -46,7 +47,7 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     OptionError::check((1..=2).contains(&option), "option", option, "1 or 2")?;
     Ok(Composition {
         fold: choice("mean", None),
-        local: Local::of(Scaffold { measures: option == 1 }),
+        local: Local::of(Scaffold { measures: option == 1, sends_state: false }),
         ..averaging(sync)
     })
 }
@@ -55,11 +56,17 @@ fn build(written: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
 struct Scaffold {
     /// Option I.
     measures: bool,
+    /// Whether clients send c_i+ instead of its change; c then moves by |S|/N towards their aggregate.
+    sends_state: bool,
 }
 
 impl LocalMethod for Scaffold {
     fn vectors(&self) -> Vectors {
         Vectors { kept: 1, up: 1, served: 1, down: 1 }
+    }
+
+    fn robust_variant(&self) -> Option<Arc<dyn LocalMethod>> {
+        Some(Arc::new(Self { sends_state: true, ..*self }))
     }
 
     fn measures_steps(&self) -> bool {
@@ -92,13 +99,16 @@ impl LocalMethod for Scaffold {
                 .map(|i| own(i) - given.beside[0][i] + (given.model[i] - made.end[i]) / made.rates)
                 .collect(),
         };
-        let change = new.iter().enumerate().map(|(i, new)| new - own(i)).collect();
-        Leaves { kept: vec![new], beside: vec![change], ..Leaves::default() }
+        let sent = match self.sends_state {
+            true => new.clone(),
+            false => new.iter().enumerate().map(|(i, new)| new - own(i)).collect(),
+        };
+        Leaves { kept: vec![new], beside: vec![sent], ..Leaves::default() }
     }
 
     fn serve(&self, round: &Round<'_>, served: &mut [Vec<f32>], _: &mut [f32]) {
-        for (c, change) in served[0].iter_mut().zip(&round.beside[0]) {
-            *c += round.share * change;
+        for (c, sent) in served[0].iter_mut().zip(&round.beside[0]) {
+            *c += round.share * if self.sends_state { sent - *c } else { *sent };
         }
     }
 }
@@ -114,7 +124,7 @@ mod tests {
     #[test]
     fn two_rounds_by_hand() {
         for measures in [false, true] {
-            let method = Scaffold { measures };
+            let method = Scaffold { measures, sends_state: false };
             let mut children = [Child::new(&method, 2, |_| 1.0), Child::new(&method, 2, |_| 3.0)];
             let mut server = Server::new(&method, 2, 0.0);
             let close = |a: f32, b: f32| assert!((a - b).abs() < 1e-5, "{a}, expected {b}");
@@ -133,7 +143,7 @@ mod tests {
     /// One of two children takes part: the control variate of the server moves by its share of all.
     #[test]
     fn who_is_away_keeps_its_part() {
-        let method = Scaffold { measures: false };
+        let method = Scaffold { measures: false, sends_state: false };
         let mut child = Child::new(&method, 2, |_| 1.0);
         let mut server = Server::new(&method, 2, 0.0);
         server.fold(&[child.train(0.0, &[0.0])]);

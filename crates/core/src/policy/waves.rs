@@ -73,6 +73,10 @@ impl Policy for Waves {
         self.concurrency.map(|cap| ("concurrency", cap)).into_iter().collect()
     }
 
+    fn commits_within_rounds(&self) -> bool {
+        true
+    }
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Update(id) => Verdict { fold: vec![(id, 1.0)], ..Verdict::nothing() },

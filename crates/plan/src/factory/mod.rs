@@ -262,7 +262,7 @@ impl<'a> Factory<'a> {
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
         let (row, choice) = self.registry.policies.resolve(&tier.policy)?;
-        let Composition { mut policy, local, .. } = (row.build)(&choice, self.registry)?;
+        let Composition { mut policy, .. } = (row.build)(&choice, self.registry)?;
         if let Some(choice) = &tier.select {
             let (row, choice) = self.registry.selectors.resolve(choice)?;
             let selector = (row.build)(&choice, self.registry)?;
@@ -302,7 +302,7 @@ impl<'a> Factory<'a> {
             counting: self.counting(tier, children),
             apply,
             update: tier.update,
-            method: local.method,
+            method: self.registry.method_of_tier(tier)?,
             uplink,
             traffic: tier.traffic,
             codec_up,

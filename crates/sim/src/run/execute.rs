@@ -331,7 +331,7 @@ fn methods(
     tensors: &[(String, Vec<usize>)],
 ) -> Result<Methods, OptionError> {
     let fitted = |tier: &TierPlan| {
-        let Some(method) = registry.method(&tier.policy)? else { return Ok(None) };
+        let Some(method) = registry.method_of_tier(tier)? else { return Ok(None) };
         let fitted = method.fitted(tensors);
         let fitted = fitted.map_err(|error| error.below(&format!("tiers.{}.policy", tier.name)))?;
         Ok(Some(fitted.unwrap_or(method)))

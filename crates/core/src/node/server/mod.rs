@@ -4,6 +4,7 @@
 //! A server does one thing at a time: while a fold runs, arrivals queue, so a policy never sees a half-made
 //! commit.
 
+mod claims;
 mod inbox;
 mod state;
 #[cfg(test)]

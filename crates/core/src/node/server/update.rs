@@ -1,6 +1,7 @@
 //! The way of an update through a server, in its order: it arrives and waits for the policy, is folded into a new version, and
 //! its sender is handed a model.
 
+use super::claims::MedianClaims;
 use super::state::{Folding, Grant, Held, Input, ServerState};
 use super::{Server, Traffic};
 use crate::domain::{Data, Era, Head, Message, NodeId, Params, Progress, Strange, Task, UpdateId, Version};
@@ -163,6 +164,11 @@ impl Server {
         let mut senders = Vec::with_capacity(chosen.len());
         let mut inputs = Vec::with_capacity(chosen.len());
         let (mut origin, mut steps) = (Version(u64::MAX), 0u64);
+        // A robust aggregator ignores the claims, but a local server passes their sum on.
+        let distrusts =
+            self.config.max_norm.is_some() || (self.config.rule.is_robust() && self.uplink.is_some());
+        let claims =
+            distrusts.then(|| MedianClaims::of(chosen.iter().map(|(id, _)| &state.pending[id]))).flatten();
         for (id, weight) in chosen {
             let mut meta = state.pending.remove(&id).expect("a policy folds pending updates only");
             let mut held = state.held.remove(&id).expect("every pending update is held");
@@ -170,6 +176,9 @@ impl Server {
                 // The parent's model came in between, and with it the turn of another part of the model.
                 (meta.steps, meta.samples) = (0, 0);
                 held.tensor = state.model.zeros().part(&fragment);
+            }
+            if let Some(claims) = &claims {
+                claims.bound(&mut meta);
             }
             let weight = if meta.is_void() { 0.0 } else { weight };
             (origin, steps) = (origin.min(held.origin), steps.saturating_add(meta.steps));

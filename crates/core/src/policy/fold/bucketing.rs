@@ -73,6 +73,10 @@ impl FoldRule for Bucketing {
         false
     }
 
+    fn is_robust(&self) -> bool {
+        self.then.is_robust()
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -47,6 +47,10 @@ impl FoldRule for Bulyan {
         false
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -69,6 +69,10 @@ impl FoldRule for ByChild {
         true
     }
 
+    fn is_robust(&self) -> bool {
+        self.then.is_robust()
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

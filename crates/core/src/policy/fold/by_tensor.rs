@@ -23,6 +23,10 @@ impl FoldRule for ByTensor {
         self.rule.name()
     }
 
+    fn is_robust(&self) -> bool {
+        self.rule.is_robust()
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         self.rule.weights(inputs)
     }

@@ -121,6 +121,10 @@ impl FoldRule for Kardam {
         self.liars.saturating_mul(3).saturating_add(1)
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -32,6 +32,10 @@ impl FoldRule for Majority {
         "majority"
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -34,6 +34,10 @@ impl FoldRule for Median {
         "median"
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -26,6 +26,7 @@ mod private;
 mod q_fair;
 mod robust;
 mod run;
+mod side;
 mod statistics;
 mod sum;
 #[cfg(test)]
@@ -87,6 +88,15 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
     ) {
         let _ = origin;
         self.fold(inputs, base, state, out);
+    }
+    /// Whether it defends against faulty clients. Running statistics and the vectors beside the updates are then aggregated by
+    /// their coordinate-wise median instead of their mean.
+    fn is_robust(&self) -> bool {
+        false
+    }
+    /// If it relies on its first clients and not on a majority: their number. Only they count in those medians.
+    fn trusted_clients(&self) -> Option<usize> {
+        None
     }
     /// Whether it matters who has sent what.
     fn knows_children(&self) -> bool {

@@ -1,9 +1,9 @@
 //! A commit's arithmetic: what liars agree on, who is refused, the rule, the optimiser, and the server's part of a method.
 
-use super::linear::{distance, linear};
-use super::statistics::Measured;
+use super::linear::distance;
+use super::side::SideInputs;
 use super::{Fold, Origin, Served, Slice, collude, judge};
-use crate::domain::work::{FoldInput, Folded, UpdateKind};
+use crate::domain::work::{Folded, UpdateKind};
 use crate::domain::{Params, Strange};
 use crate::policy::local::Round;
 use std::ops::Range;
@@ -17,7 +17,8 @@ use std::ops::Range;
 /// Running statistics of the model, which lie at `statistics`, are values in every input, whatever its kind, and are
 /// averaged, never stepped: the aggregate's are the mean of the inputs with weights above 0, by these; the model's move
 /// there by the sum of these weights, all the way at most. So a variance stays within what was measured (a sum of
-/// deltas of stale workers would overshoot, and Adam would step it below 0).
+/// deltas of stale workers would overshoot, and Adam would step it below 0). Under a robust rule or `max_norm`, their
+/// median replaces the mean.
 ///
 /// Of a fragment of the model only that part and its part of the optimiser's state change.
 #[must_use]
@@ -141,7 +142,9 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
     if turned {
         turn(&mut aggregate);
     }
-    let measured = Measured::of(&inputs, &weights, statistics);
+    let max_norm = demands.and_then(|demands| demands.max_norm);
+    let side = SideInputs { rule: &*rule, inputs: &inputs, weights: &weights, places: &places, max_norm };
+    let measured = side.statistics(statistics, base_values, &aggregate);
     measured.write(&mut aggregate, statistics, |_, mean| mean);
     let kept = keep_aggregate.then(|| Params::new(aggregate.clone()));
     let towards = local.as_ref().map(|_| aggregate.clone());
@@ -165,7 +168,7 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
     opt.slots = state.into_iter().map(Params::new).collect();
     let mut served = Vec::new();
     if let (Some(local), Some(aggregate)) = (local, towards) {
-        (model, served) = serve(local, &inputs, &aggregate, model, statistics);
+        (model, served) = serve(local, &side, &aggregate, model, statistics);
     }
     Folded { model, opt, served, aggregate: kept, weights, strange }
 }
@@ -179,22 +182,15 @@ fn turn(values: &mut [f32]) {
 /// are.
 fn serve(
     local: Served,
-    inputs: &[FoldInput],
+    side: &SideInputs<'_>,
     aggregate: &[f32],
     model: Params,
     statistics: &[Range<usize>],
 ) -> (Params, Vec<Params>) {
     let Served { method, vectors, children } = local;
-    let mean = |place: usize| {
-        let mut mean = vec![0.0; aggregate.len()];
-        let share = 1.0 / inputs.len() as f32;
-        let came = inputs.iter().filter_map(|input| input.beside.get(place).and_then(Params::values));
-        let came: Vec<_> = came.map(|values| Slice { values, weight: share, snapshot: None }).collect();
-        linear(&came, &mut mean);
-        mean
-    };
-    let beside: Vec<Vec<f32>> = (0..method.vectors().up).map(mean).collect();
-    let share = inputs.len() as f32 / children.max(1) as f32;
+    let beside: Vec<Vec<f32>> =
+        (0..method.vectors().up).map(|index| side.vector(index, aggregate.len())).collect();
+    let share = side.inputs.len() as f32 / children.max(1) as f32;
     let round = Round { aggregate, beside: &beside, share };
     let mut served: Vec<Vec<f32>> = vectors.into_iter().filter_map(Params::into_values).collect();
     let before = model.clone();

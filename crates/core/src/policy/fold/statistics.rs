@@ -5,8 +5,8 @@ use std::ops::Range;
 
 /// The running statistics of a fold's inputs.
 pub(super) struct Measured {
-    /// Their weighted means, one after the other.
-    means: Vec<f32>,
+    /// Their aggregates, one after the other.
+    pub(super) values: Vec<f32>,
     /// How far the model's move there: from 0 to 1.
     pub(super) share: f32,
 }
@@ -28,7 +28,7 @@ impl Measured {
             true => Vec::new(),
             false => statistics.iter().flat_map(Range::clone).map(mean).collect(),
         };
-        Self { means, share: total.min(1.0) as f32 }
+        Self { values: means, share: total.min(1.0) as f32 }
     }
 
     /// Writes what `value` makes of each mean; nothing when there were no inputs that count.
@@ -39,7 +39,7 @@ impl Measured {
         value: impl Fn(usize, f32) -> f32,
     ) {
         let places = statistics.iter().flat_map(Range::clone);
-        for (i, (at, mean)) in places.zip(&self.means).enumerate() {
+        for (i, (at, mean)) in places.zip(&self.values).enumerate() {
             to[at] = value(i, *mean);
         }
     }

@@ -34,7 +34,7 @@ fn statistics_are_averaged_and_never_stepped() {
                 let mut opt = OptState::default();
                 for step in 0..20 {
                     // Stale workers that all measured less: the sum of their changes would be below 0.
-                    let inputs: Vec<FoldInput> = [0.5, 1.5, 1.0]
+                    let inputs: Vec<FoldInput> = [1.0, 0.5, 1.5]
                         .iter()
                         .map(|variance| FoldInput {
                             snapshot: Some(model.clone()),

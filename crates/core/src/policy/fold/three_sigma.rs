@@ -56,6 +56,10 @@ impl FoldRule for ThreeSigma {
         false
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

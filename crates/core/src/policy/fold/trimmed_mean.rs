@@ -42,6 +42,10 @@ impl FoldRule for TrimmedMean {
         "trimmed_mean"
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }

@@ -68,6 +68,14 @@ impl FoldRule for Zeno {
         self.trusted.saturating_add(1)
     }
 
+    fn is_robust(&self) -> bool {
+        true
+    }
+
+    fn trusted_clients(&self) -> Option<usize> {
+        Some(self.trusted)
+    }
+
     fn weights(&self, inputs: &[FoldInput]) -> Vec<f32> {
         inputs.iter().map(|input| input.weight).collect()
     }
