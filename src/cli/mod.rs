@@ -10,6 +10,7 @@ mod again;
 mod attack;
 pub mod caller;
 mod check;
+mod collapse;
 mod compare;
 mod completions;
 mod data;

@@ -284,7 +284,8 @@ pub(super) fn finish(
         let bytes = safetensors::to_bytes(&learner.tensors(), values).map_err(anyhow::Error::msg)?;
         Ok(dir.write(file, &bytes)?)
     };
-    let warnings = recorder.finish(&result.summary)?;
+    let mut warnings = recorder.finish(&result.summary)?;
+    warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));
     repeat.finish(&result.summary);
     dir.write(file::REPEAT, &repeat.to_json())?;
     if let Some(values) = result.model.values() {

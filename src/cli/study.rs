@@ -137,6 +137,7 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
     ran?;
     dir.write_tables()?;
     tell_failed(&study, &failed);
+    super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| output::note("warning", warning));
     output::result(&summary::table(&dir)?)?;
     Ok(match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {
         (true, _) => Ending::Interrupted,

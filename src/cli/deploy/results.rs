@@ -1,6 +1,6 @@
 //! What the nodes of a run reported, as a run directory has it.
 
-use crate::cli::{ScenarioArgs, output, session};
+use crate::cli::{ScenarioArgs, collapse, output, session};
 use anyhow::Context;
 use hcddl_deploy::deploy::block;
 use hcddl_deploy::deploy::gather::{self, Gathered};
@@ -19,7 +19,10 @@ pub fn gather(dir: &Path, registry: &Registry) -> anyhow::Result<Gathered> {
     let needs_model = (plan.peers.is_some() || plan.learning.rule.privacy.is_some())
         && plan.deploy.settings.data_on_device.is_none();
     let learner = needs_model.then(|| session.learner()).transpose()?;
-    let gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
+    let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
+    // The data may be on the devices only.
+    let classes = || learner.or_else(|| session.learner().ok())?.classes();
+    gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
     let path = dir.join("results.txt");
     hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))?;

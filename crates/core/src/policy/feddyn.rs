@@ -18,25 +18,26 @@ pub(super) const ROW: PolicyRow = PolicyRow {
     row: Row {
         name: "feddyn",
         summary: "FedAvg with a dynamic regulariser on each client (FedDyn)",
-        example: "{name: feddyn, alpha: 0.01, clients: null, fraction: null, backup: 0, wait_for: null, \
+        example: "{name: feddyn, alpha: 0.1, clients: null, fraction: null, backup: 0, wait_for: null, \
                   cancel: false}",
         positional: &["alpha"],
         options: both::<SyncOptions, Options>,
         build,
     },
-    trials: &["feddyn", "feddyn(0)", "{name: feddyn, alpha: 0.1, clients: 2}"],
+    trials: &["feddyn", "feddyn(0)", "{name: feddyn, alpha: 0.01, clients: 2}"],
 };
 
 #[derive(Clone, Copy, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Strength of the regulariser; 0 for none, which is FedAvg.
+    /// Strength of the regulariser; 0 for none, which is FedAvg. Small values such as 0.01 can diverge unless clients train
+    /// for many steps per round.
     alpha: f64,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { alpha: 0.01 }
+        Self { alpha: 0.1 }
     }
 }
 
