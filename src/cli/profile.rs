@@ -9,7 +9,7 @@ use clap::Args;
 use hcddl_core::domain::Time;
 use hcddl_core::yaml::block;
 use hcddl_deploy::deploy::trace::observed::Observed;
-use hcddl_deploy::profile::certificate::{Certificate, Course, Watch, can_hold_out, count};
+use hcddl_deploy::profile::certificate::{Certificate, Course, Figures, Watch, can_hold_out, count};
 use hcddl_deploy::profile::{Profile, Rounds, Sample};
 use hcddl_files::atomic;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
@@ -105,8 +105,13 @@ fn measure(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
         let half = together.ends.len() / 2;
         let fitted_to =
             "one worker at a time and to half of the run of all at once, checked on its second half";
-        together.check(&fit(Rounds::Before(half)), Some(fitted_to), Rounds::From(half), &out, registry)?;
-        fit(Rounds::All)
+        together.certified(
+            fit,
+            (Rounds::Before(half), Rounds::From(half)),
+            Some(fitted_to),
+            &out,
+            registry,
+        )?
     } else {
         alone.profiled(&out, registry)?
     };
@@ -141,6 +146,48 @@ fn uncertain_rates(profile: &Profile) -> Option<String> {
         "{:.2} % of the packets were lost, so the links may not have been saturated and may be faster than measured; if you know their bandwidth, set it in `network.lan` of {PROFILE}",
         100.0 * loss
     ))
+}
+
+/// The relative error of the time per round above which a profile comes with a warning.
+const ERROR_MAX: f64 = 0.1;
+/// By how much the other bottleneck must reduce that error. Less is within the noise of one run.
+const IMPROVEMENT_MIN: f64 = 0.01;
+
+fn poor_prediction(error: f64) -> Option<String> {
+    (error > ERROR_MAX).then(|| format!(
+        "the profile's time per round is off by {:.1} % in its own check, so its predictions are rough; profile a longer run on \
+         otherwise idle devices: hcddl profile RUN_DIR",
+        100.0 * error
+    ))
+}
+
+/// Simulates with queues at the NIC and on the access link; returns the better choice and its simulation. The bandwidth alone
+/// cannot tell a shaper on the host from a slow link behind it, so the profile's guess only breaks ties.
+fn choose_bottleneck<S>(
+    profile: &Profile,
+    simulate: impl Fn(&Profile) -> anyhow::Result<S>,
+    error: impl Fn(&S) -> Option<f64>,
+) -> anyhow::Result<(&'static str, S)> {
+    let is_line = profile.network["contention"]["bottleneck"] == "line";
+    let (guess, other) = if is_line { ("line", "nic") } else { ("nic", "line") };
+    let (guessed, changed) = (simulate(profile)?, simulate(&with_bottleneck(profile.clone(), other))?);
+    Ok(match (error(&guessed), error(&changed)) {
+        (Some(before), Some(after)) if after + IMPROVEMENT_MIN < before => (other, changed),
+        _ => (guess, guessed),
+    })
+}
+
+fn with_bottleneck(mut profile: Profile, bottleneck: &str) -> Profile {
+    if let Some(tcp) = profile.network.get_mut("contention").filter(|contention| contention["name"] == "tcp")
+    {
+        tcp["bottleneck"] = bottleneck.into();
+    }
+    profile
+}
+
+/// Every other round of a simulation is any of its rounds, but its beginning differs from the rest.
+fn predicted_figures(course: &Course, rounds: Rounds) -> Option<Figures> {
+    course.figures(if matches!(rounds, Rounds::Fitted | Rounds::HeldOut) { Rounds::All } else { rounds })
 }
 
 fn put(path: &Path, text: &str) -> anyhow::Result<()> {
@@ -206,21 +253,40 @@ impl<'a> Seen<'a> {
         let fitted = |rounds| Profile::fit(&self.session.plan, self.sample(rounds), None);
         if can_hold_out(self.ends.len()) {
             let fitted_to = Some("half of the rounds, checked on the others");
-            self.check(&fitted(Rounds::Fitted), fitted_to, Rounds::HeldOut, out, registry)?;
+            self.certified(fitted, (Rounds::Fitted, Rounds::HeldOut), fitted_to, out, registry)
         } else {
-            self.check(&fitted(Rounds::All), None, Rounds::All, out, registry)?;
+            self.certified(fitted, (Rounds::All, Rounds::All), None, out, registry)
         }
-        Ok(fitted(Rounds::All))
     }
 
-    /// Simulates the run with a profile, and sets the result beside these rounds of it: prints and keeps the certificate.
+    /// Fits a profile and chooses its bottleneck on some rounds, and checks it on others. Returns the fit to all rounds.
+    fn certified(
+        &self,
+        fit: impl Fn(Rounds) -> Profile,
+        (fitted, checked): (Rounds, Rounds),
+        fitted_to: Option<&str>,
+        out: &Path,
+        registry: &Registry,
+    ) -> anyhow::Result<Profile> {
+        let simulate = |profile: &Profile| self.simulated(&profile.sections(), self.ends.len(), registry);
+        let error = |course: &Course| {
+            Some(
+                (predicted_figures(course, fitted)?.round_s / self.course.figures(fitted)?.round_s - 1.0)
+                    .abs(),
+            )
+        };
+        let (bottleneck, predicted) = choose_bottleneck(&fit(fitted), simulate, error)?;
+        self.check(&predicted, fitted_to, checked, out)?;
+        Ok(with_bottleneck(fit(Rounds::All), bottleneck))
+    }
+
+    /// Sets a simulation of the run beside these rounds of it: prints and keeps the certificate.
     fn check(
         &self,
-        profile: &Profile,
+        predicted: &Course,
         fitted_to: Option<&str>,
         rounds: Rounds,
         out: &Path,
-        registry: &Registry,
     ) -> anyhow::Result<()> {
         let plan = &self.session.plan;
         let commits = self.ends.len();
@@ -230,9 +296,7 @@ impl<'a> Seen<'a> {
                 "the fitted times include the run's injections; remove `injections` when you use this profile",
             );
         }
-        let predicted = self.simulated(&profile.sections(), commits, registry)?;
-        // Every other round of a simulation is any of its rounds, but its beginning differs from the rest.
-        let predicted = predicted.figures(if rounds == Rounds::HeldOut { Rounds::All } else { rounds });
+        let predicted = predicted_figures(predicted, rounds);
         let (Some(measured), Some(predicted)) = (self.course.figures(rounds), predicted) else {
             let why =
                 "none: the run, or its simulation, has fewer than two commits, so no round to check with";
@@ -244,6 +308,9 @@ impl<'a> Seen<'a> {
         put(&out.join("certificate.json"), &hcddl_files::json(&certificate))?;
         put(&out.join("certificate.txt"), &text)?;
         text.lines().for_each(|line| output::note("certificate", line));
+        if let Some(text) = poor_prediction(certificate.round_error()) {
+            output::note("warning", &text);
+        }
         Ok(())
     }
 
@@ -275,6 +342,27 @@ impl<'a> Seen<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_bottleneck_that_predicts_better_is_chosen() {
+        let chosen = |guess: &str, nic: f64, line: f64| {
+            let network = serde_json::json!({"contention": {"name": "tcp", "bottleneck": guess}});
+            let profile = Profile { devices: Value::Null, network, pauses: vec![] };
+            let simulate = |profile: &Profile| {
+                Ok(if profile.network["contention"]["bottleneck"] == "line" { line } else { nic })
+            };
+            choose_bottleneck(&profile, simulate, |error| Some(*error)).unwrap()
+        };
+        assert_eq!(chosen("line", 0.09, 0.2), ("nic", 0.09));
+        assert_eq!(chosen("nic", 0.2, 0.09), ("line", 0.09));
+        assert_eq!(chosen("line", 0.03, 0.035), ("line", 0.035));
+    }
+
+    #[test]
+    fn a_poor_check_comes_with_a_warning() {
+        assert!(poor_prediction(0.2).is_some_and(|text| text.contains("off by 20.0 %")));
+        assert_eq!(poor_prediction(0.09), None);
+    }
 
     #[test]
     fn rates_of_lines_that_lose_packets_come_with_a_warning() {
