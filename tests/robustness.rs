@@ -115,3 +115,12 @@ fn clipping_bounds_the_weight_that_a_client_claims() {
     };
     assert_eq!([largest_weight(""), largest_weight(", max_norm: 1")], [0.93, 4.0 / 11.0]);
 }
+
+#[test]
+fn clipping_adds_no_vector_that_would_bypass_private_aggregation() {
+    let bytes = |clipping: &str| {
+        let tier = format!("policy: feddyn, aggregator: private{clipping}");
+        with_faulty_worker(&scenario(&tier, 2)).run().summary.bytes_up
+    };
+    assert_eq!(bytes(", max_norm: 1"), bytes(""));
+}

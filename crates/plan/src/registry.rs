@@ -115,7 +115,9 @@ impl Registry {
         let Some(method) = self.method(&tier.policy)? else { return Ok(None) };
         let Some(variant) = method.robust_variant() else { return Ok(Some(method)) };
         let (row, choice) = self.folds.resolve(&tier.fold)?;
-        let is_defended = tier.max_norm.is_some() || (row.build)(&choice, self)?.is_robust();
+        let rule = (row.build)(&choice, self)?;
+        // The variant's extra vector would bypass the noise of a private aggregator.
+        let is_defended = (tier.max_norm.is_some() || rule.is_robust()) && rule.privacy().is_none();
         Ok(Some(if is_defended { variant } else { method }))
     }
 
