@@ -1,7 +1,7 @@
 //! Wrong results that a release has corrected. Runs from before a correction no longer reach their digests.
 
 use super::Revision;
-use crate::plan::Plan;
+use crate::plan::{Plan, TierPlan};
 use hcddl_core::domain::work::UpdateKind;
 
 struct Correction {
@@ -95,7 +95,33 @@ const CORRECTIONS: &[Correction] = &[
         affects: |plan| plan.learning.learner.is_some(),
         text: "Flower clients are weighted by the number of examples that they report",
     },
+    Correction {
+        until: Revision::SECOND,
+        affects: |plan| plan.hosts.iter().any(|host| host.airtime > 0.0),
+        text: "WiFi airtime is charged only in the station's cell, not on other links of the way",
+    },
+    Correction {
+        until: Revision::SECOND,
+        affects: |plan| {
+            plan.tiers.iter().any(|tier| tier.policy.name == "streaming_diloco" && tier.schedule.is_some())
+        },
+        text: "a server's schedule under `streaming_diloco` advances with every commit",
+    },
+    Correction {
+        until: Revision::SECOND,
+        affects: |plan| {
+            let mut peers = plan.peers.iter();
+            plan.tiers.iter().any(is_defended) || peers.any(|peers| peers.algorithm.name == "robust")
+        },
+        text: "robust aggregators and `max_norm` also cover extra vectors, batch-norm statistics and reported counts",
+    },
 ];
+
+fn is_defended(tier: &TierPlan) -> bool {
+    let table = hcddl_core::policy::fold::table();
+    let rule = table.resolve(&tier.fold).and_then(|(row, choice)| (row.build)(&choice, &table));
+    tier.max_norm.is_some() || rule.is_ok_and(|rule| rule.is_robust())
+}
 
 /// The corrections since a revision that can change the result of this plan, each as a sentence.
 #[must_use]

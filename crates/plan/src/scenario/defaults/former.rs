@@ -24,6 +24,7 @@ const SETTINGS: &[(Revision, RestoreSetting)] = &[
     (Revision::FIRST, a_wifi_cell_per_host),
     (Revision::FIRST, uplinks_ignore_the_parent_policy),
     (Revision::FIRST, unbounded_uplink_window),
+    (Revision::SECOND, weak_feddyn_regulariser),
 ];
 
 const PLANS: &[(Revision, RestorePlan)] =
@@ -105,6 +106,16 @@ fn unbounded_uplink_window(written: &mut Written, plan: &Plan, _: &Registry) {
     for (_, node, tier) in local_servers(plan) {
         if sections(tiers, node).all(|section| section.uplink.window.is_none()) {
             tiers.entry(tier.name.clone()).or_default().uplink.window = Some(UplinkPlan::UNBOUNDED);
+        }
+    }
+}
+
+fn weak_feddyn_regulariser(written: &mut Written, _: &Plan, registry: &Registry) {
+    for pick in written.file.tiers.values_mut().filter_map(|tier| tier.policy.as_mut()) {
+        let Ok((_, mut policy)) = pick.resolve(registry) else { continue };
+        if policy.name == "feddyn" && !policy.options.contains_key("alpha") {
+            policy.options.insert("alpha".to_owned(), json!(0.01));
+            *pick = component(&policy).into();
         }
     }
 }
