@@ -39,6 +39,10 @@ fn every_policy_that_accepts_median_keeps_learning() {
     let (mut learned, mut failed) = (0, Vec::new());
     for row in registry.policies.rows() {
         let policy = match row.name {
+            "deadline" => "{name: deadline, minimum: 5}".to_owned(),
+            // Its default steps are too short to get there, even without a fault.
+            "fedadagrad" => "{name: fedadagrad, lr: 1}".to_owned(),
+            "decoupled_diloco" => "decoupled_diloco(8)".to_owned(),
             "k_sync" | "k_async" => format!("{}(5)", row.name),
             name => name.to_owned(),
         };
@@ -54,6 +58,14 @@ fn every_policy_that_accepts_median_keeps_learning() {
         }
     }
     assert!(failed.is_empty() && learned >= 25, "{learned} learned, but not {failed:?}");
+}
+
+#[test]
+fn commits_that_may_be_too_small_for_a_median_draw_a_warning() {
+    for policy in ["async", "waves", "deadline", "decoupled_diloco", "k_batch_sync(2)"] {
+        let plan = with_faulty_worker(&scenario(&format!("policy: {policy}, aggregator: median"), 1)).plan;
+        assert!(plan.warnings.iter().any(|text| text.contains("compares 3 or more")), "{policy}");
+    }
 }
 
 /// The runs are long because errors in the server's copy of its clients' state would add up slowly.

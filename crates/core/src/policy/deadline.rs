@@ -108,6 +108,10 @@ impl Policy for Deadline {
         vec![("minimum", self.minimum)]
     }
 
+    fn quorum(&self) -> Option<(&'static str, usize)> {
+        Some(("minimum", self.minimum))
+    }
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start | PolicyEvent::Folded => self.begin(view),

@@ -116,6 +116,10 @@ impl Policy for Quorum {
         vec![("quorum", self.quorum)]
     }
 
+    fn quorum(&self) -> Option<(&'static str, usize)> {
+        Some(("quorum", self.quorum))
+    }
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start => Verdict::nothing().reply(view.free()),

@@ -64,6 +64,10 @@ struct Fresh {
 }
 
 impl Policy for Fresh {
+    fn quorum(&self) -> Option<(&'static str, usize)> {
+        Some(("k", self.k))
+    }
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start | PolicyEvent::Folded => Verdict::nothing().reply(view.free()),

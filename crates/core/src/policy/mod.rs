@@ -94,6 +94,10 @@ pub trait Policy: Send {
     fn updates(&self, children: usize) -> usize {
         children
     }
+    /// The option that lets it commit without its slower clients, and the number of updates that then suffice.
+    fn quorum(&self) -> Option<(&'static str, usize)> {
+        None
+    }
     /// Whether it commits each update on arrival, although its clients work in rounds.
     fn commits_within_rounds(&self) -> bool {
         false

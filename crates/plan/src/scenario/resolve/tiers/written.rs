@@ -203,6 +203,15 @@ impl Written {
                 "`{path}`: `{fold}` compares {least} or more updates per commit, but `{policy}` commits updates on arrival"
             ));
         }
+        if let Some((option, quorum)) = self.composition.policy.quorum()
+            && quorum < least
+            && !rule.judges_alone()
+        {
+            let policy = &self.policy.name;
+            cx.warnings.push(format!(
+                "`{path}`: `{fold}` compares {least} or more updates per commit, but `{policy}` may commit only {quorum}; raise its `{option}`"
+            ));
+        }
         Ok(())
     }
 
