@@ -72,7 +72,8 @@ pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>,
 
 fn diagnose(accuracy: &Curve, loss: &Curve, classes: impl FnOnce() -> Option<usize>) -> Option<String> {
     // The test loss of a good classifier may rise as it overfits, so accuracy decides where there is one.
-    if accuracy.is_empty() {
+    // A custom learner that measures none reports 0 throughout.
+    if accuracy.iter().all(|(_, value)| *value == 0.0) {
         loss_rose(loss)
     } else {
         accuracy_fell(accuracy).or_else(|| at_chance(accuracy, classes))
@@ -131,6 +132,7 @@ mod tests {
         assert_eq!(warning(&[0.1, 0.9, 0.8], Some(10)), "");
         assert_eq!(warning(&[0.001, 0.04, 0.02], Some(1000)), "");
         assert_eq!(warning(&[0.9, 0.9], None), "");
+        assert_eq!(warning(&[0.0, 0.0], None), "");
     }
 
     #[test]
