@@ -195,7 +195,7 @@ fn runs_that_collapse_or_never_learn() {
     let folder = tempfile::tempdir().unwrap();
     let scenario = "topology: flat(2)\nmodel: softmax\ntraining: {rounds: 6}\ntiers: {global: {policy: fedavg}}\nevaluation: {every: 1}\n";
     fs::write(folder.path().join("s.yml"), scenario).unwrap();
-    let study = "scenario: s.yml\naxes:\n  training.optimizer: [sgd(0.1), sgd(0.000001)]\n";
+    let study = "scenario: s.yml\nseeds: {data: 1, init: 2, interleaving: 1}\naxes:\n  training.optimizer: [sgd(0.1), sgd(0.000001)]\n";
     fs::write(folder.path().join("study.yml"), study).unwrap();
     let said = |arguments: &[&str]| {
         let (code, _, said) = hcddl(folder.path(), arguments);
@@ -205,5 +205,5 @@ fn runs_that_collapse_or_never_learn() {
     assert!(!said(&["sim", "s.yml"]).contains("warning"));
     let attack = "attacks=[{attack: noise(100), by: worker1, from: 5}]";
     assert!(said(&["sim", "s.yml", "--json", "--set", attack]).contains("far below the best"));
-    assert_eq!(said(&["study", "study.yml", "--quiet"]).matches("chance level for 10 classes").count(), 1);
+    assert_eq!(said(&["study", "study.yml", "--quiet"]).matches("is near or below").count(), 1);
 }
