@@ -74,9 +74,3 @@
 - key: network.* | faults.* | injections* | traces*
   when: [peers.algorithm=local]
   reason: This baseline sends no messages, so that it can replace any algorithm in a comparison.
-
-# Overridden by another setting
-- {key: training.drop_last, when: ['training.privacy=*'], reason: DP-SGD samples its batches.}
-- {key: network.wan.down, when: ['network.*.profile=wifi4'], reason: WiFi has one medium.}
-- {key: network.access_links.*, when: ['traces=*'], reason: The trace sets the bandwidth.}
-- {key: network.links.* | devices.servers, when: ['hosts.*'], reason: The nodes share a machine.}

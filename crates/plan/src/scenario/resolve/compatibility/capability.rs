@@ -40,7 +40,8 @@ impl Capability {
         let (name, allowed) = match self {
             Self::IndividualUpdates => (
                 "individual updates",
-                "sums only with policies such as `fedavg` and `sync`, and the aggregators `mean`, `weighted` and `sum`",
+                "policies such as `fedavg` and `sync` with the aggregator `mean`, `weighted` or `sum`, and without \
+                 `max_norm`, `compression.up` and colluding attacks",
             ),
             Self::Rounds => ("rounds", "a policy with rounds, such as `fedavg`"),
             Self::CompleteRounds => (

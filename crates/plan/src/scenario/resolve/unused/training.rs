@@ -15,6 +15,10 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -
     if learning.rule.privacy.is_some() && !learning.shuffle {
         cx.without_effect("training.shuffle", "DP-SGD samples each batch independently");
     }
+    if learning.rule.privacy.is_some() && learning.drop_last {
+        let text = "`training.drop_last` only rounds down the steps of an epoch: DP-SGD samples each batch independently";
+        cx.warnings.push(text.to_owned());
+    }
     if learning.learner.is_some() {
         for node in cx.file.training.nodes.keys() {
             cx.without_effect(
