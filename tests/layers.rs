@@ -72,6 +72,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
             "halves",
             "invert",
             "slices",
+            "capability",
             "columns",
             "plan",
             "quadratic",

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::fold::write;
 use crate::rows;
 use hcddl::domain::{Choice, NodeId, OptionError, Params, Stream, Tables};
+use hcddl::learn::capability::{Capabilities, ReportedSizes};
 use hcddl::learn::kernels::Isa;
 use hcddl::learn::learners::Setting;
 use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, StepLoss, run, skipped};
@@ -250,14 +251,12 @@ impl Learner for InPython {
         self.size(node).0
     }
 
-    fn reports_sizes(&self) -> bool {
-        self.reports_sizes
-    }
-
-    fn need_sizes_in_advance(&self, reason: &'static str) {
+    fn capabilities(&self) -> Capabilities<'_> {
+        let mut capabilities = Capabilities::default();
         if self.reports_sizes {
-            self.equal_sizes_reason.get_or_init(|| reason);
+            capabilities.reported_sizes = Some(self);
         }
+        capabilities
     }
 
     fn batches_per_epoch(&self, node: NodeId) -> u64 {
@@ -270,5 +269,11 @@ impl Learner for InPython {
 
     fn tensors(&self) -> Vec<(String, Vec<usize>)> {
         self.tensors.clone()
+    }
+}
+
+impl ReportedSizes for InPython {
+    fn need_in_advance(&self, reason: &'static str) {
+        self.equal_sizes_reason.get_or_init(|| reason);
     }
 }

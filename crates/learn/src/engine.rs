@@ -3,6 +3,7 @@
 //! working memory: a step on one thread allocates nothing.
 
 mod batches;
+mod capabilities;
 #[cfg(test)]
 mod group_tests;
 mod halves;
@@ -15,26 +16,23 @@ mod sliced;
 
 use super::augment::Pipeline;
 use super::batch::Batch;
+use super::capability::Capabilities;
 use super::data::{Average, DataSet, Names, Order, Samples};
-use super::group::{Groups, Member};
-use super::halves::HalfSizes;
-use super::invert::{Effort, Inversion, Seen};
 use super::layer::Linear;
 use super::local::{Buffers, LocalRule};
 use super::model::{Network, Output, Workspace};
 use super::poison::Poisoned;
 use super::privacy::Alone;
 use super::shard::Shard;
-use super::slices::{SliceSize, Slices};
+use super::slices::Slices;
 use super::split::Holdings;
 use super::tables::LearnError;
 use super::team::Sharing;
-use super::{Cost, EvalPart, GoOn, Learner, Made, Operations, Split, optimizer, safetensors};
+use super::{Cost, EvalPart, GoOn, Learner, Operations, Split, optimizer, safetensors};
 use crate::plan::LearningPlan;
-use hcddl_core::domain::digest::Digest;
 use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep, Train, Trained};
+use hcddl_core::domain::work::{Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Tables};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -290,27 +288,6 @@ impl Learner for Engine {
         self.fit(node, job, go_on, None, &NoiseSource::default())
     }
 
-    fn train_with_noise(
-        &self,
-        node: NodeId,
-        job: &Train,
-        go_on: GoOn<'_>,
-        noise: &NoiseSource,
-    ) -> Result<Trained, String> {
-        let trained = self.fit(node, job, go_on, None, noise)?;
-        // The loss has no noise, so it must not leave a device whose samples are protected.
-        let is_protected = noise.is_secret() && self.rule.privacy.is_some();
-        Ok(if is_protected { Trained { loss: f32::NAN, ..trained } } else { trained })
-    }
-
-    fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {
-        self.joined(groups, node, job)
-    }
-
-    fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String> {
-        self.fit(node, job, &|| true, Some(member), &NoiseSource::default())
-    }
-
     /// Fewer nodes than threads, and large steps: then a step is made by a team.
     fn offer_threads(&self, threads: usize) {
         // A deployed process knows of all shards, and holds its own.
@@ -339,36 +316,17 @@ impl Learner for Engine {
         (!matches!(self.data.shape.output, Output::Numbers(_))).then_some("accuracy")
     }
 
-    fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32> {
-        self.predicted(model, split, part)
-    }
-
-    fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32> {
-        self.responses(model, samples)
-    }
-
-    fn invert(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String> {
-        self.inverted(node, seen, effort)
-    }
-
-    fn halves(&self) -> Option<HalfSizes> {
-        self.halves.as_ref().map(|halves| halves.sizes(self.batch))
-    }
-
-    fn half(&self, node: NodeId, step: &HalfStep) -> Result<Made, String> {
-        self.half_step(node, step)
-    }
-
-    fn slices(&self) -> Vec<SliceSize> {
-        self.slices.as_ref().map(Slices::sizes).unwrap_or_default()
-    }
-
-    fn slice(&self, node: NodeId, step: &SliceStep) -> Result<SliceMade, String> {
-        self.slice_step(node, step)
-    }
-
-    fn backdoor(&self, model: &[f32]) -> Option<f64> {
-        self.opened(model)
+    fn capabilities(&self) -> Capabilities<'_> {
+        Capabilities {
+            grouping: Some(self),
+            inference: Some(self),
+            attacks: Some(self),
+            split_learning: Some(self),
+            overlap: Some(self),
+            private_training: Some(self),
+            data: Some(self),
+            ..Capabilities::default()
+        }
     }
 
     fn has_validation(&self) -> bool {
@@ -404,10 +362,6 @@ impl Learner for Engine {
 
     fn statistics(&self) -> Vec<std::ops::Range<usize>> {
         self.network.statistics().iter().map(|statistic| statistic.range.clone()).collect()
-    }
-
-    fn data_fingerprint(&self) -> Option<Digest> {
-        Some(self.data.fingerprint())
     }
 
     fn names(&self) -> Names {

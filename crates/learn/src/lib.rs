@@ -14,6 +14,7 @@ pub mod batch;
 pub mod calibrate;
 #[cfg(feature = "candle")]
 pub mod candle;
+pub mod capability;
 pub mod columns;
 pub mod data;
 pub mod engine;
@@ -44,9 +45,9 @@ pub mod split;
 pub mod tables;
 pub mod team;
 
+use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};
 use hcddl_core::domain::NodeId;
-use hcddl_core::domain::noise::NoiseSource;
 pub use hcddl_core::domain::operation::Operations;
 pub use hcddl_core::domain::work::{Cost, Train, Trained};
 use hcddl_core::domain::work::{HalfMade, HalfStep, SliceMade, SliceStep};
@@ -79,28 +80,6 @@ pub trait Learner: Send + Sync {
         let _ = go_on;
         self.train(node, job)
     }
-    /// As [`Learner::train_while`], with DP-SGD's noise and batches drawn from this source.
-    #[doc(hidden)]
-    fn train_with_noise(
-        &self,
-        node: NodeId,
-        job: &Train,
-        go_on: GoOn<'_>,
-        _noise: &NoiseSource,
-    ) -> Result<Trained, String> {
-        self.train_while(node, job, go_on)
-    }
-    /// Puts a job that is about to begin into a group, if it would gain from that.
-    fn join(&self, _groups: &mut group::Groups, _node: NodeId, _job: &Train) -> Option<group::Member> {
-        None
-    }
-    /// As [`Learner::train`], with the same result, of the job that has joined a group.
-    ///
-    /// # Errors
-    /// As [`Learner::train`].
-    fn train_in(&self, _member: &group::Member, node: NodeId, job: &Train) -> Result<Trained, String> {
-        self.train(node, job)
-    }
     /// Tells how many threads compute the jobs of this run. Where jobs are few and large, a learner may then compute
     /// one on several; no result depends on it.
     fn offer_threads(&self, _threads: usize) {}
@@ -118,57 +97,9 @@ pub trait Learner: Send + Sync {
     fn classes(&self) -> Option<usize> {
         None
     }
-    /// The class that a model gives each target of a part of a split, in order; empty where there are no classes.
-    fn predict(&self, _model: &[f32], _split: Split, _part: usize) -> Vec<u32> {
-        Vec::new()
-    }
     /// What the mean of [`EvalPart::correct`] is: the name of a metric; `None` where it means nothing.
     fn score(&self) -> Option<&'static str> {
         Some("accuracy")
-    }
-    /// What is to be seen in an episode that a model plays: what there is at its start and after each step. Nothing where
-    /// there are no episodes, or no pictures of them.
-    fn episode(&self, _model: &[f32]) -> Vec<Vec<environment::Body>> {
-        Vec::new()
-    }
-    /// What a model makes of samples of one's own `[n, values of a sample]`: its outputs, one after another; empty where
-    /// samples are not plain numbers.
-    fn respond(&self, _model: &[f32], _samples: &[f32]) -> Vec<f32> {
-        Vec::new()
-    }
-    /// Of the test samples of other classes, the part that a model takes for the target of the scenario's backdoor once they carry
-    /// its mark; `None` where there is no backdoor.
-    fn backdoor(&self, _model: &[f32]) -> Option<f64> {
-        None
-    }
-    /// Tries to find the samples that a node has trained on in an update that somebody has read.
-    ///
-    /// # Errors
-    /// A message that says why that cannot be tried, and with what it can.
-    fn invert(&self, _node: NodeId, _seen: &Seen, _effort: &Effort) -> Result<Inversion, String> {
-        Err("gradient inversion needs a built-in classification model with numeric inputs".to_owned())
-    }
-    /// How large the parts of the network are, where it is split between clients and their server.
-    fn halves(&self) -> Option<HalfSizes> {
-        None
-    }
-    /// Makes a part of a gradient step of such a network. `node` is who makes it.
-    ///
-    /// # Errors
-    /// As [`Learner::train`], and where the network is whole.
-    fn half(&self, _node: NodeId, _step: &HalfStep) -> Result<Made, String> {
-        Err("this network is not split".to_owned())
-    }
-    /// The slices of the network, where workers compute one after the other.
-    fn slices(&self) -> Vec<SliceSize> {
-        Vec::new()
-    }
-    /// Makes a part of such a step.
-    ///
-    /// # Errors
-    /// As [`Learner::train`], and where the network is whole.
-    fn slice(&self, _node: NodeId, _step: &SliceStep) -> Result<SliceMade, String> {
-        Err("this model does not support layer-by-layer overlap".to_owned())
     }
     /// Whether there is a validation split.
     fn has_validation(&self) -> bool {
@@ -178,16 +109,6 @@ pub trait Learner: Send + Sync {
     fn eval_parts(&self, split: Split) -> usize;
     /// Samples on a node's shard.
     fn shard_len(&self, node: NodeId) -> usize;
-    /// Whether shard sizes are known only after training, as with Flower clients. [`Trained::samples`] then is the size
-    /// of the shard, and weights the update in place of [`Learner::shard_len`].
-    #[doc(hidden)]
-    fn reports_sizes(&self) -> bool {
-        false
-    }
-    /// Announces that a setting needs shard sizes before training. A learner that reports them later must fail with
-    /// this reason as soon as they differ.
-    #[doc(hidden)]
-    fn need_sizes_in_advance(&self, _reason: &'static str) {}
     /// Samples in a batch of a node.
     fn batch_of(&self, _node: NodeId) -> usize {
         self.cost().batch
@@ -210,10 +131,6 @@ pub trait Learner: Send + Sync {
     fn statistics(&self) -> Vec<std::ops::Range<usize>> {
         Vec::new()
     }
-    /// A digest of the samples, by which a resumed run detects changed data; `None` if they are unknown.
-    fn data_fingerprint(&self) -> Option<hcddl_core::domain::digest::Digest> {
-        None
-    }
     /// What the numbers of classes and tokens stand for.
     fn names(&self) -> data::Names {
         data::Names::default()
@@ -227,6 +144,78 @@ pub trait Learner: Send + Sync {
     /// What its data look like; may take a while.
     fn look(&self) -> Look {
         Look::default()
+    }
+    /// What else this learner offers. A new optional feature becomes a capability, not a method of this trait. A learner
+    /// that wraps another must forward those that it keeps.
+    fn capabilities(&self) -> Capabilities<'_> {
+        Capabilities::default()
+    }
+
+    // Learners written for 0.1.0 override the following methods, so callers go through them.
+
+    /// Forwards to [`capability::Grouping::join`].
+    fn join(&self, groups: &mut group::Groups, node: NodeId, job: &Train) -> Option<group::Member> {
+        self.capabilities().grouping?.join(groups, node, job)
+    }
+    /// Forwards to [`capability::Grouping::train_in`].
+    ///
+    /// # Errors
+    /// Those of the capability.
+    fn train_in(&self, member: &group::Member, node: NodeId, job: &Train) -> Result<Trained, String> {
+        self.capabilities()
+            .grouping
+            .map_or_else(|| self.train(node, job), |it| it.train_in(member, node, job))
+    }
+    /// Forwards to [`capability::Inference::predict`].
+    fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32> {
+        self.capabilities().inference.map(|it| it.predict(model, split, part)).unwrap_or_default()
+    }
+    /// Forwards to [`capability::Inference::respond`].
+    fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32> {
+        self.capabilities().inference.map(|it| it.respond(model, samples)).unwrap_or_default()
+    }
+    /// Forwards to [`capability::Episodes::episode`].
+    fn episode(&self, model: &[f32]) -> Vec<Vec<environment::Body>> {
+        self.capabilities().episodes.map(|it| it.episode(model)).unwrap_or_default()
+    }
+    /// Forwards to [`capability::Attacks::backdoor`].
+    fn backdoor(&self, model: &[f32]) -> Option<f64> {
+        self.capabilities().attacks?.backdoor(model)
+    }
+    /// Forwards to [`capability::Attacks::invert`].
+    ///
+    /// # Errors
+    /// Those of the capability, or that it is missing.
+    fn invert(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String> {
+        self.capabilities()
+            .attacks
+            .ok_or("gradient inversion needs a built-in classification model with numeric inputs")?
+            .invert(node, seen, effort)
+    }
+    /// Forwards to [`capability::SplitLearning::halves`].
+    fn halves(&self) -> Option<HalfSizes> {
+        self.capabilities().split_learning?.halves()
+    }
+    /// Forwards to [`capability::SplitLearning::half`].
+    ///
+    /// # Errors
+    /// Those of the capability, or that it is missing.
+    fn half(&self, node: NodeId, step: &HalfStep) -> Result<Made, String> {
+        self.capabilities().split_learning.ok_or("this network is not split")?.half(node, step)
+    }
+    /// Forwards to [`capability::Overlap::slices`].
+    fn slices(&self) -> Vec<SliceSize> {
+        self.capabilities().overlap.map(|it| it.slices()).unwrap_or_default()
+    }
+    /// Forwards to [`capability::Overlap::slice`].
+    ///
+    /// # Errors
+    /// Those of the capability, or that it is missing.
+    fn slice(&self, node: NodeId, step: &SliceStep) -> Result<SliceMade, String> {
+        self.capabilities()
+            .overlap
+            .ok_or("this model does not support layer-by-layer overlap")?
+            .slice(node, step)
     }
 }
 

@@ -14,6 +14,7 @@
 mod play;
 mod policy;
 
+use crate::capability::{self, Capabilities};
 use crate::environment::{Body, Environment, EnvironmentOptions, Space};
 use crate::local::{Buffers, LocalRule, Site, StepLoss, run};
 use crate::model::{DataShape, Input, Network, Output, Workspace};
@@ -193,7 +194,21 @@ fn network(
     Ok(network)
 }
 
+impl capability::Episodes for Ppo {
+    /// The first test episode.
+    fn episode(&self, model: &[f32]) -> Vec<Vec<Body>> {
+        let (key, players) = (self.test_key(0), self.players());
+        let actor = &model[..self.actor.params_len()];
+        let tracks = players.play(&mut Workspace::default(), actor, std::iter::once(key));
+        players.watch(key, &tracks)
+    }
+}
+
 impl Learner for Ppo {
+    fn capabilities(&self) -> Capabilities<'_> {
+        Capabilities { episodes: Some(self), ..Capabilities::default() }
+    }
+
     fn params_len(&self) -> usize {
         self.actor.params_len() + self.critic.params_len()
     }
@@ -244,14 +259,6 @@ impl Learner for Ppo {
 
     fn score(&self) -> Option<&'static str> {
         Some("reward")
-    }
-
-    /// The first test episode.
-    fn episode(&self, model: &[f32]) -> Vec<Vec<Body>> {
-        let (key, players) = (self.test_key(0), self.players());
-        let actor = &model[..self.actor.params_len()];
-        let tracks = players.play(&mut Workspace::default(), actor, std::iter::once(key));
-        players.watch(key, &tracks)
     }
 
     fn eval_parts(&self, _split: Split) -> usize {

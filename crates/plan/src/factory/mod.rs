@@ -236,7 +236,9 @@ impl<'a> Factory<'a> {
             _ if tier.alike || !fold.is_ok_and(|rule| rule.counts_samples()) => Counting::Alike,
             UpdateKind::Gradient => Counting::Behind,
             // Secure aggregation scales by the largest count, which it must know in advance.
-            _ if self.learner.reports_sizes() && tier.secure.is_none() => Counting::Behind,
+            _ if self.learner.capabilities().reported_sizes.is_some() && tier.secure.is_none() => {
+                Counting::Behind
+            }
             UpdateKind::Delta | UpdateKind::Model => self.held(children),
         }
     }
@@ -267,8 +269,11 @@ impl<'a> Factory<'a> {
             let (row, choice) = self.registry.selectors.resolve(choice)?;
             let selector = (row.build)(&choice, self.registry)?;
             let by_samples = selector.draws_by_samples();
-            if policy.choose_by(selector) && by_samples {
-                self.learner.need_sizes_in_advance(
+            if policy.choose_by(selector)
+                && by_samples
+                && let Some(sizes) = self.learner.capabilities().reported_sizes
+            {
+                sizes.need_in_advance(
                     "the tier's `select` draws clients by their size before they train; use `select: uniform`",
                 );
             }
@@ -320,7 +325,7 @@ impl<'a> Factory<'a> {
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
             _ => Server::new(config, policy, init, None),
         };
-        Ok(Box::new(server.with_reported_sizes(self.learner.reports_sizes())))
+        Ok(Box::new(server.with_reported_sizes(self.learner.capabilities().reported_sizes.is_some())))
     }
 
     fn optimizer(&self, tier: &TierPlan) -> Result<Option<Arc<dyn ServerOptimizer>>, OptionError> {

@@ -27,8 +27,10 @@ impl Factory<'_> {
             _ => &self.plan.nodes[plan.parent.expect("a worker has a server").index()].children,
         };
         let counting = self.counting(tier, siblings);
-        if counting != Counting::Alike {
-            self.learner.need_sizes_in_advance(
+        if counting != Counting::Alike
+            && let Some(sizes) = self.learner.capabilities().reported_sizes
+        {
+            sizes.need_in_advance(
                 "secure aggregation fixes the weights before clients train; set the tier's `fold: mean` for an \
                  unweighted mean, or remove `secure`",
             );

@@ -51,8 +51,9 @@ pub struct Inputs {
 #[must_use]
 pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerprints {
     let of_file = |path: Option<&Path>| Some(of_bytes(&fs::read(path?).ok()?));
+    let capabilities = learner.map(|learner| learner.capabilities()).unwrap_or_default();
     let all = [
-        ("data", learner.and_then(|learner| learner.data_fingerprint())),
+        ("data", capabilities.data.map(|data| data.fingerprint())),
         ("training.init_from", of_file(written.file.training.init_from.as_deref())),
         ("schedule", of_file(written.file.schedule.as_deref())),
     ];

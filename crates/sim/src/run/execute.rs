@@ -139,8 +139,12 @@ impl Tools {
                 })
             }
             Work::Train(job) => {
-                let train = |job: &Train| match self.noise.get(&node) {
-                    Some(noise) => self.learner.train_with_noise(node, job, go_on, noise),
+                let private = self
+                    .noise
+                    .get(&node)
+                    .and_then(|noise| Some((self.learner.capabilities().private_training?, noise)));
+                let train = |job: &Train| match private {
+                    Some((learner, noise)) => learner.train_with_noise(node, job, go_on, noise),
                     None => self.learner.train_while(node, job, go_on),
                 };
                 let trained = match self.method(node) {

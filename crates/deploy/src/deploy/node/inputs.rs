@@ -22,7 +22,9 @@ pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan
 /// Records the fingerprint of a node's samples at its first start, and refuses others later. The controller cannot do this
 /// for data that is stored on the devices.
 pub(super) fn check_data(own: &Path, learner: &dyn Learner) -> anyhow::Result<()> {
-    let Some(today) = learner.data_fingerprint().map(|digest| digest.to_string()) else { return Ok(()) };
+    let Some(today) = learner.capabilities().data.map(|data| data.fingerprint().to_string()) else {
+        return Ok(());
+    };
     let path = own.join(node_file::DATA);
     match std::fs::read_to_string(&path) {
         Ok(recorded) if recorded.trim() == today => Ok(()),

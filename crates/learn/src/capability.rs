@@ -1,0 +1,123 @@
+//! What a learner may offer besides training and evaluation, one small trait each.
+//!
+//! A learner implements the traits that it supports and lists them in [`crate::Learner::capabilities`]. Where `Learner`
+//! has a method of the same name, call that one: it forwards to the capability, and older learners override it.
+
+use crate::environment::Body;
+use crate::group::{Groups, Member};
+use crate::invert::{Effort, Inversion, Seen};
+use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
+use hcddl_core::domain::NodeId;
+use hcddl_core::domain::digest::Digest;
+use hcddl_core::domain::noise::NoiseSource;
+use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep};
+
+/// The capabilities of one learner. Start from `default()`, which has none, and set the fields that apply.
+#[derive(Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Capabilities<'a> {
+    /// Computes the jobs of several nodes together.
+    pub grouping: Option<&'a dyn Grouping>,
+    /// Predicts classes or values.
+    pub inference: Option<&'a dyn Inference>,
+    /// Plays episodes that a report can show.
+    pub episodes: Option<&'a dyn Episodes>,
+    /// Measures the success of attacks.
+    pub attacks: Option<&'a dyn Attacks>,
+    /// Supports `training.split`.
+    pub split_learning: Option<&'a dyn SplitLearning>,
+    /// Supports `training.overlap`.
+    pub overlap: Option<&'a dyn Overlap>,
+    /// Draws the noise of DP-SGD from a given source.
+    pub private_training: Option<&'a dyn PrivateTraining>,
+    /// Knows the sizes of shards only after training.
+    pub reported_sizes: Option<&'a dyn ReportedSizes>,
+    /// Identifies its samples.
+    pub data: Option<&'a dyn DataFingerprint>,
+}
+
+/// Computes the jobs of several nodes in one pass, with the results that each would have alone.
+pub trait Grouping {
+    /// Adds a job that is about to begin to a group, if that is faster.
+    fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member>;
+    /// Runs a job that has joined a group.
+    ///
+    /// # Errors
+    /// As [`crate::Learner::train`].
+    fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String>;
+}
+
+/// The outputs of a model.
+pub trait Inference {
+    /// The predicted class of each target in a part of a split; empty if there are no classes.
+    fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32>;
+    /// The outputs for samples `[n, values of a sample]`; empty unless samples and outputs are plain numbers.
+    fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32>;
+}
+
+/// Episodes of reinforcement learning.
+pub trait Episodes {
+    /// The scene at the start of an episode that the model plays, and after each step.
+    fn episode(&self, model: &[f32]) -> Vec<Vec<Body>>;
+}
+
+/// Backdoors and gradient inversion.
+pub trait Attacks {
+    /// The fraction of marked test samples of other classes that get the backdoor's label; `None` without a backdoor.
+    fn backdoor(&self, model: &[f32]) -> Option<f64>;
+    /// Tries to reconstruct a node's training samples from its update.
+    ///
+    /// # Errors
+    /// Why the attack does not apply.
+    fn invert(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String>;
+}
+
+/// A network that is split between clients and their server.
+pub trait SplitLearning {
+    /// The sizes of the parts; `None` if the network is whole.
+    fn halves(&self) -> Option<HalfSizes>;
+    /// Computes a node's part of a gradient step.
+    ///
+    /// # Errors
+    /// As [`crate::Learner::train`], or the network is whole.
+    fn half(&self, node: NodeId, step: &HalfStep) -> Result<Made, String>;
+}
+
+/// A network that is computed a few layers at a time, while finished gradients are sent.
+pub trait Overlap {
+    /// The slices in order; empty if the network is whole.
+    fn slices(&self) -> Vec<SliceSize>;
+    /// Computes one slice's part of a gradient step.
+    ///
+    /// # Errors
+    /// As [`crate::Learner::train`], or the network is whole.
+    fn slice(&self, node: NodeId, step: &SliceStep) -> Result<SliceMade, String>;
+}
+
+/// DP-SGD with noise that the scenario's seeds do not reveal.
+pub trait PrivateTraining {
+    /// As [`crate::Learner::train_while`], with noise and batches drawn from this source.
+    ///
+    /// # Errors
+    /// As [`crate::Learner::train`].
+    fn train_with_noise(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String>;
+}
+
+/// Shard sizes that are known only after training, as with Flower clients. [`Trained::samples`] then is the size of the
+/// shard, and weights the update in place of [`crate::Learner::shard_len`].
+pub trait ReportedSizes {
+    /// Announces that a setting needs the sizes before training. Jobs must fail with this reason as soon as sizes differ.
+    fn need_in_advance(&self, reason: &'static str);
+}
+
+/// Lets a resumed run detect changed data.
+pub trait DataFingerprint {
+    /// A digest of the samples.
+    fn fingerprint(&self) -> Digest;
+}

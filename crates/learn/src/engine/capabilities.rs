@@ -1,0 +1,85 @@
+//! The engine's optional capabilities.
+
+use super::Engine;
+use crate::capability::{
+    Attacks, DataFingerprint, Grouping, Inference, Overlap, PrivateTraining, SplitLearning,
+};
+use crate::group::{Groups, Member};
+use crate::invert::{Effort, Inversion, Seen};
+use crate::slices::Slices;
+use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
+use hcddl_core::domain::NodeId;
+use hcddl_core::domain::digest::Digest;
+use hcddl_core::domain::noise::NoiseSource;
+use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep};
+
+impl Grouping for Engine {
+    fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {
+        self.joined(groups, node, job)
+    }
+
+    fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String> {
+        self.fit(node, job, &|| true, Some(member), &NoiseSource::default())
+    }
+}
+
+impl Inference for Engine {
+    fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32> {
+        self.predicted(model, split, part)
+    }
+
+    fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32> {
+        self.responses(model, samples)
+    }
+}
+
+impl Attacks for Engine {
+    fn backdoor(&self, model: &[f32]) -> Option<f64> {
+        self.opened(model)
+    }
+
+    fn invert(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String> {
+        self.inverted(node, seen, effort)
+    }
+}
+
+impl SplitLearning for Engine {
+    fn halves(&self) -> Option<HalfSizes> {
+        self.halves.as_ref().map(|halves| halves.sizes(self.batch))
+    }
+
+    fn half(&self, node: NodeId, step: &HalfStep) -> Result<Made, String> {
+        self.half_step(node, step)
+    }
+}
+
+impl Overlap for Engine {
+    fn slices(&self) -> Vec<SliceSize> {
+        self.slices.as_ref().map(Slices::sizes).unwrap_or_default()
+    }
+
+    fn slice(&self, node: NodeId, step: &SliceStep) -> Result<SliceMade, String> {
+        self.slice_step(node, step)
+    }
+}
+
+impl PrivateTraining for Engine {
+    fn train_with_noise(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String> {
+        let trained = self.fit(node, job, go_on, None, noise)?;
+        // The loss has no noise, so it must not leave a device whose samples are protected.
+        let is_protected = noise.is_secret() && self.rule.privacy.is_some();
+        Ok(if is_protected { Trained { loss: f32::NAN, ..trained } } else { trained })
+    }
+}
+
+impl DataFingerprint for Engine {
+    fn fingerprint(&self) -> Digest {
+        self.data.fingerprint()
+    }
+}
