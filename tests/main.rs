@@ -13,6 +13,7 @@ mod device;
 mod energy;
 mod explore;
 mod faults;
+mod frozen;
 mod injections;
 mod interface;
 mod invariants;

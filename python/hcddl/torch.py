@@ -82,6 +82,7 @@ class TorchModel(Model):
         self.loss = _loss(loss)
         # Not `threading.local`: threads of the simulator lose that while they end, when modules cannot be taken apart.
         self._threads_own: dict[int, _Here] = {}
+        self._frozen: set[str] = set()
 
     def begin(self, shape: dict[str, Any]) -> None:
         if shape["sequence"]:
@@ -105,7 +106,26 @@ class TorchModel(Model):
     def _new(self, seed: int) -> torch.nn.Module:
         with _GENERATOR, torch.random.fork_rng(devices=[]):
             torch.manual_seed(seed)
-            return self._make()
+            module = self._make()
+        for name, param in module.named_parameters():
+            if name in self._frozen:
+                param.requires_grad_(False)
+        return module
+
+    def _freeze(self, frozen: list[bool]) -> float:
+        """Stops the gradients of these tensors. Returns the fraction of a step's operations that remains."""
+        before = self._step_flops()
+        self._frozen = {tensor[0] for index, tensor in enumerate(self.tensors) if frozen[index]}
+        return self._step_flops() / before if before else 1.0
+
+    def _step_flops(self) -> float:
+        from torch.utils.flop_counter import FlopCounterMode
+
+        module = self._new(0).eval()
+        x = self._samples(np.zeros(int(np.prod(self._image or (1,))), dtype=np.float32), 1)
+        with torch.enable_grad(), FlopCounterMode(display=False) as counter:
+            module(x).sum().backward()
+        return float(counter.get_total_flops())
 
     def _samples(self, x: np.ndarray, batch: int) -> torch.Tensor:
         samples = torch.from_numpy(x)
@@ -131,6 +151,10 @@ class TorchModel(Model):
             with torch.no_grad():
                 return here.module.eval()(samples).numpy()
         here.module.train()
+        # Frozen statistics cannot follow the data, so training must normalise with them as evaluation does.
+        for name, part in here.module.named_modules() if self._frozen else ():
+            if {f"{name}.running_mean", f"{name}.running_var"} <= self._frozen:
+                part.eval()
         if self._draws:
             with _GENERATOR, torch.random.fork_rng(devices=[]):
                 torch.manual_seed(training % 2**63)

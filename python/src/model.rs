@@ -126,6 +126,15 @@ impl Layer for InPython {
         self.flops
     }
 
+    fn skip_gradients(&mut self, frozen: &[bool]) -> f64 {
+        let doing = || format!("the model `{}` froze its tensors", self.name);
+        let share = self.failure.call(doing, |py| match self.object.bind(py).getattr("_freeze") {
+            Ok(freeze) => freeze.call1((frozen.to_vec(),))?.extract::<f64>(),
+            Err(_) => Ok(1.0),
+        });
+        share.unwrap_or(1.0)
+    }
+
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>) {
         let doing = || format!("the model `{}` evaluated {} samples", self.name, pass.batch);
         let done = self.failure.call(doing, |py| {

@@ -62,13 +62,18 @@ fn maps(run: &Run, session: &Session<'_>) -> anyhow::Result<Maps> {
     let mut picked: Vec<u64> = versions.iter().rev().step_by(step).copied().collect();
     picked.reverse();
     versions = picked;
+    let frozen = learner.capabilities().frozen;
+    let len = learner.params_len() + frozen.map_or(0, |frozen| frozen.params_len());
     let tensors: Vec<(String, Vec<usize>)> =
-        plan.nodes.iter().map(|node| (node.name.to_string(), vec![learner.params_len()])).collect();
+        plan.nodes.iter().map(|node| (node.name.to_string(), vec![len])).collect();
     let mut maps = Maps { columns: site.columns, truth: site.densities.clone(), ..Maps::default() };
     for version in versions {
         let path = run.dir.join(file::MODELS).join(format!("{version}.safetensors"));
         let flat = safetensors::from_bytes(&std::fs::read(&path)?, &tensors).map_err(anyhow::Error::msg)?;
-        let learned = flat.chunks(learner.params_len()).map(|model| learner.respond(model, &site.grid));
+        let learned = flat.chunks(len).map(|model| match frozen {
+            Some(frozen) => learner.respond(&frozen.trainable(model), &site.grid),
+            None => learner.respond(model, &site.grid),
+        });
         maps.learned.push((version, learned.collect()));
         let at = site.ways.iter().enumerate().map(|(robot, (_, way))| {
             let window = site.window.min(way.len());

@@ -281,7 +281,7 @@ pub(super) fn finish(
     result: &RunResult,
 ) -> anyhow::Result<Vec<String>> {
     let save = |file: &str, values: &[f32]| -> anyhow::Result<()> {
-        let bytes = safetensors::to_bytes(&learner.tensors(), values).map_err(anyhow::Error::msg)?;
+        let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
         Ok(dir.write(file, &bytes)?)
     };
     let mut warnings = recorder.finish(&result.summary)?;

@@ -39,6 +39,7 @@ not_drawn:
   name | description: Labels do not affect a run.
   evaluation* | expect*: They observe a run and must not change it.
   deploy*: Only deployments use them.
+  training.freeze: Its values depend on the model. `tests/frozen.rs` checks its effects and refusals.
   topology: The shapes vary it.
   timing_only: It removes the weights. `tests/clocks.rs` compares its traces with those of full runs.
   data_dir | schedule | training.init_from | network.platform* | devices.list* | network.latencies* | network.bandwidths*: They take files, and their readers have their own tests.

@@ -4,6 +4,7 @@
 //! has a method of the same name, call that one: it forwards to the capability, and older learners override it.
 
 use crate::environment::Body;
+pub use crate::frozen::FrozenWeights;
 use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
@@ -34,6 +35,8 @@ pub struct Capabilities<'a> {
     pub reported_sizes: Option<&'a dyn ReportedSizes>,
     /// Identifies its samples.
     pub data: Option<&'a dyn DataFingerprint>,
+    /// Has weights outside the flat vector.
+    pub frozen: Option<&'a FrozenWeights>,
 }
 
 /// Computes the jobs of several nodes in one pass, with the results that each would have alone.

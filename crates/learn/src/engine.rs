@@ -4,6 +4,7 @@
 
 mod batches;
 mod capabilities;
+mod freeze;
 #[cfg(test)]
 mod group_tests;
 mod halves;
@@ -18,17 +19,19 @@ use super::augment::Pipeline;
 use super::batch::Batch;
 use super::capability::Capabilities;
 use super::data::{Average, DataSet, Names, Order, Samples};
+use super::frozen::FrozenWeights;
 use super::layer::Linear;
 use super::local::{Buffers, LocalRule};
 use super::model::{Network, Output, Workspace};
 use super::poison::Poisoned;
+use super::pretrained::Pretrained;
 use super::privacy::Alone;
 use super::shard::Shard;
 use super::slices::Slices;
 use super::split::Holdings;
 use super::tables::LearnError;
 use super::team::Sharing;
-use super::{Cost, EvalPart, GoOn, Learner, Operations, Split, optimizer, safetensors};
+use super::{Cost, EvalPart, GoOn, Learner, Operations, Split, optimizer};
 use crate::plan::LearningPlan;
 use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::operation::{Kind, Operation};
@@ -93,7 +96,8 @@ pub struct Engine {
     /// Of shards whose nodes have an optimiser of their own.
     own_rules: BTreeMap<u32, LocalRule>,
     data_seed: u64,
-    start: Option<Vec<f32>>,
+    start: Pretrained,
+    frozen: Option<FrozenWeights>,
     poisoned: Vec<Poisoned>,
     /// The same network in parts, where it is split.
     halves: Option<halves::Parted>,
@@ -151,7 +155,11 @@ impl Engine {
         let Holdings { data, augment, shards: split, held, sizes } = holdings;
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
-        let network = network.map_err(|error| LearnError::at("model", error))?;
+        let mut network = network.map_err(|error| LearnError::at("model", error))?;
+        let mut start = Pretrained::load(plan.init_from.as_deref(), &network.tensors())?;
+        let steps = data.train.mean_steps().round() as usize;
+        let frozen = freeze::apply(plan, &mut network, &mut start, seeds.init, steps)
+            .map_err(|error| LearnError::at("freeze", error))?;
         if plan.gradients && !network.statistics().is_empty() {
             return Err(LearnError::at("update", statistics_in_gradients()));
         }
@@ -160,10 +168,6 @@ impl Engine {
         let halves = plan.split.map(|how| halves::of(plan, how, clients, tables, &data.shape)).transpose()?;
         halves::check_changes(plan, &augment)?;
         let slices = plan.overlap.then(|| sliced::of(plan, tables, &data.shape)).transpose()?;
-        let start = plan.init_from.as_ref().map(|path| safetensors::load(path, &network.tensors()));
-        let start = start.transpose().map_err(|message| {
-            LearnError::at("init_from", OptionError::new("", message, "a model saved from the same network"))
-        })?;
         Ok(Self {
             shards: split.into_iter().map(Shard::new).collect(),
             held,
@@ -185,6 +189,7 @@ impl Engine {
             data,
             augment,
             start,
+            frozen,
             poisoned: plan.poisoned.clone(),
             halves,
             slices,
@@ -277,7 +282,7 @@ impl Learner for Engine {
     }
 
     fn init(&self, seed: u64) -> Vec<f32> {
-        self.start.clone().unwrap_or_else(|| self.network.init(seed))
+        self.start.complete(&self.tensors(), || self.network.init(seed))
     }
 
     fn train(&self, node: NodeId, job: &Train) -> Result<Trained, String> {
@@ -325,6 +330,7 @@ impl Learner for Engine {
             overlap: Some(self),
             private_training: Some(self),
             data: Some(self),
+            frozen: self.frozen.as_ref(),
             ..Capabilities::default()
         }
     }

@@ -243,7 +243,7 @@ fn a_saved_model_is_the_start() {
     let values = engine_a.init(7);
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("model.safetensors");
-    safetensors::save(&path, &engine_a.tensors(), &values).unwrap();
+    crate::safetensors::save(&path, &engine_a.tensors(), &values).unwrap();
     let engine_b = engine(&LearningPlan { init_from: Some(path), ..plan(1) });
     assert_eq!(engine_b.init(1), values);
 }

@@ -19,6 +19,7 @@ pub mod columns;
 pub mod data;
 pub mod engine;
 pub mod environment;
+mod frozen;
 pub mod group;
 pub mod halves;
 pub mod invert;
@@ -33,6 +34,7 @@ pub mod plan;
 pub mod poison;
 pub mod portion;
 pub mod ppo;
+mod pretrained;
 pub mod privacy;
 pub mod quadratic;
 #[cfg(feature = "candle")]
@@ -62,7 +64,7 @@ pub type GoOn<'a> = &'a (dyn Fn() -> bool + Sync);
 /// What a run trains: one model, one data set split over the nodes. Shared by all nodes of a run and called
 /// from the threads of the pool; every method that returns something is a pure function of its arguments.
 pub trait Learner: Send + Sync {
-    /// Number of f32 parameters.
+    /// Length of the flat vector: the f32 parameters that are not frozen.
     fn params_len(&self) -> usize;
     /// Initial parameters from a seed.
     fn init(&self, seed: u64) -> Vec<f32>;

@@ -52,6 +52,8 @@ pub struct LearningPlan {
     pub shards: usize,
     /// A safetensors file to start from instead of a random initialisation.
     pub init_from: Option<std::path::PathBuf>,
+    /// Name patterns of the tensors that are not trained.
+    pub freeze: Vec<String>,
 }
 
 impl LearningPlan {
@@ -79,6 +81,7 @@ impl LearningPlan {
             gradients: false,
             shards,
             init_from: None,
+            freeze: Vec::new(),
         }
     }
 

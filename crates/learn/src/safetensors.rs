@@ -1,5 +1,6 @@
 //! The flat vector as named tensors in a safetensors file, which Python's `safetensors` reads too.
 
+use crate::Learner;
 use safetensors::{Dtype, SafeTensors, tensor::TensorView};
 use std::path::Path;
 
@@ -77,6 +78,28 @@ pub fn save(path: &Path, tensors: &Tensors, values: &[f32]) -> std::io::Result<(
 pub fn load(path: &Path, tensors: &Tensors) -> Result<Vec<f32>, String> {
     let bytes = std::fs::read(path).map_err(|e| format!("`{}` cannot be read: {e}", path.display()))?;
     from_bytes(&bytes, tensors).map_err(|message| format!("`{}`: {message}", path.display()))
+}
+
+/// The bytes of a file with a learner's whole model: these trainable values and its frozen weights.
+///
+/// # Errors
+/// As [`to_bytes`].
+pub fn model_to_bytes(learner: &dyn Learner, values: &[f32]) -> Result<Vec<u8>, String> {
+    match learner.capabilities().frozen.and_then(|frozen| Some((frozen, frozen.whole(values)?))) {
+        Some((frozen, whole)) => to_bytes(frozen.whole_tensors(), &whole),
+        None => to_bytes(&learner.tensors(), values),
+    }
+}
+
+/// The trainable values in a file with a learner's whole model.
+///
+/// # Errors
+/// As [`load`].
+pub fn load_trainable(path: &Path, learner: &dyn Learner) -> Result<Vec<f32>, String> {
+    match learner.capabilities().frozen {
+        Some(frozen) => load(path, frozen.whole_tensors()).map(|whole| frozen.trainable(&whole)),
+        None => load(path, &learner.tensors()),
+    }
 }
 
 #[cfg(test)]

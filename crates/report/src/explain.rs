@@ -150,7 +150,9 @@ fn model(plan: &LearningPlan, learner: Option<&dyn Learner>, timing_only: bool) 
     let start = plan.init_from.as_ref().map_or(String::new(), |file| format!(", from {}", file.display()));
     let size = learner.map_or(String::new(), |learner| {
         let params = learner.params_len();
-        format!(", {params} parameters, {} as f32", super::terminal::bytes(params as u64 * 4))
+        let frozen = learner.capabilities().frozen.map(|frozen| frozen.params_len());
+        let frozen = frozen.map_or(String::new(), |count| format!(", and {count} frozen"));
+        format!(", {params} parameters, {} as f32{frozen}", super::terminal::bytes(params as u64 * 4))
     });
     let timing = if timing_only { "; timing only: no gradients are computed" } else { "" };
     let twice = if plan.environment.is_some() { " as actor and as critic" } else { "" };

@@ -64,13 +64,15 @@ impl Memory {
             .map(NodeId)
             .map(|id| learner.batch_of(id).min(learner.shard_len(id)));
         let buffers = learner.operations(batches.max().unwrap_or(1).max(1)).working_set as u64;
-        let step = buffers.max(vectors(2)) + vectors(optimizer.moments());
+        // One copy serves all nodes and threads of a process.
+        let frozen = learner.capabilities().frozen.map_or(0, |frozen| 4 * frozen.params_len() as u64);
+        let step = buffers.saturating_sub(frozen).max(vectors(2)) + vectors(optimizer.moments());
         let (tensors, thread) = if plan.timing_only { (0, 0) } else { (vectors(all), step) };
         let nodes = plan.nodes.len() as u64;
         Ok(Self {
-            trainer: step + vectors(OWN_VECTORS + trainer),
-            server: vectors(server),
-            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread),
+            trainer: frozen + step + vectors(OWN_VECTORS + trainer),
+            server: if server == 0 { 0 } else { frozen + vectors(server) },
+            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + frozen),
             thread,
             actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
         })

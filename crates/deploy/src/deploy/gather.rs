@@ -181,7 +181,7 @@ fn digest_of_all(lives: &[&PathBuf], learner: &dyn Learner) -> anyhow::Result<St
     let mut values = Vec::new();
     for life in lives {
         let model = life.join(file::MODEL);
-        let own = safetensors::load(&model, &learner.tensors()).map_err(anyhow::Error::msg)?;
+        let own = safetensors::load_trainable(&model, learner).map_err(anyhow::Error::msg)?;
         values.extend_from_slice(&own);
     }
     Ok(digest::of_values(&values).to_string())

@@ -51,6 +51,8 @@ pub mod node_file {
     pub const LEDGER: &str = "ledger.json";
     /// The fingerprint of the samples that the node began with.
     pub(crate) const DATA: &str = "data.txt";
+    /// The digest of the frozen weights that the node began with.
+    pub(crate) const FROZEN: &str = "frozen.txt";
     /// The latest checkpoint of a root server.
     pub const CHECKPOINT: &str = "checkpoint.bin";
 }

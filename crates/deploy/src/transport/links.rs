@@ -202,6 +202,16 @@ impl Links {
     /// # Errors
     /// [`LinkError`] when the address is taken, the identity is unusable or the configuration contradicts itself.
     pub async fn start(config: LinksConfig, inputs: UnboundedSender<Input>) -> Result<Self, LinkError> {
+        Self::start_with_frozen(config, None, inputs).await
+    }
+
+    /// As [`Links::start`]. The digest of frozen weights is part of the run's name in the handshake, so that nodes with
+    /// different weights refuse each other.
+    pub(crate) async fn start_with_frozen(
+        config: LinksConfig,
+        frozen: Option<hcddl_core::domain::digest::Digest>,
+        inputs: UnboundedSender<Input>,
+    ) -> Result<Self, LinkError> {
         let name = config.check()?.to_owned();
         let identity_error =
             |e: IdentityError| LinkError::Identity { node: name.clone(), message: e.to_string() };
@@ -217,7 +227,10 @@ impl Links {
         };
         let process = Arc::new(Process {
             control: Control::start(&config.run, &name, config.life, &config.secret).await?,
-            run: config.run,
+            run: match frozen {
+                Some(digest) => format!("{} with frozen weights {digest}", config.run),
+                None => config.run,
+            },
             me: config.me,
             names: config.names,
             life: config.life,

@@ -17,6 +17,11 @@ const LOOKED_AT: usize = 100;
 impl Engine {
     /// See [`Learner::invert`].
     pub(super) fn inverted(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String> {
+        if self.frozen.is_some() {
+            return Err(
+                "gradient inversion needs the gradient of every layer; remove `training.freeze`".to_owned()
+            );
+        }
         let (shape, network) = (self.data.shape, &self.network);
         let (Input::Values { channels, height, width }, Output::Classes(_), false) =
             (shape.input, shape.output, shape.sequence)

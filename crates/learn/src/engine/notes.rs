@@ -6,6 +6,7 @@ use crate::layer::Layer;
 /// What the user should know of an engine.
 pub(super) fn of(engine: &Engine) -> Vec<String> {
     let mut notes = engine.data().notes.clone();
+    notes.extend(engine.start.note.clone());
     notes.extend(short_shards(engine));
     notes.extend(small_batches(engine));
     notes

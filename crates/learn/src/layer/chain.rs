@@ -1,6 +1,7 @@
 //! Layers one after another; itself a layer.
 
-use super::{Backward, Composite, Forward, Infer, Layer, Pass, Tensor, infer, share};
+use super::{Backward, Composite, Forward, Infer, Layer, Pass, Tensor, frozen, infer, share};
+use crate::frozen::Layout;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use std::borrow::Cow;
@@ -20,6 +21,8 @@ pub struct Chain {
     before: usize,
     /// See [`Composite::rows_at_a_time`].
     at_a_time: Option<usize>,
+    /// Leading layers without trainable tensors, once frozen: the backward pass can end before them.
+    frozen_prefix: usize,
 }
 
 #[derive(Debug)]
@@ -57,7 +60,15 @@ impl Chain {
             Place { name, params: start..params_len, layer }
         });
         let places: Vec<Place> = places.collect();
-        Self { at_a_time: at_a_time(&places), places, params_len, before: 0 }
+        Self { at_a_time: at_a_time(&places), places, params_len, before: 0, frozen_prefix: 0 }
+    }
+
+    /// Takes the frozen tensors out of its parameters, and its own tensors off the front of `layout`.
+    pub(crate) fn freeze(&mut self, layout: &mut Layout) {
+        let layers = self.places.drain(..).map(|place| frozen::freeze(place.layer, layout)).collect();
+        let Self { places, params_len, .. } = Self::new(layers);
+        self.frozen_prefix = places.iter().take_while(|place| place.params.is_empty()).count();
+        (self.places, self.params_len) = (places, params_len);
     }
 
     /// Takes the layers from `at` on out, as a chain of their own; this one keeps those before.
@@ -75,7 +86,7 @@ impl Chain {
         let params_len = self.params_len - start;
         self.params_len = start;
         self.at_a_time = at_a_time(&self.places);
-        Self { at_a_time: at_a_time(&places), places, params_len, before: self.before + at }
+        Self { at_a_time: at_a_time(&places), places, params_len, before: self.before + at, frozen_prefix: 0 }
     }
 
     /// The same pass with random numbers of its own for this layer.
@@ -125,7 +136,8 @@ impl Chain {
         let (gradient, gradients_after) = gradient.split_at_mut(own.len());
         let inputs = layer.input_len() * pass.rows();
         if index + 1 == self.places.len() {
-            let dx = if index == 0 { dx } else { Some(&mut deltas.gradients[index % 2][..inputs]) };
+            let dx =
+                if index == deltas.lowest { dx } else { Some(&mut deltas.gradients[index % 2][..inputs]) };
             let io = Backward { x, y, dy, dx, kept, gradient, scratch: deltas.scratch };
             return share::backward(layer.as_ref(), self.own_pass(pass, index), &params[own.clone()], io);
         }
@@ -133,9 +145,12 @@ impl Chain {
         let (own_y, rest) = rest.split_at_mut(outputs);
         let next = Back { x: own_y, y, dy, dx: None, kept: rest, gradient: gradients_after };
         self.back(index + 1, after, params, next, deltas);
+        if index < deltas.lowest {
+            return;
+        }
         let [even, odd] = &mut deltas.gradients;
         let (own_dx, own_dy) = if index.is_multiple_of(2) { (even, odd) } else { (odd, even) };
-        let dx = if index == 0 { dx.take() } else { Some(&mut own_dx[..inputs]) };
+        let dx = if index == deltas.lowest { dx.take() } else { Some(&mut own_dx[..inputs]) };
         let dy = &mut own_dy[..outputs];
         let io = Backward { x, y: own_y, dy, dx, kept, gradient, scratch: deltas.scratch };
         share::backward(layer.as_ref(), self.own_pass(pass, index), &params[own.clone()], io);
@@ -156,6 +171,8 @@ struct Back<'a> {
 struct Deltas<'a> {
     /// Gradients with respect to the inputs of layers with an even and an odd number.
     gradients: [&'a mut [f32]; 2],
+    /// The layer at which the pass ends.
+    lowest: usize,
     scratch: &'a mut [f32],
 }
 
@@ -222,10 +239,14 @@ impl Layer for Chain {
 
     fn operations(&self, pass: Pass, first: bool, all: &mut Vec<Operation>) {
         all.push(Operation::new(Kind::Call, [2 * self.places.len()], 1));
-        let mut first = first;
+        let mut index = 0;
         self.walk(pass, |layer, pass, _| {
-            layer.operations(pass, first, all);
-            first = false;
+            if first && index < self.frozen_prefix {
+                frozen::forward_operations(layer, pass, all);
+            } else {
+                layer.operations(pass, first && index == self.frozen_prefix, all);
+            }
+            index += 1;
         });
     }
 
@@ -251,10 +272,14 @@ impl Layer for Chain {
 
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>) {
         let Backward { x, y, dy, dx, kept, gradient, scratch } = io;
+        let lowest = if dx.is_some() { 0 } else { self.frozen_prefix };
+        if lowest == self.places.len() {
+            return;
+        }
         let widest = self.widest(pass);
         let (even, scratch) = scratch.split_at_mut(widest);
         let (odd, scratch) = scratch.split_at_mut(widest);
-        let mut deltas = Deltas { gradients: [even, odd], scratch };
+        let mut deltas = Deltas { gradients: [even, odd], lowest, scratch };
         self.back(0, pass, params, Back { x, y, dy, dx, kept, gradient }, &mut deltas);
     }
 }

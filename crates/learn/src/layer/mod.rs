@@ -9,6 +9,7 @@ mod count;
 mod depthwise;
 mod dropout;
 mod embedding;
+mod frozen;
 mod global_avg_pool;
 mod group_norm;
 mod gru;
@@ -211,6 +212,11 @@ pub trait Layer: Any + Send + Sync + Debug {
     /// Whether what it makes of a sample in training depends on the others of the batch.
     fn mixes_samples(&self) -> bool {
         false
+    }
+    /// Tells before the first pass which tensors are frozen, so that the backward pass may skip their gradients. Returns
+    /// the fraction of [`Layer::operations`] that remains.
+    fn skip_gradients(&mut self, _frozen: &[bool]) -> f64 {
+        1.0
     }
     /// Computes all of `y` (and `kept`) from `x`.
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>);

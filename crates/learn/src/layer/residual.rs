@@ -3,6 +3,7 @@
 use super::{
     Activation, Backward, Chain, Composite, Forward, Infer, Layer, Pass, Role, Tensor, count, share,
 };
+use crate::frozen::Layout;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::rng::derived;
 use hcddl_kernels::elementwise;
@@ -43,6 +44,14 @@ impl Residual {
     #[must_use]
     pub fn parts(&self) -> (&Chain, Option<&Chain>) {
         (&self.body, self.shortcut.as_ref())
+    }
+
+    /// See [`Chain::freeze`].
+    pub(super) fn freeze(&mut self, layout: &mut Layout) {
+        self.body.freeze(layout);
+        if let Some(shortcut) = &mut self.shortcut {
+            shortcut.freeze(layout);
+        }
     }
 
     fn outputs(&self, pass: Pass) -> usize {

@@ -2,6 +2,7 @@
 
 use super::{DataShape, Init};
 use crate::batch::Batch;
+use crate::frozen::Layout;
 use crate::layer::{Backward, Chain, Forward, Infer, Layer, Linear, Pass, Role, Tensor, infer};
 use crate::local::Statistic;
 use crate::loss::Loss;
@@ -18,6 +19,9 @@ pub struct Network {
     loss: Loss,
     init: Init,
     statistics: Vec<Statistic>,
+    /// The trainable tensors, numbered within the whole model: freezing must not change the initial values of the others.
+    drawn: Vec<(Tensor, u64)>,
+    frozen_len: usize,
 }
 
 /// Memory that a thread reuses from step to step; it grows to what its largest network and batch need.
@@ -79,6 +83,19 @@ fn pass(work: &Workspace, batch: &Batch, training: Option<u64>) -> Pass {
     Pass { isa, batch: batch.samples, steps: batch.steps, threads, training }
 }
 
+fn statistics(chain: &Chain) -> Vec<Statistic> {
+    let mut offset = 0;
+    let mut statistics = Vec::new();
+    for tensor in chain.tensors() {
+        let range = offset..offset + tensor.len();
+        offset = range.end;
+        if let Role::Statistic { momentum, .. } = tensor.role {
+            statistics.push(Statistic { range, momentum });
+        }
+    }
+    statistics
+}
+
 impl Network {
     /// The first `at` layers, the others, and the loss.
     ///
@@ -116,16 +133,16 @@ impl Network {
         let chain = Chain::new(layers);
         assert_eq!(chain.input_len(), shape.row_len(), "a network for other samples");
         assert_eq!(chain.output_len(), shape.output_len(), "a network for other targets");
-        let mut offset = 0;
-        let mut statistics = Vec::new();
-        for tensor in chain.tensors() {
-            let range = offset..offset + tensor.len();
-            offset = range.end;
-            if let Role::Statistic { momentum, .. } = tensor.role {
-                statistics.push(Statistic { range, momentum });
-            }
-        }
-        Self { chain, shape, loss, init, statistics }
+        let drawn = chain.tensors().into_iter().zip(0..).collect();
+        Self { statistics: statistics(&chain), chain, shape, loss, init, drawn, frozen_len: 0 }
+    }
+
+    /// Takes the frozen tensors out of its parameters.
+    pub(crate) fn freeze(&mut self, mut layout: Layout) {
+        self.drawn = layout.keep_trainable(std::mem::take(&mut self.drawn));
+        self.frozen_len = layout.frozen().len();
+        self.chain.freeze(&mut layout);
+        self.statistics = statistics(&self.chain);
     }
 
     /// Number of parameters.
@@ -173,8 +190,8 @@ impl Network {
     #[must_use]
     pub fn init(&self, seed: u64) -> Vec<f32> {
         let mut params = Vec::with_capacity(self.params_len());
-        for (index, tensor) in self.chain.tensors().iter().enumerate() {
-            self.init.fill(tensor, seed, index as u64, &mut params);
+        for (tensor, index) in &self.drawn {
+            self.init.fill(tensor, seed, *index, &mut params);
         }
         let mut start = 0;
         for layer in self.layers() {
@@ -220,6 +237,7 @@ impl Network {
             Loss::BinaryCrossEntropy => step.push(outputs(Kind::Sigmoid, 2)),
         }
         let values = 2 * self.params_len()
+            + self.frozen_len
             + pass.rows() * self.shape.row_len()
             + self.chain.kept_len(pass)
             + self.chain.scratch_len(pass)

@@ -19,9 +19,10 @@ use crate::environment::{Body, Environment, EnvironmentOptions, Space};
 use crate::local::{Buffers, LocalRule, Site, StepLoss, run};
 use crate::model::{DataShape, Input, Network, Output, Workspace};
 use crate::plan::LearningPlan;
+use crate::pretrained::Pretrained;
 use crate::split::taken;
 use crate::tables::LearnError;
-use crate::{Cost, EvalPart, GoOn, Learner, Look, Split, safetensors};
+use crate::{Cost, EvalPart, GoOn, Learner, Look, Split};
 use hcddl_core::domain::rng::derived;
 use hcddl_core::domain::work::{Train, Trained, UpdateKind};
 use hcddl_core::domain::{Choice, NodeId, OptionError, Seeds, Stream, Tables};
@@ -47,7 +48,7 @@ pub struct Ppo {
     shard_of: Vec<Option<u32>>,
     rule: LocalRule,
     data_seed: u64,
-    start: Option<Vec<f32>>,
+    start: Pretrained,
 }
 
 impl Ppo {
@@ -81,12 +82,9 @@ impl Ppo {
             shard_of: shards.to_vec(),
             rule: plan.rule.clone(),
             data_seed: seeds.data,
-            start: None,
+            start: Pretrained::default(),
         };
-        let start = plan.init_from.as_ref().map(|path| safetensors::load(path, &all.tensors()));
-        all.start = start.transpose().map_err(|message| {
-            LearnError::at("init_from", OptionError::new("", message, "a model saved from the same networks"))
-        })?;
+        all.start = Pretrained::load(plan.init_from.as_deref(), &all.tensors())?;
         Ok(all)
     }
 
@@ -215,7 +213,11 @@ impl Learner for Ppo {
 
     fn init(&self, seed: u64) -> Vec<f32> {
         let drawn = || [self.actor.init(seed), self.critic.init(derived(seed, 1))].concat();
-        self.start.clone().unwrap_or_else(drawn)
+        self.start.complete(&self.tensors(), drawn)
+    }
+
+    fn notes(&self) -> Vec<String> {
+        self.start.note.iter().cloned().collect()
     }
 
     fn train(&self, node: NodeId, job: &Train) -> Result<Trained, String> {

@@ -418,7 +418,7 @@ mod tests {
             fails(base, &["training.rouns=3"]),
             "--set training.rouns=3: training.rouns: unknown key `rouns`; allowed: rounds, max_time, \
              target_accuracy, batch, local, nodes, optimizer, schedule, clip_norm, privacy, not_finite, shuffle, drop_last, \
-             shard_limit, proximal, split, overlap, init_from, update; did you mean `rounds`?"
+             shard_limit, proximal, split, overlap, init_from, freeze, update; did you mean `rounds`?"
         );
         assert_eq!(
             fails(&format!("{base}faults: {{events: [{{crash: worker1}}]}}"), &[]),

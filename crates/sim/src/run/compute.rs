@@ -3,6 +3,7 @@
 
 use super::rules::{Beginning, Chain, ChainState, Took};
 use hcddl_core::compress::Codec;
+use hcddl_core::device::efficiency::LARGE_STEP;
 use hcddl_core::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
 use hcddl_core::domain::cache::prefetch;
 use hcddl_core::domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
@@ -35,6 +36,8 @@ pub struct ComputeState {
 pub struct Compute<'a> {
     plan: &'a Plan,
     cost: Cost,
+    /// See [`step_cost`].
+    step: Cost,
     /// Samples in a batch, and what tables of efficiencies say of a job: once for each kind of device and size of batch.
     kinds: Vec<(usize, Option<Predicted>)>,
     /// The place of each node among these.
@@ -53,6 +56,29 @@ pub struct Compute<'a> {
 
 /// Core-nanoseconds per second of one core.
 const CORE_RATE: f64 = 1e9;
+
+/// The cost of a fully trained model whose steps are as expensive as this learner's. Frozen weights are still read, but they
+/// shorten the backward pass.
+fn step_cost(learner: &dyn Learner, cost: Cost) -> Cost {
+    let Some(frozen) = learner.capabilities().frozen else { return cost };
+    let share = frozen.step_share();
+    Cost {
+        forward_flops: share * cost.forward_flops,
+        activation_bytes: share * cost.activation_bytes,
+        params: (share * (cost.params + frozen.params_len()) as f64) as usize,
+        ..cost
+    }
+}
+
+/// What a device's table says of a learner's jobs. The engine chooses its threads by the size of the whole model, so a
+/// step that only freezing has made small is predicted as one of several, which together are large again.
+fn predict(device: &Profile, learner: &dyn Learner, batch: usize) -> Option<Predicted> {
+    let mut operations = learner.operations(batch);
+    let share = learner.capabilities().frozen.map_or(1.0, |frozen| frozen.step_share());
+    let steps = if operations.flops() / share >= LARGE_STEP { share.recip().ceil() } else { 1.0 };
+    operations.step = vec![operations.step; steps as usize].concat();
+    device.predicted(&operations).map(|found| Predicted { step: found.step / steps, ..found })
+}
 
 impl<'a> Compute<'a> {
     pub fn new(plan: &'a Plan, learner: &dyn Learner, codecs: &[Arc<dyn Codec>]) -> Self {
@@ -91,7 +117,19 @@ impl<'a> Compute<'a> {
         let state = ComputeState { begun: vec![0; plan.nodes.len()], ..ComputeState::default() };
         let halves = learner.halves();
         let slices = learner.slices().iter().map(|slice| slice.share).collect();
-        Self { plan, cost, kinds, kind_of, halves, slices, codecs, cores, crowded, state }
+        Self {
+            plan,
+            cost,
+            step: step_cost(learner, cost),
+            kinds,
+            kind_of,
+            halves,
+            slices,
+            codecs,
+            cores,
+            crowded,
+            state,
+        }
     }
 
     /// Its state, with what the chain knows of nodes.
@@ -146,7 +184,7 @@ impl<'a> Compute<'a> {
             Work::Train(job) => {
                 let batch = self.batch(node);
                 let seconds = |found: Predicted| found.step * job.extra.with(job.steps) as f64 + found.job;
-                let cost = JobCost::training(&Cost { batch, ..self.cost }, job.extra.with(job.steps));
+                let cost = JobCost::training(&Cost { batch, ..self.step }, job.extra.with(job.steps));
                 let Around { kept, beside } = &job.around;
                 // What the node's algorithm does with its vectors, about once for each step.
                 let around = JobCost::fold(kept.len() + beside.len(), self.cost.params);
@@ -300,7 +338,7 @@ fn predictions(
             [device.flops_per_second, device.memory_bytes_per_second, device.cache_bytes].map(f64::to_bits);
         let measured = device.efficiency.as_ref().map(|table| (Arc::as_ptr(table), numbers, device.threads));
         *known.entry((*batch, measured)).or_insert_with(|| {
-            kinds.push((*batch, measured.and_then(|_| device.predicted(&learner.operations(*batch)))));
+            kinds.push((*batch, measured.and_then(|_| predict(device, learner, *batch))));
             kinds.len() as u32 - 1
         })
     };

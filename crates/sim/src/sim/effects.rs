@@ -292,7 +292,11 @@ impl<R: Runner> Conductor<'_, R> {
         models: &BTreeMap<NodeId, Params>,
     ) -> Option<Reason> {
         if self.plan.evaluation.keep_models {
-            self.observer.models(version, models);
+            let frozen = self.core.tools.learner.capabilities().frozen;
+            let whole = |model: &Params| frozen?.whole(model.values()?).map(Params::new);
+            let kept =
+                models.iter().map(|(node, model)| (*node, whole(model).unwrap_or_else(|| model.clone())));
+            self.observer.models(version, &kept.collect());
         }
         let learner = Arc::clone(&self.core.tools.learner);
         self.probe.begin(&mut self.pool, version, models, &self.core.account, at, learner.as_ref());

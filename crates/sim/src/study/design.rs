@@ -46,6 +46,8 @@ pub struct Study<'a> {
     pub written: StudyWritten,
     /// For each level combination, which learner it needs for a data seed.
     classes: Vec<u32>,
+    /// The classes whose frozen weights depend on the init seed too.
+    seeded: BTreeSet<u32>,
     /// Defaults and data of each level combination, with the first seeds.
     inputs: Vec<Inputs>,
     /// For each level combination, the defaults that have changed since the study began; empty if none has.
@@ -121,6 +123,7 @@ impl<'a> Study<'a> {
             digest: String::new(),
             warnings: Vec::new(),
             classes: Vec::new(),
+            seeded: BTreeSet::new(),
             inputs: Vec::new(),
             restored: Vec::new(),
             provenance: Provenance::current(),
@@ -138,7 +141,7 @@ impl<'a> Study<'a> {
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
         let mut plans = Vec::new();
-        let each = self.runs_of_combination();
+        let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.scenario(&cell)?;
@@ -152,6 +155,13 @@ impl<'a> Study<'a> {
             if class == next {
                 let learner = written.learner(&plan, self.registry).map_err(|e| self.at(&cell, e))?;
                 self.check_keep(learner.as_ref())?;
+                if learner.capabilities().frozen.is_some_and(|frozen| frozen.is_seeded()) {
+                    seeded.insert(class);
+                }
+                if plan.learning.init_from.is_some() {
+                    // A file that fits only in part must not pass unnoticed.
+                    warnings.extend(learner.notes());
+                }
                 prints.push(fingerprints(&written, Some(learner.as_ref())));
             }
             classes.push(class);
@@ -172,7 +182,7 @@ impl<'a> Study<'a> {
             self.target_accuracy = targets.pop_first().flatten().map(f64::from_bits);
         }
         self.timing_only = timing_only;
-        self.classes = classes;
+        (self.classes, self.seeded) = (classes, seeded);
         self.warnings = warnings.into_iter().collect();
         self.inputs = inputs;
         self.digest = self.digest_of(&texts);
@@ -238,7 +248,9 @@ impl<'a> Study<'a> {
     /// Which learner a run needs: runs of the same one can share it.
     #[must_use]
     pub fn learner_key(&self, cell: &Cell<'_>) -> (u32, u64) {
-        (self.classes[cell.combination as usize], cell.seeds.data)
+        let (class, Seeds { data, init, .. }) = (self.classes[cell.combination as usize], cell.seeds);
+        let both = || hcddl_core::domain::Stream::new(data, "learner", init, 0).word();
+        (class, if self.seeded.contains(&class) { both() } else { data })
     }
 
     /// The scenario of a cell.

@@ -29,7 +29,7 @@ pub(super) enum Expected<'a> {
 }
 
 /// Files in the directory of a node.
-const OF_NODE: [&str; 8] = [
+const OF_NODE: [&str; 9] = [
     node_file::PROGRESS,
     node_file::LOG,
     node_file::ORDER,
@@ -38,6 +38,7 @@ const OF_NODE: [&str; 8] = [
     node_file::SPENT,
     node_file::LEDGER,
     node_file::DATA,
+    node_file::FROZEN,
 ];
 /// Files in the directory of a life of a node.
 const OF_LIFE: [&str; 7] =

@@ -109,6 +109,12 @@ impl<'a> Books<'a> {
         saved.state
     }
 
+    fn save_model(&self, name: &str, values: &[f32]) -> anyhow::Result<()> {
+        let bytes =
+            safetensors::model_to_bytes(self.tools.learner.as_ref(), values).map_err(anyhow::Error::msg)?;
+        Ok(self.dir.write(name, &bytes)?)
+    }
+
     /// The model that an earlier incarnation wrote when it was stopped at this version. Checkpoints of 0.1.0 lack it where
     /// the node's state does not hold it.
     fn model_written_before(&self) -> Option<Params> {
@@ -116,8 +122,9 @@ impl<'a> Books<'a> {
         let dir = dirs.find(|dir| dir.is_dir())?;
         let result: NodeResult =
             serde_json::from_slice(&std::fs::read(dir.join(NodeResult::FILE)).ok()?).ok()?;
-        let model =
-            Params::new(safetensors::load(&dir.join(file::MODEL), &self.tools.learner.tensors()).ok()?);
+        let model = Params::new(
+            safetensors::load_trainable(&dir.join(file::MODEL), self.tools.learner.as_ref()).ok()?,
+        );
         // `self.model` is still the initial one, which 0.1.0 wrote by mistake after a resume.
         (result.version == self.version.0 && model != self.model).then_some(model)
     }
@@ -296,13 +303,11 @@ impl<'a> Books<'a> {
         }
         self.trace.flush();
         if let Some(values) = self.model.values().filter(|_| top) {
-            let path = self.dir.join(file::MODEL);
-            safetensors::save(&path, &self.tools.learner.tensors(), values)?;
+            self.save_model(file::MODEL, values)?;
         }
         let best = self.probe.state.best.as_ref().and_then(|(_, model)| model.values());
         if let Some(values) = best {
-            let path = self.dir.join(file::BEST);
-            safetensors::save(&path, &self.tools.learner.tensors(), values)?;
+            self.save_model(file::BEST, values)?;
         }
         // The last file: who finds it takes the run for done.
         self.dir.write(NodeResult::FILE, &hcddl_files::json(&result))?;

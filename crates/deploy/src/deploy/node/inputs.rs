@@ -1,13 +1,15 @@
-//! Keeps a restarted node on the defaults and samples that it began with.
+//! Keeps a restarted node on the defaults, samples and frozen weights that it began with.
 
+use super::Place;
 use crate::deploy::node_file;
 use anyhow::Context;
+use hcddl_core::domain::digest::Digest;
 use hcddl_core::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::{Written, load};
-use hcddl_sim::record::provenance::Provenance;
+use hcddl_sim::record::provenance::{Provenance, fingerprints};
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -22,20 +24,37 @@ pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan
 /// Records the fingerprint of a node's samples at its first start, and refuses others later. The controller cannot do this
 /// for data that is stored on the devices.
 pub(super) fn check_data(own: &Path, learner: &dyn Learner) -> anyhow::Result<()> {
-    let Some(today) = learner.capabilities().data.map(|data| data.fingerprint().to_string()) else {
-        return Ok(());
-    };
-    let path = own.join(node_file::DATA);
-    match std::fs::read_to_string(&path) {
+    let Some(data) = learner.capabilities().data else { return Ok(()) };
+    check_unchanged(&own.join(node_file::DATA), "data", data.fingerprint())
+}
+
+/// The digest of a node's frozen weights. They are neither sent nor checkpointed, so the node refuses a file that differs
+/// from the controller's, and weights that differ from those of its first start.
+pub(super) fn check_frozen(
+    place: &Place,
+    written: &Written,
+    learner: &dyn Learner,
+) -> anyhow::Result<Option<Digest>> {
+    let Some(digest) = learner.capabilities().frozen.map(|frozen| frozen.digest()) else { return Ok(None) };
+    Provenance::of_run(&place.run)?
+        .check(&written.source.file, 0, &fingerprints(written, None))
+        .context("this host's copy of the frozen weights differs from the controller's")?;
+    check_unchanged(&place.own.join(node_file::FROZEN), "frozen model", digest)?;
+    Ok(Some(digest))
+}
+
+fn check_unchanged(path: &Path, what: &str, today: Digest) -> anyhow::Result<()> {
+    let today = today.to_string();
+    match std::fs::read_to_string(path) {
         Ok(recorded) if recorded.trim() == today => Ok(()),
         Ok(recorded) => anyhow::bail!(
-            "this node's data has changed since the run began: its fingerprint is {today}, and `{}` records {}; restore \
-             the original data, or start a new run",
+            "this node's {what} has changed since the run began: its fingerprint is {today}, and `{}` records {}; restore \
+             the original {what}, or start a new run",
             path.display(),
             recorded.trim().escape_debug()
         ),
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            hcddl_files::atomic::replace(&path, today.as_bytes())
+            hcddl_files::atomic::replace(path, today.as_bytes())
                 .with_context(|| format!("cannot write `{}`", path.display()))
         }
         Err(error) => Err(error).with_context(|| format!("cannot read `{}`", path.display())),

@@ -120,6 +120,7 @@ fn start(
     );
     let learner = learner(place, deployment, &written, &plan, registry)?;
     inputs::check_data(&place.own, learner.as_ref())?;
+    let frozen = inputs::check_frozen(place, &written, learner.as_ref())?;
     // Actors, links and timers; gradients have threads of their own.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let ended = runtime.block_on(async {
@@ -128,7 +129,7 @@ fn start(
         let codecs = hcddl_plan::factory::codecs(&plan, registry, learner.as_ref())?;
         let pieces = codecs.iter().any(|codec| codec.pieces(learner.params_len()).is_some());
         let config = LinksConfig { pieces, ..links_config(place, deployment, &plan, limits)? };
-        let links = Links::start(config, inputs).await?;
+        let links = Links::start_with_frozen(config, frozen, inputs).await?;
         let exporter = match metrics_address(place.me, deployment, &plan)? {
             Some(address) => {
                 let started = metrics::Exporter::start(address).await;

@@ -66,8 +66,13 @@ pub struct TrainingFile {
     /// pass, and the next step starts when the first layers arrive. All-reduce peers overlap their gradient exchange
     /// with the backward pass. The resulting weights do not change.
     pub overlap: bool,
-    /// A safetensors file to start from, relative to this file. Default: a random initialisation.
+    /// A safetensors file to start from, relative to this file, in F32, F16 or BF16. Tensors that it lacks, or has in
+    /// another shape, start at random with a warning. Default: a random initialisation.
     pub init_from: Option<PathBuf>,
+    /// Tensors or layers that keep their initial values, such as `[conv*, linear1.weight]`; `*` matches any text. They are
+    /// never sent or checkpointed. Saved models include them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub freeze: Vec<String>,
     /// What workers send: `gradient`, `delta` or `model`. A tier may override it. Default: set by the policy.
     pub update: Option<UpdateKind>,
 }
@@ -93,6 +98,7 @@ impl Default for TrainingFile {
             split: None,
             overlap: false,
             init_from: None,
+            freeze: Vec::new(),
             update: None,
         }
     }

@@ -119,6 +119,7 @@ pub(super) fn resolve(
         // Whoever knows other features of the same samples holds all of them.
         shards: if split == Some(Split::Columns) { 1 } else { topology.trainers() },
         init_from: training.init_from.clone(),
+        freeze: training.freeze.clone(),
         environment,
         learner,
     })

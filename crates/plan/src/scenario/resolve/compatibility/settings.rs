@@ -106,6 +106,8 @@ pub(super) fn of_training(cx: &Resolver<'_>, plan: &Plan, trains_here: bool) -> 
             .map(|_| declare("training.split").needs(&[Samples]).consumes(&[UnsplitModel], "splits it")),
         rule.privacy.is_some().then(|| declare("training.privacy").needs(&privacy)),
         rule.clip_norm.map(|_| declare("training.clip_norm").needs(&[UnsplitModel, WholeGradients])),
+        (!learning.freeze.is_empty())
+            .then(|| declare("training.freeze").needs(&[Samples, UnsplitModel, WholeGradients])),
         (rule.proximal > 0.0).then(|| declare("training.proximal").needs(&[UnsplitModel])),
         (rule.not_finite != NotFinite::Stop).then(|| declare("training.not_finite").needs(&[WholeGradients])),
         is_several(learning.local).then(|| several_steps("training.local")),
