@@ -20,7 +20,7 @@ use hcddl_sim::record::order::{self, Entry};
 use hcddl_sim::run::RunError;
 use std::path::Path;
 
-pub use player::replay;
+pub use player::{replay, replay_cancellable};
 
 /// The logs of all nodes, in order of [`NodeId`].
 #[derive(Clone, Debug)]

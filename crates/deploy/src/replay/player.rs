@@ -16,6 +16,7 @@ use hcddl_sim::run::execute::Tools;
 use hcddl_sim::run::pool::{Handle, Pool};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Executes a deployed run again, with `threads` compute threads (0: all cores), to its end or to `until`.
 ///
@@ -29,6 +30,20 @@ pub fn replay(
     logs: &Logs,
     threads: usize,
     until: Option<Until>,
+) -> Result<Replayed, ReplayError> {
+    replay_cancellable(plan, registry, learner, logs, threads, until, &AtomicBool::new(false))
+}
+
+/// As [`replay`], but stops early, with an incomplete result, once `cancelled` is set.
+#[doc(hidden)]
+pub fn replay_cancellable(
+    plan: &Plan,
+    registry: &Registry,
+    learner: Arc<dyn Learner>,
+    logs: &Logs,
+    threads: usize,
+    until: Option<Until>,
+    cancelled: &AtomicBool,
 ) -> Result<Replayed, ReplayError> {
     super::check_replayable(plan)?;
     let init = Params::new(learner.init(plan.seeds.init));
@@ -46,7 +61,7 @@ pub fn replay(
     };
     // Nothing here waits for anything; the runner's calls are async for the actors' sake.
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
-    runtime.block_on(player.play())?;
+    runtime.block_on(player.play(cancelled))?;
     Ok(player.end())
 }
 
@@ -187,7 +202,7 @@ impl<'a> Carrier<'a> for Player<'a> {
 }
 
 impl Player<'_> {
-    async fn play(&mut self) -> Result<(), RunError> {
+    async fn play(&mut self, cancelled: &AtomicBool) -> Result<(), RunError> {
         for id in 0..self.tracks.len() as u32 {
             self.make_ready(NodeId(id));
         }
@@ -200,7 +215,7 @@ impl Player<'_> {
                 }
                 Step::Ended => {}
             }
-            if self.result.divergence.is_some() {
+            if self.result.divergence.is_some() || cancelled.load(Ordering::Relaxed) {
                 return Ok(());
             }
         }

@@ -116,6 +116,9 @@ fn end(file: &File, holder: &Holder) -> Result<(), HoldError> {
     if holder.machine != machine() {
         return Err(stays("it runs on another machine"));
     }
+    if u32::try_from(holder.pid) == Ok(std::process::id()) {
+        return Err(stays("it is this process; cancel the call that controls the run"));
+    }
     let pid = Pid::from_raw(holder.pid).ok_or_else(|| stays("its process is not known yet; try again"))?;
     // A polite signal would make it stop the nodes, which are to go on.
     kill_process(pid, Signal::KILL).map_err(|error| stays(&error.to_string()))?;
