@@ -9,6 +9,7 @@
 //!
 //! # Run a simulation
 //!
+//! [`app`] has the commands as typed calls, with run directories, progress and cancellation. For a run in memory,
 //! [`simulate()`] takes a scenario file, and [`simulate_text`] takes its text:
 //!
 //! ```
@@ -44,6 +45,7 @@
 //!
 //! | Subject | Modules |
 //! |---|---|
+//! | Simulations, studies, deployments, replays, reports and exports | [`app`] |
 //! | Loading and validating scenarios | [`scenario`], [`plan`] |
 //! | Run options, observers, metrics and summaries | [`measure`] |
 //! | Models, data sets, partitions and local optimisers | [`learn`] |
@@ -59,6 +61,7 @@
 //! lists the upgrade steps. Apart from those aliases and `cli::main_with`, items that this documentation hides are
 //! internal and may change.
 
+pub mod app;
 #[doc(hidden)]
 pub mod cli;
 mod deprecated;

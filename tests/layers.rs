@@ -105,7 +105,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
         ],
     ),
     ("crates/deploy", &["transport", "deploy", "profile", "replay", "storm"]),
-    (".", &["fetch", "cli", "deprecated"]),
+    (".", &["fetch", "app", "cli", "deprecated"]),
 ];
 
 /// Under no rule: the crate itself, the program and its allocator, the fuzz targets' entrances.

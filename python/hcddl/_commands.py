@@ -9,9 +9,9 @@ import os
 import threading
 import warnings
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Union
+from typing import Any, TypeVar, Union
 
 import numpy as np
 
@@ -21,6 +21,7 @@ from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
 
 Source = Union[str, os.PathLike, Mapping[str, Any]]
+_T = TypeVar("_T")
 # What stops the commands of this thread, if anything but Ctrl-C does.
 _here = threading.local()
 
@@ -34,22 +35,33 @@ def command(*arguments: str, text: str | None = None) -> str:
         ScenarioError: A file is invalid; the error gives the location.
         HcddlError: The command failed for another reason.
     """
-    ending, results = _command([str(word) for word in arguments], text)
+    ending, results, notes = _hcddl.command([str(word) for word in arguments], text, getattr(_here, "stop", None))
+    for kind, note in notes:
+        if kind == "warning":
+            warnings.warn(note, HcddlWarning, stacklevel=2)
     if ending != "done":
         raise HcddlError(results.strip() or f"`hcddl {' '.join(map(str, arguments))}` has {ending}")
     return results
 
 
-def _command(arguments: list[str], text: str | None = None) -> tuple[str, str]:
-    ending, results, notes = _hcddl.command(arguments, text, getattr(_here, "stop", None))
-    for kind, note in notes:
-        if kind == "warning":
-            warnings.warn(note, HcddlWarning, stacklevel=3)
-    return ending, results
+def _call(function: Callable[..., tuple[_T, list[str]]], *arguments: Any) -> _T:
+    """Calls the library, and issues its warnings at the user's line."""
+    result, messages = function(*arguments, getattr(_here, "stop", None))
+    for message in messages:
+        warnings.warn(message, HcddlWarning, stacklevel=3)
+    return result
+
+
+def _unsigned(name: str, value: Any) -> int:
+    """Accepts integers of Python and NumPy, and their decimal text."""
+    with contextlib.suppress(ValueError):
+        if 0 <= (number := int(str(value))) < 2**64:
+            return number
+    raise HcddlError(f"{name}: expected a non-negative 64-bit integer, found {value!r}")
 
 
 def _source(source: Source) -> tuple[str, str | None]:
-    """What the program is told to read, and the text behind `-`."""
+    """The scenario's path, or `-` and its text."""
     if isinstance(source, Mapping):
         return "-", json.dumps(source, default=_plain, ensure_ascii=False)
     text = os.fspath(source)
@@ -59,7 +71,7 @@ def _source(source: Source) -> tuple[str, str | None]:
 
 
 def _changes(changes: Mapping[str, Any] | None) -> list[str]:
-    return [word for key, value in (changes or {}).items() for word in ("--set", f"{key}={json.dumps(value, default=_plain, ensure_ascii=False)}")]
+    return [f"{key}={json.dumps(value, default=_plain, ensure_ascii=False)}" for key, value in (changes or {}).items()]
 
 
 def _plain(value: Any) -> Any:
@@ -118,17 +130,19 @@ def simulate(
         if data is not None:
             raise TypeError("`dataset` and `data` are two names for one argument; pass one of them")
         data = dataset
-    place, text = _source(scenario)
+    source = _source(scenario)
     kept = None
     if out is None:
         kept = Kept()
         out = Path(kept.name) / "run"
-    arguments = ["sim", place, "--out", os.fspath(out), "--threads", str(threads)]
-    if seed is not None:
-        arguments += ["--seed", str(seed)]
-    for wanted, option in ((timing_only, "--timing-only"), (not timeline, "--no-timeline"), (not progress, "--quiet")):
-        if wanted:
-            arguments.append(option)
+    options = {
+        "out": out,
+        "seed": None if seed is None else _unsigned("seed", seed),
+        "threads": _unsigned("threads", threads),
+        "timing_only": bool(timing_only),
+        "timeline": bool(timeline),
+        "progress": bool(progress),
+    }
     changes = dict(set or {})
     with contextlib.ExitStack() as names:
         for key, kind, thing in (
@@ -141,7 +155,7 @@ def simulate(
                 changes[key] = names.enter_context(named(kind, thing))
         arrays = None if data is None or isinstance(data, (str, Mapping)) else changes["data"]
         try:
-            _command(arguments + _changes(changes), text)
+            _call(_hcddl.simulate, source, {**options, "sets": _changes(changes)})
         except BaseException:
             if arrays is not None and kept is None and os.path.exists(out):
                 # What is in the user's directory may be gone on with.
@@ -212,13 +226,16 @@ def study(
     if out is None:
         kept = Kept()
         out = Path(kept.name) / "study"
-    arguments = ["study", os.fspath(file), "--out", os.fspath(out), "--threads", str(threads), *_changes(set)]
-    for wanted, option in ((timing_only, "--timing-only"), (not progress, "--quiet")):
-        if wanted:
-            arguments.append(option)
-    ending, _ = _command(arguments)
+    options = {
+        "out": out,
+        "sets": _changes(set),
+        "threads": _unsigned("threads", threads),
+        "timing_only": bool(timing_only),
+        "progress": bool(progress),
+    }
+    has_failed = _call(_hcddl.study, file, options)
     done = Study(out, kept)
-    if ending == "failed":
+    if has_failed:
         failed = [row["run"] for row in done.runs.to_pylist() if row["status"] == "failed"]
         warnings.warn(f"{len(failed)} of {done.runs.num_rows} runs failed: {failed[:10]}", HcddlWarning, stacklevel=2)
     return done
@@ -245,19 +262,20 @@ def explore(
         keep_going: Continue after a violation.
         out: Where schedules are written. Default: a temporary directory, deleted with the returned object.
     """
-    place, text = _source(scenario)
+    source = _source(scenario)
     kept = None
     if out is None:
         kept = Kept()
         out = Path(kept.name) / "explore"
-    arguments = ["explore", place, "--out", os.fspath(out), "--schedules", str(schedules), "--threads", str(threads)]
-    arguments += ["--json", "--quiet", *_changes(set)]
-    if seed is not None:
-        arguments += ["--search-seed", str(seed)]
-    if keep_going:
-        arguments.append("--keep-going")
-    _, results = _command(arguments, text)
-    return Exploration(json.loads(results), out, kept)
+    options = {
+        "out": out,
+        "sets": _changes(set),
+        "schedules": _unsigned("schedules", schedules),
+        "search_seed": None if seed is None else _unsigned("seed", seed),
+        "threads": _unsigned("threads", threads),
+        "keep_going": bool(keep_going),
+    }
+    return Exploration(json.loads(_call(_hcddl.explore, source, options)), out, kept)
 
 
 def replay(run: str | os.PathLike | Run, *, threads: int = 0) -> str:
@@ -270,17 +288,16 @@ def replay(run: str | os.PathLike | Run, *, threads: int = 0) -> str:
         HcddlError: When a model differs.
     """
     place = run.dir if isinstance(run, Run) else run
-    ending, results, notes = _hcddl.command(["replay", os.fspath(place), "--threads", str(threads)], None)
-    said = results + "".join(f"{kind}: {note}\n" for kind, note in notes)
-    if ending != "done":
-        raise HcddlError(said.strip() or "the run was not repeated")
+    is_reproduced, notes = _call(_hcddl.replay, place, _unsigned("threads", threads))
+    said = "".join(f"{kind}: {note}\n" for kind, note in notes)
+    if not is_reproduced:
+        raise HcddlError(said.strip())
     return said
 
 
 def check(scenario: Source, *, set: Mapping[str, Any] | None = None) -> str:
     """Checks a scenario and explains what it means, without running it."""
-    place, text = _source(scenario)
-    return _command(["check", place, *_changes(set)], text)[1]
+    return _call(_hcddl.check, _source(scenario), _changes(set))
 
 
 def check_repeats(scenario: Source, **options: Any) -> None:

@@ -19,7 +19,7 @@ import pyarrow.csv
 import pyarrow.parquet
 
 from ._errors import HcddlError
-from ._hcddl import format_problem
+from ._hcddl import format_problem, report
 
 
 def _remove(directory: str, process: int) -> None:
@@ -106,11 +106,9 @@ class _Directory:
 
     def report(self, out: str | os.PathLike | None = None) -> Path:
         """Writes figures, tables and statistics as one HTML file, and returns its path."""
-        from ._commands import command
+        from ._commands import _call
 
-        place = Path(out) if out is not None else self.dir / "report"
-        command("report", os.fspath(self.dir), "--out", os.fspath(place))
-        return place / "report.html"
+        return _call(report, self.dir, out)
 
     def _repr_html_(self) -> str:
         page = html.escape(self.report().read_text(encoding="utf-8"), quote=True)

@@ -1,19 +1,12 @@
-//! The program's commands as functions of Python.
+//! The command line, for `hcddl.command` and the `hcddl` script.
 
+use crate::calls::{raised, run_in_thread};
 use crate::failure::Failure;
 use crate::rows::registry;
 use hcddl::cli::caller::{self, Said};
 use hcddl::cli::{self, Ending};
-use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
-use std::sync::atomic::Ordering;
-use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
-
-/// How often Ctrl-C is looked for.
-const SIGNALS_EVERY: Duration = Duration::from_millis(50);
+use std::sync::Arc;
 
 /// What a command has noted: a kind, as `warning`, and a sentence.
 type Notes = Vec<(String, String)>;
@@ -29,73 +22,15 @@ pub fn command(
     text: Option<String>,
     stop: Option<Bound<'_, PyAny>>,
 ) -> PyResult<(&'static str, String, Notes)> {
-    let failure = Arc::new(Failure::default());
-    let (send, receive) = sync_channel(1);
-    let receive = Mutex::new(receive);
-    let run = Arc::clone(&failure);
-    // A thread of its own, so that this one can look for Ctrl-C, whatever the command is waiting for.
-    let thread = std::thread::Builder::new().name("hcddl".to_owned()).spawn(move || {
-        let words = std::iter::once("hcddl".to_owned()).chain(arguments).map(Into::into);
-        let done = run.during(|| caller::command(words, text, Arc::clone(&run.interrupt), &registry()));
-        // Nobody takes it when Python is going down.
-        let _ = send.send(done);
-    })?;
-    let mut interrupted = None;
-    let done = loop {
-        let waited = py.detach(|| {
-            let receive = receive.lock().unwrap_or_else(PoisonError::into_inner);
-            receive.recv_timeout(SIGNALS_EVERY)
-        });
-        match waited {
-            Ok(done) => break Some(done),
-            Err(RecvTimeoutError::Disconnected) => break None,
-            Err(RecvTimeoutError::Timeout) => {
-                if let Some(stop) = &stop
-                    && stop.call_method0("is_set")?.is_truthy()?
-                {
-                    failure.interrupt.store(true, Ordering::SeqCst);
-                }
-                if let Err(signal) = py.check_signals() {
-                    failure.interrupt.store(true, Ordering::SeqCst);
-                    interrupted.get_or_insert(signal);
-                }
-            }
-        }
-    };
-    let ended = py.detach(|| thread.join());
-    if let Some(error) = failure.take().or(interrupted) {
-        return Err(error);
-    }
-    let (Some((ending, Said { results, notes })), Ok(())) = (done, ended) else {
-        return Err(PyRuntimeError::new_err("hcddl stopped unexpectedly: this is a bug, please report it"));
-    };
-    let ending = match ending.map_err(|error| raised(py, &error))? {
+    let words = std::iter::once("hcddl".to_owned()).chain(arguments).map(Into::into);
+    let (ending, Said { results, notes }) =
+        run_in_thread(py, stop, move |interrupt| caller::command(words, text, interrupt, &registry()))?;
+    let ending = match ending.map_err(|error| raised(py, &error.into()))? {
         Ending::Done => "done",
         Ending::Failed => "failed",
         Ending::Interrupted => "interrupted",
     };
     Ok((ending, results, notes))
-}
-
-/// An error of the program as an exception: a mistake with a place has that as attributes.
-fn raised(py: Python<'_>, error: &anyhow::Error) -> PyErr {
-    let make = || -> PyResult<Bound<'_, PyAny>> {
-        let errors = py.import("hcddl._errors")?;
-        let Some(user) = error.downcast_ref::<hcddl::error::UserError>() else {
-            return errors.getattr("HcddlError")?.call1((format!("{error:#}"),));
-        };
-        let place = PyDict::new(py);
-        place.set_item("file", &user.file)?;
-        place.set_item("line", user.line)?;
-        place.set_item("path", &user.path)?;
-        place.set_item("allowed", &user.allowed)?;
-        place.set_item("next_step", &user.next_step)?;
-        errors.getattr("ScenarioError")?.call((user.to_string(),), Some(&place))
-    };
-    match make() {
-        Ok(exception) => PyErr::from_value(exception),
-        Err(error) => error,
-    }
 }
 
 /// The program itself, for the command `hcddl` of this package: arguments with the program's name. Returns its exit code.

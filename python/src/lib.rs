@@ -1,9 +1,10 @@
-//! hcddl as a module of Python: [`door`] does what a command line says, with the tables of the program and the rows that
-//! Python adds to them ([`rows`]). There is one simulator, and this is another door to it.
+//! hcddl as a module of Python: [`calls`] wraps the library's calls and [`door`] the command line, both with the built-in
+//! components and those that Python adds ([`rows`]).
 //!
 //! Each kind of thing that Python may provide has a file: it makes a trait of the simulator out of an object. What goes
 //! wrong in there ends the run ([`failure`]); Python sees its own exception.
 
+mod calls;
 mod codec;
 mod data;
 mod door;
@@ -27,6 +28,8 @@ use pyo3::prelude::pymodule;
 /// The part of the package `hcddl` that is written in Rust.
 #[pymodule]
 mod _hcddl {
+    #[pymodule_export]
+    use super::calls::{check, explore, replay, report, simulate, study};
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]

@@ -120,3 +120,18 @@ def test_a_run_in_a_temporary_directory_stays_in_its_process(tmp_path):
         pickle.dumps(hcddl.simulate(SMALL))
     kept = hcddl.simulate(SMALL, out=tmp_path / "run")
     assert pickle.loads(pickle.dumps(kept)).summary == kept.summary
+
+
+def test_a_path_is_never_read_as_a_flag(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "--json").write_text("topology: flat(2)\nmodel: softmax\ntraining: {rounds: 2}\n")
+    assert "softmax" in hcddl.check("--json")
+    run = hcddl.simulate("--json", out="-run", seed=np.int64(3))
+    assert run.summary.seeds == [3, 3, 3]
+    assert run.summary.weight_digest in hcddl.replay(run) and run.report("-report").is_file()
+
+
+@pytest.mark.parametrize("name, value", [("seed", -1), ("seed", 1.5), ("threads", 5000)])
+def test_invalid_numbers_are_named(name, value):
+    with pytest.raises(hcddl.HcddlError, match=f"{name}: expected .* found {value}"):
+        hcddl.simulate(SMALL, **{name: value})

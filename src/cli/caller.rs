@@ -1,19 +1,14 @@
-//! Commands for another program (`python/`) instead of a terminal: what they print, ask for and are interrupted by goes to
-//! their caller. A command runs on the thread that it is called on.
+//! Runs a command line for `hcddl.command` in Python, on the calling thread, and captures its output.
 
-use super::{Ending, perform};
+use crate::app::observer::forward_logged_warnings;
+use crate::cli::terminal::Terminal;
+use crate::cli::{Ending, perform};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::load;
 use std::cell::RefCell;
 use std::ffi::OsString;
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use tracing::field::Field;
-use tracing::{Event, Subscriber};
-use tracing_subscriber::Layer;
-use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::layer::{Context, SubscriberExt};
 
 /// What a command has said.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,27 +41,12 @@ pub fn command(
     registry: &Registry,
 ) -> (anyhow::Result<Ending>, Said) {
     CALLER.set(Some(Caller { said: Said::default(), interrupt }));
-    let log = tracing_subscriber::registry().with(Warnings.with_filter(LevelFilter::WARN));
+    let terminal = Arc::new(Terminal::new(false, false));
     let done = match super::help::parse(arguments) {
         Err(error) => Err(error.into()),
-        Ok(cli) => {
-            tracing::subscriber::with_default(log, || load::with_input(input, || perform(cli, registry)))
-        }
+        Ok(cli) => forward_logged_warnings(terminal, || load::with_input(input, || perform(cli, registry))),
     };
     (done, CALLER.take().map(|caller| caller.said).unwrap_or_default())
-}
-
-/// What the log would have of this thread: warnings of a run under way.
-struct Warnings;
-
-impl<S: Subscriber> Layer<S> for Warnings {
-    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
-        event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
-            if field.name() == "message" {
-                note("warning", &format!("{value:?}"));
-            }
-        });
-    }
 }
 
 /// Tells the caller, if there is one.

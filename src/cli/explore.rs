@@ -1,20 +1,13 @@
 //! `hcddl explore SCENARIO`
 
-use super::{Ending, ScenarioArgs, Usage, interrupt, output, session};
+use crate::app::{self, Scenario, Search, SearchOptions};
+use crate::cli::terminal::Terminal;
+use crate::cli::{Ending, ScenarioArgs, output};
 use clap::{Args, ValueEnum};
-use hcddl_core::domain::NodeId;
-use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
-use hcddl_sim::explore::attempt::Setup;
-use hcddl_sim::explore::{Exploration, ExploreOptions, Reach, Strategy, explore, report};
-use hcddl_sim::record::RunDir;
+use hcddl_sim::explore::{Reach, Strategy, report};
 use hcddl_sim::record::rundir::file;
-use indicatif::{ProgressBar, ProgressStyle};
-use std::collections::BTreeSet;
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 #[derive(Debug, Args)]
 pub struct ExploreArgs {
@@ -79,81 +72,35 @@ impl StrategyArg {
 }
 
 pub fn execute(args: &ExploreArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let session = session::load(&args.file, &args.scenario, registry)?;
-    let plan = &session.plan;
-    let quiet = args.quiet || args.json;
-    for warning in plan.warnings.iter().filter(|_| !args.quiet) {
-        output::note("warning", warning);
-    }
-    let learner = session.learner()?;
-    let dir = RunDir::create(args.out.as_deref(), &format!("explore-{}", plan.name))?;
-    dir.write(file::PLAN, &session.effective()?)?;
-    session.record(&dir, Some(learner.as_ref()))?;
-    let options = ExploreOptions {
-        schedules: args.schedules,
+    let options = SearchOptions {
+        scenario: Scenario::file(&args.file),
+        overrides: args.scenario.overrides(),
         strategies: args.strategy.strategies(),
-        seed: args.search_seed.unwrap_or(plan.seeds.interleaving),
-        reach: args.delays,
-        by: nodes(plan, &args.by)?,
-        threads: usize::from(args.threads),
+        schedules: args.schedules,
+        search_seed: args.search_seed,
+        delays: args.delays,
+        by: args.by.clone(),
         keep_going: args.keep_going,
-        ..ExploreOptions::default()
+        out: args.out.clone(),
+        threads: args.threads.into(),
     };
-    let interrupt = interrupt::flag();
-    let setup = Setup { plan, registry, learner, interrupt: Arc::clone(&interrupt), events_max: u64::MAX };
-    let bar = (!quiet && std::io::stderr().is_terminal()).then(|| bar(args.schedules));
-    let found = without_panic_messages(|| {
-        explore(&setup, &options, |_| {
-            if let Some(bar) = &bar {
-                bar.inc(1);
-            }
-        })
-    });
-    if let Some(bar) = bar {
-        bar.finish_and_clear();
-    }
-    let found = found?;
-    let digest = session.digest();
-    write(&dir, &session, &digest, &options, &found)?;
-    if !quiet {
-        output::note("directory", &dir.path().display().to_string());
-    }
-    show(args, &dir, &session, &digest, &options, &found)?;
-    Ok(match (interrupt.load(Ordering::Relaxed), found.findings.is_empty()) {
-        (true, _) => Ending::Interrupted,
-        (false, true) => Ending::Done,
-        (false, false) => Ending::Failed,
-    })
-}
-
-/// Nodes by their names.
-fn nodes(plan: &Plan, names: &[String]) -> anyhow::Result<BTreeSet<NodeId>> {
-    let id = |name: &String| {
-        let found = plan.nodes.iter().position(|node| *node.name == **name);
-        found.map(|place| NodeId(place as u32)).ok_or_else(|| {
-            let text =
-                format!("--by: expected a node of the scenario, found `{name}`; `hcddl topo` names them");
-            Usage(text).into()
-        })
-    };
-    names.iter().map(id).collect()
-}
-
-fn show(
-    args: &ExploreArgs,
-    dir: &RunDir,
-    session: &session::Session<'_>,
-    digest: &str,
-    options: &ExploreOptions,
-    found: &Exploration,
-) -> anyhow::Result<()> {
-    let plan = &session.plan;
+    let search = app::explore(&Terminal::new(args.quiet, !args.json).into_context(registry), &options)?;
     if args.json {
-        return output::result(&report::json(plan, digest, options, found));
+        output::result(&search.json())?;
+    } else {
+        show(&search, args.quiet)?;
+    }
+    Ok(search.ending)
+}
+
+fn show(search: &Search, quiet: bool) -> anyhow::Result<()> {
+    let Search { dir, plan, engine: options, found, .. } = search;
+    if !quiet {
+        output::note("directory", &dir.display().to_string());
     }
     let mut text = report::table(plan, options, found);
     for finding in &found.findings {
-        let file = dir.join(&report::finding_file(finding));
+        let file = dir.join(report::finding_file(finding));
         text += &report::finding(plan, found, finding, &replay(&dir.join(file::PLAN), &file));
     }
     if !plan.injections.is_empty() {
@@ -170,46 +117,4 @@ fn show(
 /// The command that plays a schedule.
 fn replay(plan: &Path, schedule: &Path) -> String {
     format!("hcddl sim {} --schedule {}", plan.display(), schedule.display())
-}
-
-fn write(
-    dir: &RunDir,
-    session: &session::Session<'_>,
-    digest: &str,
-    options: &ExploreOptions,
-    found: &Exploration,
-) -> anyhow::Result<()> {
-    let plan = &session.plan;
-    dir.write("explore.json", &report::json(plan, digest, options, found))?;
-    dir.write("explore.csv", &report::csv(found)?)?;
-    for (name, worst) in
-        [("worst-time.yml", &found.worst_time), ("worst-accuracy.yml", &found.worst_accuracy)]
-    {
-        if let Some((number, schedule)) = worst {
-            dir.write(name, &report::worst_text(plan, digest, found.number(*number), schedule))?;
-        }
-    }
-    for finding in &found.findings {
-        let text = report::finding_text(plan, digest, found, finding);
-        dir.write(&report::finding_file(finding), &text)?;
-    }
-    Ok(())
-}
-
-fn bar(schedules: usize) -> ProgressBar {
-    let bar = ProgressBar::new(schedules as u64);
-    let template = "{elapsed} [{bar:24}] {pos}/{len} schedules, {eta} left";
-    match ProgressStyle::with_template(template) {
-        Ok(style) => bar.with_style(style),
-        Err(_) => bar,
-    }
-}
-
-/// A policy that panics is a finding and is reported as one, not a hundred times while it is shrunk.
-fn without_panic_messages<T>(work: impl FnOnce() -> T) -> T {
-    let before = std::panic::take_hook();
-    std::panic::set_hook(Box::new(|_| {}));
-    let result = work();
-    std::panic::set_hook(before);
-    result
 }

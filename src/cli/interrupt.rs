@@ -9,11 +9,15 @@ pub const EXIT_INTERRUPTED: u8 = 130;
 /// The flag that the first Ctrl-C (or SIGTERM) raises; the second one exits at once. One for the whole program: a command
 /// may make several runs.
 pub(super) fn flag() -> Arc<AtomicBool> {
+    super::caller::interrupt().unwrap_or_else(raised)
+}
+
+/// Starts to handle Ctrl-C, unless another program runs the command. Until then it ends the process.
+pub(super) fn listen() {
     static HEARD: Once = Once::new();
-    super::caller::interrupt().unwrap_or_else(|| {
+    if super::caller::interrupt().is_none() {
         HEARD.call_once(install);
-        raised()
-    })
+    }
 }
 
 /// The same flag, before any command listens to Ctrl-C: whoever raises it ends the run.

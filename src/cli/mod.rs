@@ -1,4 +1,4 @@
-//! The command line: one file for each subcommand.
+//! The command line: each subcommand parses its arguments, calls [`crate::app`] and prints the result.
 //!
 //! Results go to stdout and nothing else does; progress, warnings and errors go to stderr. Exit codes: 0 done,
 //! 1 the run or a test failed, 2 a mistake in a file or on the command line, 130 interrupted.
@@ -6,19 +6,15 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 #![allow(rustdoc::invalid_html_tags, reason = "comments on arguments are the text of --help")]
 
-mod again;
 mod attack;
 pub mod caller;
 mod check;
-mod collapse;
 mod compare;
 mod completions;
 mod data;
 mod deploy;
-mod device;
 mod explore;
 mod export;
-mod gallery;
 mod help;
 mod import;
 mod init;
@@ -31,17 +27,19 @@ mod profile;
 mod replay;
 mod report;
 mod schema;
-mod session;
 mod sim;
 mod study;
+mod terminal;
 mod test;
 mod topo;
 
+pub use crate::app::Ending;
+pub use terminal::Bars;
+
+use crate::app::{self, Overrides, Usage};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgAction, Args, Parser, Subcommand};
-use hcddl_core::node::Reason;
 use hcddl_deploy::deploy::agent::FULL_CODE;
-use hcddl_learn::kernels::Isa;
 use hcddl_plan::registry::Registry;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -149,24 +147,14 @@ struct ScenarioArgs {
     schedule: Option<PathBuf>,
 }
 
-/// How a command ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
-    /// It did what was asked.
-    Done,
-    /// A run stalled or a test failed; it has been reported.
-    Failed,
-    /// Ctrl-C; what there was has been written.
-    Interrupted,
-}
-
-impl Ending {
-    /// Of a command whose run ended for this reason.
-    fn of(reason: &Reason) -> Self {
-        match reason.problem() {
-            Some(_) => Self::Failed,
-            None if reason.is_complete() => Self::Done,
-            None => Self::Interrupted,
+impl ScenarioArgs {
+    fn overrides(&self) -> Overrides {
+        Overrides {
+            seed: self.seed,
+            sets: self.sets.clone(),
+            data_dir: self.data_dir.clone(),
+            timing_only: self.timing_only,
+            schedule: self.schedule.clone(),
         }
     }
 }
@@ -203,7 +191,7 @@ pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Regist
         Ok(Ending::Interrupted) => interrupt::EXIT_INTERRUPTED,
         Err(error) => {
             output::note("error", &format!("{error:#}"));
-            if is_node && lacks_room(&error) { FULL_CODE } else { exit_code(&error) }
+            if is_node && lacks_room(&error) { FULL_CODE } else { exit_code(&error.into()) }
         }
     }
 }
@@ -224,8 +212,9 @@ fn lacks_room(error: &anyhow::Error) -> bool {
 
 /// Does what a command line says.
 fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
-    hcddl_plan::release::set_commit(env!("HCDDL_COMMIT"));
-    select_kernels(cli.kernels).and_then(|()| execute(cli.command, registry))
+    app::select_kernels(cli.kernels).map_err(|error| error.0)?;
+    // Callers downcast to the cause.
+    execute(cli.command, registry).map_err(|error| app::Error::from(error).0)
 }
 
 /// The key of a scenario that an unknown option is called like.
@@ -237,21 +226,6 @@ fn key_for(error: &clap::Error) -> Option<String> {
     let name = option.trim_start_matches('-').split('=').next()?.replace('-', "_");
     let key = hcddl_plan::scenario::schema::paths_of(&name).into_iter().next()?;
     Some(format!("`{key}` is a key of the scenario: --set {key}=VALUE"))
-}
-
-/// Decides what the process computes with, before it computes.
-fn select_kernels(option: Option<String>) -> anyhow::Result<()> {
-    let environment = || {
-        std::env::var("HCDDL_KERNELS")
-            .ok()
-            .filter(|name| !name.is_empty())
-            .map(|name| ("HCDDL_KERNELS", name))
-    };
-    let Some((from, name)) = option.map(|name| ("--kernels", name)).or_else(environment) else {
-        return Ok(());
-    };
-    Isa::select(&name).map_err(|error| Usage(format!("{from}: {error}")))?;
-    Ok(())
 }
 
 fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
@@ -272,46 +246,21 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Attack(args) => attack::execute(&args, registry),
         Command::Report(args) => report::execute(&args, registry),
         Command::Compare(args) => compare::execute(&args),
-        Command::Export(args) => export::execute(&args),
+        Command::Export(args) => export::execute(&args, registry),
         Command::Deploy(args) => deploy::execute(&args, registry),
         Command::Agent(args) => deploy::agent(&args),
-        Command::Remote(args) => deploy::remote(&args),
+        Command::Remote(args) => deploy::remote(&args, registry),
         Command::Schema(args) => schema::execute(&args, registry),
         Command::Completions(args) => completions::execute(&args),
     }
 }
 
-/// A mistake on the command line that clap cannot see.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-struct Usage(String);
-
-/// 2 for what the user can mend before anything has run, 1 for the rest.
-fn exit_code(error: &anyhow::Error) -> u8 {
-    use hcddl_sim::record::RecordError;
-    use hcddl_sim::record::checkpoint::CheckpointError;
-    use hcddl_sim::study::StudyError;
-    let user = error.is::<hcddl_core::error::UserError>()
-        || error.is::<Usage>()
-        || error.is::<CheckpointError>()
-        || matches!(
-            error.downcast_ref(),
-            Some(
-                StudyError::User(_)
-                    | StudyError::Dir { .. }
-                    | StudyError::TooMany(_)
-                    | StudyError::Io { doing: "create", .. }
-            )
-        )
-        || matches!(
-            error.downcast_ref(),
-            Some(
-                RecordError::NotEmpty(_)
-                    | RecordError::Resume { .. }
-                    | RecordError::Io { doing: "create", .. }
-            )
-        );
-    if user { hcddl_core::error::EXIT_USER } else { hcddl_core::error::EXIT_FAILED }
+fn exit_code(error: &app::Error) -> u8 {
+    match error.kind() {
+        app::ErrorKind::InvalidFile | app::ErrorKind::InvalidRequest => hcddl_core::error::EXIT_USER,
+        app::ErrorKind::Cancelled => interrupt::EXIT_INTERRUPTED,
+        app::ErrorKind::Failed => hcddl_core::error::EXIT_FAILED,
+    }
 }
 
 #[cfg(test)]

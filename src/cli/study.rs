@@ -1,16 +1,13 @@
 //! `hcddl study STUDY` and `hcddl study merge DIR...`
 
-use super::{Ending, ScenarioArgs, Usage, interrupt, output, session};
+use crate::app;
+use crate::cli::terminal::Terminal;
+use crate::cli::{Ending, Usage, output};
 use clap::{Args, Subcommand};
 use hcddl_plan::registry::Registry;
-use hcddl_report::progress::Runs;
-use hcddl_sim::study::design::{RUNS_MAX, StudyOptions};
-use hcddl_sim::study::dir::{StudyJson, default_dir, file};
-use hcddl_sim::study::outcome::Status;
-use hcddl_sim::study::{Study, StudyDir, merge, queue, summary};
-use std::io::IsTerminal;
+use hcddl_sim::study::Study;
+use hcddl_sim::study::design::RUNS_MAX;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -79,92 +76,35 @@ fn shard(text: &str) -> Result<[u64; 2], String> {
     let numbers = text.split_once('/').and_then(|(i, n)| Some([i.parse().ok()?, n.parse().ok()?]));
     match numbers {
         Some([i, n]) if i >= 1 && i <= n => Ok([i, n]),
-        _ => Err("write part and number of parts, from `1/8` to `8/8`".to_owned()),
+        _ => Err("expected the shard and the number of shards, from `1/8` to `8/8`".to_owned()),
     }
 }
 
 pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    if let Some(Action::Merge(args)) = &args.action {
-        let dir = merge::merge(&args.parts, &args.out)?;
-        output::result(&summary::table(&dir)?)?;
-        return Ok(Ending::Done);
-    }
-    let args = &args.run;
-    let Some(path) = &args.file else { return Err(Usage("name a study's file".to_owned()).into()) };
-    let runs_max = if args.yes { u64::MAX } else { args.max_runs };
-    let options = StudyOptions { timing_only: args.timing_only, runs_max };
-    let dir = args.data_dir.as_ref().map(std::path::absolute).transpose()?;
-    let dir = dir.map(|dir| format!("data_dir={}", serde_json::Value::from(dir.display().to_string())));
-    let sets: Vec<String> = args.sets.iter().cloned().chain(dir).collect();
-    let mut study = Study::new(hcddl_sim::study::file::read(path, &sets)?, options, registry)?;
-    let out = args.out.clone().unwrap_or_else(|| default_dir(&study.name, args.shard));
-    study.continue_in(&out)?;
-    if !args.quiet {
-        study.warnings.iter().for_each(|warning| output::note("warning", warning));
-    }
-    if args.dry_run {
-        output::result(&plan(&study))?;
-        return Ok(Ending::Done);
-    }
-    let base = base(&study, registry).unwrap_or_else(|| study.written.base_text.clone());
-    let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
-    let mut dir = StudyDir::open(&out, StudyJson::of(&study, args.shard), &copies)?;
-    study.record(&dir)?;
-    let pending = dir.pending();
-    let (all, left) = (dir.json.numbers().len() as u64, pending.len() as u64);
-    if !args.quiet {
-        output::note("study directory", &out.display().to_string());
-        if left < all {
-            output::note("continued", &format!("{} of {all} runs are done", all - left));
+    let cx = &Terminal::new(args.run.quiet, true).into_context(registry);
+    let done = match &args.action {
+        Some(Action::Merge(args)) => app::merge_studies(cx, &args.parts, &args.out)?,
+        None if args.run.dry_run => {
+            output::result(&plan(&app::design_study(cx, &options(&args.run)?)?.0))?;
+            return Ok(Ending::Done);
         }
-    }
-    let bar = (!args.quiet && std::io::stderr().is_terminal()).then(|| Runs::new(all, all - left));
-    let interrupt = interrupt::flag();
-    let mut failed = Vec::new();
-    let ran = queue::run(&study, pending, usize::from(args.threads), &interrupt, |finished| {
-        dir.push(&finished)?;
-        if finished.status == Status::Failed {
-            failed.push((finished.run, finished.reason.clone()));
-        }
-        if let Some(bar) = &bar {
-            bar.done(failed.len());
-        }
-        Ok::<(), hcddl_sim::study::StudyError>(())
-    });
-    if let Some(bar) = bar {
-        bar.clear();
-    }
-    ran?;
-    dir.write_tables()?;
-    tell_failed(&study, &failed);
-    super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| output::note("warning", warning));
-    output::result(&summary::table(&dir)?)?;
-    Ok(match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {
-        (true, _) => Ending::Interrupted,
-        (false, true) => Ending::Done,
-        (false, false) => Ending::Failed,
+        None => app::study(cx, &options(&args.run)?)?,
+    };
+    output::result(&done.table)?;
+    Ok(done.ending)
+}
+
+fn options(args: &RunArgs) -> Result<app::StudyOptions, Usage> {
+    Ok(app::StudyOptions {
+        file: args.file.clone().ok_or_else(|| Usage("name a study file".to_owned()))?,
+        max_runs: if args.yes { u64::MAX } else { args.max_runs },
+        out: args.out.clone(),
+        threads: args.threads.into(),
+        shard: args.shard,
+        timing_only: args.timing_only,
+        sets: args.sets.clone(),
+        data_dir: args.data_dir.clone(),
     })
-}
-
-/// The scenario that is varied, with its options and files, if it is one without any level.
-fn base(study: &Study<'_>, registry: &Registry) -> Option<String> {
-    let (sets, timing_only) = (study.written.sets.clone(), study.timing_only);
-    let args = ScenarioArgs { sets, timing_only, ..ScenarioArgs::default() };
-    session::of(&study.written.base, &args, registry).ok()?.effective().ok()
-}
-
-/// Failed runs, those with the same reason once.
-fn tell_failed(study: &Study<'_>, failed: &[(u64, String)]) {
-    let mut told: Vec<&str> = Vec::new();
-    for (run, why) in failed {
-        if !told.contains(&why.as_str()) {
-            told.push(why);
-            let levels = study.levels(&study.cell(*run));
-            let count = failed.iter().filter(|(_, other)| other == why).count();
-            let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
-            output::note("failed", &format!("run {run}{others} ({levels}): {why}"));
-        }
-    }
 }
 
 /// What a study would run.

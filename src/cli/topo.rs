@@ -1,6 +1,8 @@
 //! `hcddl topo SCENARIO`
 
-use super::{Ending, ScenarioArgs, Usage, gallery, output, session};
+use crate::app::{Scenario, gallery, session};
+use crate::cli::terminal::context;
+use crate::cli::{Ending, ScenarioArgs, Usage, output};
 use clap::{Args, ValueEnum};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::draw;
@@ -31,7 +33,8 @@ enum Format {
 }
 
 pub fn execute(args: &TopoArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let plan = session::load(&args.file, &args.scenario, registry)?.plan;
+    let plan =
+        session::load(&Scenario::file(&args.file), &args.scenario.overrides(), &context(registry))?.plan;
     output::result(&match args.format {
         Format::Text => draw::text(&plan),
         Format::Mermaid => draw::mermaid(&plan),

@@ -186,10 +186,10 @@ fn a_node_that_a_signal_holds_is_shown_and_not_waited_for() {
     site.wait_for("held", |status| status["nodes"][2]["paused"] == true);
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("held by a signal (SIGSTOP): worker2"), "{said}");
+    assert!(said.contains("paused by SIGSTOP: worker2"), "{said}");
     let (code, notes) = finish(child);
     assert_eq!(code, Some(0), "{notes}");
-    assert!(notes.contains("held by a signal (SIGSTOP): worker2; waiting for worker2 to end"), "{notes}");
+    assert!(notes.contains("paused by SIGSTOP: worker2; waiting for worker2 to end"), "{notes}");
     assert!(!alive(held));
     let log = fs::read_to_string(site.path("out/nodes/worker2/log.txt")).unwrap();
     assert!(log.ends_with("worker2 was told to stop\n"), "{log}");
@@ -218,7 +218,7 @@ fn a_run_that_is_over_is_fetched_and_not_started_again() {
     site.detach();
     site.wait_for("ended", |status| status["ended"] == "finished");
     let (code, _, notes) = site.deploy(&["run", "--resume", "out", "--node-program", "as recorded"]);
-    assert!(code == Some(0) && notes.contains("it is over"), "{notes}");
+    assert!(code == Some(0) && notes.contains("it has finished"), "{notes}");
     let log = fs::read_to_string(site.path("out/nodes/global/log.txt")).unwrap();
     assert_eq!(log, "global begins\nglobal ends\n");
 }

@@ -48,7 +48,7 @@ fn one_run_at_a_time_and_a_detached_one_is_found_again() {
     let run = Path::new(&dir).file_name().unwrap().to_str().unwrap().to_owned();
     let (code, _, notes) = lab.deploy_run(&["--out", "other"]);
     assert_eq!(code, 1, "{notes}");
-    assert!(notes.contains(&format!("is taken by the run `{run}`")), "{notes}");
+    assert!(notes.contains(&format!("is in use by the run `{run}`")), "{notes}");
     std::thread::sleep(Duration::from_secs(3));
     // On a busy machine nodes may take longer than the lease to begin.
     let all_run =
@@ -116,6 +116,6 @@ fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
     assert!(said.contains("FAIL h3") && said.contains("`h3` cannot be reached"), "{said}");
     let (code, _, notes) = lab.deploy_run(&["--out", "unreachable", "--timeout", "2s"]);
     assert_eq!(code, 1, "{notes}");
-    assert!(notes.contains("1 of 3 hosts cannot take part; nothing was started"), "{notes}");
+    assert!(notes.contains("1 of 3 hosts are not usable; nothing was started"), "{notes}");
     assert_eq!(lab.left_on("h1"), "");
 }

@@ -1,11 +1,10 @@
 //! `hcddl data check [NAME]`
 
-use super::{Ending, at_hand, found, megabytes, unknown};
-use crate::cli::output;
-use crate::fetch::verify;
+use super::megabytes;
+use crate::app::data::{Verified, choose, verify_files};
+use crate::cli::{Ending, output};
 use clap::Args;
-use hcddl_core::domain::Choice;
-use hcddl_learn::data::{DataContext, DataSet, source};
+use hcddl_learn::data::{DataContext, DataSet};
 use hcddl_learn::model::{Input, Output};
 use hcddl_learn::split::data_set;
 use hcddl_plan::registry::Registry;
@@ -24,25 +23,10 @@ pub struct CheckArgs {
 
 pub fn execute(args: &CheckArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let directory = args.data_dir.clone().or_else(data_dir);
-    let table = &registry.learn.data;
-    let chosen: Vec<Choice> = match &args.name {
-        Some(text) => vec![choice(text)?],
-        None => {
-            let here = |name: &&str| match (source(name), &directory) {
-                (Some(source), Some(directory)) => at_hand(directory, &source),
-                (Some(_), None) => false,
-                (None, _) => (table.get(name).map(|row| row.build)).is_ok_and(|build| {
-                    build(&Choice::named(name), registry, &DataContext::default()).is_ok()
-                }),
-            };
-            table.names().into_iter().filter(here).map(Choice::named).collect()
-        }
-    };
+
+    let chosen = choose(args.name.as_deref(), directory.as_deref(), registry)?;
     let (mut text, mut ending) = (String::new(), Ending::Done);
     for choice in &chosen {
-        if table.get(&choice.name).is_err() {
-            return Err(unknown(&choice.name, &table.names()).into());
-        }
         if !files(&choice.name, directory.as_deref(), &mut text) {
             ending = Ending::Failed;
         }
@@ -61,28 +45,11 @@ pub fn execute(args: &CheckArgs, registry: &Registry) -> anyhow::Result<Ending> 
     Ok(ending)
 }
 
-/// What is written as in a scenario.
-fn choice(text: &str) -> anyhow::Result<Choice> {
-    let scenario = format!("dataset: {text}\ntopology: flat(1)\nmodel: softmax");
-    hcddl_plan::scenario::parse("dataset", &scenario, &[])?
-        .file
-        .data
-        .choice()
-        .map_err(|error| super::Usage(error.to_string()).into())
-}
-
-/// Verifies the files that are there; false when one is wrong. A missing one is told by the reader.
+/// Adds a line for each file; false when one is wrong.
 fn files(name: &str, directory: Option<&Path>, text: &mut String) -> bool {
-    let (Some(source), Some(directory)) = (source(name), directory) else { return true };
     let mut right = true;
-    for file in source.files {
-        let Some(path) = found(directory, file) else { continue };
-        // An unpacked file has the length and the hash that are listed for its `.gz`.
-        let packed = path.extension().is_some_and(|extension| extension == "gz");
-        let plain = hcddl_learn::data::File { path: "", ..*file };
-        let listed = if file.is_gzip() && !packed { &plain } else { file };
-        let size = path.metadata().map_or(0, |metadata| metadata.len());
-        let _ = match verify(&path, listed) {
+    for Verified { file, size, verdict } in verify_files(name, directory) {
+        let _ = match verdict {
             Ok(()) if file.sha256.is_some() => {
                 writeln!(text, "  ok       {} ({})", file.path, megabytes(size))
             }

@@ -1,15 +1,14 @@
 //! `hcddl data fetch NAME`
 
-use super::{Ending, Usage, megabytes, source_of};
-use crate::cli::output;
+use super::megabytes;
+use crate::app;
+use crate::cli::{Ending, output};
 use crate::fetch::{Fetch, Fetched};
 use clap::Args;
 use hcddl_learn::data::File;
 use hcddl_plan::registry::Registry;
-use hcddl_plan::scenario::data_files::fetch_dir;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::path::PathBuf;
-use std::time::Duration;
 
 #[derive(Debug, Args)]
 pub struct FetchArgs {
@@ -24,18 +23,9 @@ pub struct FetchArgs {
 }
 
 pub fn execute(args: &FetchArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let source = source_of(&args.name, registry)?;
-    if source.files.is_empty() {
-        return Err(Usage(format!("`{}` has no files to download: {}", args.name, source.note)).into());
-    }
-    let Some(to) = args.to.clone().or_else(fetch_dir) else {
-        return Err(Usage(
-            "there is no home directory for the dataset cache; choose a directory with --to".to_owned(),
-        )
-        .into());
-    };
+    let (source, fetch) = app::data::download(&args.name, args.to.clone(), args.url_base.clone(), registry)?;
     output::note("licence", source.licence);
-    let fetch = Fetch { to, base: args.url_base.clone(), patience: Duration::from_secs(1) };
+
     for file in source.files {
         if !file.tried && fetch.base.is_none() {
             output::note("note", &format!("{} was never tried: it may have changed", file.url));

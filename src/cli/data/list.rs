@@ -1,10 +1,8 @@
 //! `hcddl data list`
 
-use super::{Ending, at_hand};
-use crate::cli::output;
+use crate::app::data::{Listed, listed};
+use crate::cli::{Ending, output};
 use clap::Args;
-use hcddl_core::domain::Choice;
-use hcddl_learn::data::{DataContext, source};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::data_files::data_dir;
 use serde_json::json;
@@ -21,54 +19,15 @@ pub struct ListArgs {
     json: bool,
 }
 
-/// A data set as it is shown.
-struct Shown {
-    name: &'static str,
-    summary: &'static str,
-    state: String,
-    licence: &'static str,
-    note: &'static str,
-    /// Addresses, and whether they were tried.
-    urls: Vec<(&'static str, bool)>,
-}
-
 pub fn execute(args: &ListArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let directory = args.data_dir.clone().or_else(data_dir);
-    let rows: Vec<Shown> =
-        registry.learn.data.rows().iter().map(|row| shown(row, registry, directory.as_deref())).collect();
+    let rows: Vec<Listed> =
+        registry.learn.data.rows().iter().map(|row| listed(row, registry, directory.as_deref())).collect();
     output::result(&if args.json { as_json(&rows) } else { as_text(&rows, directory.as_deref()) })?;
     Ok(Ending::Done)
 }
 
-fn shown(
-    row: &hcddl_core::domain::Row<hcddl_learn::data::BuildData>,
-    registry: &Registry,
-    directory: Option<&Path>,
-) -> Shown {
-    let base = Shown {
-        name: row.name,
-        summary: row.summary,
-        state: String::new(),
-        licence: "",
-        note: "",
-        urls: Vec::new(),
-    };
-    let Some(source) = source(row.name) else {
-        // What can be made from nothing needs no files; the rest reads what its options name.
-        let made = (row.build)(&Choice::named(row.name), registry, &DataContext::default()).is_ok();
-        let state = if made { "built in" } else { "reads your own files" }.to_owned();
-        return Shown { state, ..base };
-    };
-    let state = match directory {
-        Some(directory) if at_hand(directory, &source) => "here".to_owned(),
-        _ if source.files.is_empty() => "missing; prepare it manually".to_owned(),
-        _ => format!("missing: `hcddl data fetch {}`", row.name),
-    };
-    let urls = source.files.iter().map(|file| (file.url, file.tried)).collect();
-    Shown { state, licence: source.licence, note: source.note, urls, ..base }
-}
-
-fn as_text(rows: &[Shown], directory: Option<&Path>) -> String {
+fn as_text(rows: &[Listed], directory: Option<&Path>) -> String {
     let mut text = match directory {
         Some(directory) => format!("data directory: {}\n", directory.display()),
         None => "no data directory: --data-dir, HCDDL_DATA or `hcddl data fetch`\n".to_owned(),
@@ -86,8 +45,8 @@ fn as_text(rows: &[Shown], directory: Option<&Path>) -> String {
     text
 }
 
-fn as_json(rows: &[Shown]) -> String {
-    let one = |row: &Shown| {
+fn as_json(rows: &[Listed]) -> String {
+    let one = |row: &Listed| {
         let urls: Vec<_> = row.urls.iter().map(|(url, tried)| json!({"url": url, "tried": tried})).collect();
         json!({
             "name": row.name, "summary": row.summary, "state": row.state, "licence": row.licence,

@@ -1,11 +1,12 @@
 //! Options of `hcddl deploy`.
 
-use crate::cli::{ScenarioArgs, Usage, output};
+use crate::app::Scenario;
+use crate::app::deploy::{
+    Connection, Hosts, InventoryOptions, JoinOptions, Programs, RunOptions, StartOptions,
+};
+use crate::cli::{ScenarioArgs, Usage};
 use clap::Args;
 use hcddl_core::domain::units::Duration;
-use hcddl_deploy::deploy::controller::binary::{Binaries, architecture};
-use hcddl_deploy::deploy::inventory::{Format, Host, Inventory};
-use hcddl_deploy::deploy::join::{Desk, Joined, Token};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -37,9 +38,6 @@ pub struct TargetArgs {
     /// How long to wait for devices to register
     #[arg(long, value_name = "DURATION", requires = "join", default_value = "10min")]
     pub patience: Duration,
-    /// The devices that have come.
-    #[arg(skip)]
-    pub joined: Vec<Joined>,
     /// Group of hosts to use [default: pool if there is one, else all]
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
@@ -70,96 +68,60 @@ pub struct ReachArgs {
 }
 
 impl ReachArgs {
-    /// How long to wait for a connection; SSH counts whole seconds.
-    pub fn timeout(&self) -> std::time::Duration {
-        std::time::Duration::from_nanos(self.timeout.0.0).max(std::time::Duration::from_secs(1))
+    pub fn connection(&self) -> Connection {
+        Connection { forks: self.forks.into(), timeout: std::time::Duration::from_nanos(self.timeout.0.0) }
     }
 }
 
 impl TargetArgs {
-    /// With `--join`: waits for as many devices as there are nodes; the desk must stay open.
-    pub async fn wait_for_devices(&mut self, nodes: usize) -> anyhow::Result<Option<Desk>> {
-        let (Some(address), Some(token)) = (self.join, &self.token) else { return Ok(None) };
-        let identity = Token::read(token, "controller")?.identity();
-        let desk = Desk::open(address, &identity).await;
-        let desk = desk.map_err(|error| Usage(format!("--join {address}: cannot listen: {error}")))?;
-        let count = self.devices.map_or(nodes, usize::from);
-        let reached = match address.ip().is_unspecified() {
-            true => format!("ADDRESS_OF_THIS_MACHINE:{}", address.port()),
-            false => address.to_string(),
-        };
-        output::note(
-            "waiting",
-            &format!("for {count} devices: hcddl node --join {reached} --token device.token"),
-        );
-        self.joined = desk.wait(count, std::time::Duration::from_nanos(self.patience.0.0)).await;
-        let names: Vec<&str> = self.joined.iter().map(|device| device.name.as_str()).collect();
-        if names.len() < count {
-            let there = if names.is_empty() { "nobody".to_owned() } else { names.join(", ") };
-            anyhow::bail!(
-                "{} of {count} devices registered in time: {there}; increase --patience to wait longer",
-                names.len()
-            );
-        }
-        output::note("joined", &names.join(", "));
-        Ok(Some(desk))
+    pub fn options(&self) -> anyhow::Result<StartOptions> {
+        let defaults = StartOptions::new(Scenario::file(self.file()?), self.hosts()?, self.programs()?);
+        Ok(StartOptions {
+            overrides: self.scenario.overrides(),
+            connection: self.reach.connection(),
+            ..defaults
+        })
     }
 
-    /// The scenario file.
-    pub fn file(&self) -> anyhow::Result<&PathBuf> {
-        Ok(self.file.as_ref().ok_or_else(|| Usage("name a scenario file".to_owned()))?)
-    }
-
-    /// The hosts to use, in order, with what they came from and what the user should know.
-    pub fn pool(&self) -> anyhow::Result<(String, Vec<Host>, Vec<String>)> {
+    fn hosts(&self) -> Result<Hosts, Usage> {
         if self.local {
-            return Ok(("--local".to_owned(), vec![Host::here()], Vec::new()));
+            return Ok(Hosts::Local);
         }
-        if let Some(address) = self.join {
-            if self.joined.is_empty() {
-                let text = "--join works only with `hcddl deploy run`";
-                return Err(Usage(text.to_owned()).into());
-            }
-            let host = |device: &Joined| Host {
-                name: device.name.clone(),
-                reached_at: Some(device.address.to_string()),
-                ..Host::default()
-            };
-            return Ok((format!("--join {address}"), self.joined.iter().map(host).collect(), Vec::new()));
+        if let (Some(address), Some(token)) = (self.join, &self.token) {
+            return Ok(Hosts::Join(JoinOptions {
+                devices: self.devices.map(usize::from),
+                patience: std::time::Duration::from_nanos(self.patience.0.0),
+                ..JoinOptions::new(address, token)
+            }));
         }
-        let inventory = match (&self.inventory, &self.inventory_json) {
-            (Some(path), _) => Inventory::load(path, None)?,
-            (None, Some(path)) => Inventory::load(path, Some(Format::Json))?,
-            (None, None) => {
-                let text = "which hosts? `-i INVENTORY` names a file with a host on each line, `--local` runs every \
+        let Some(path) = self.inventory.clone().or(self.inventory_json.clone()) else {
+            let text = "no hosts given: `-i INVENTORY` names a file with a host on each line, `--local` runs every \
                             node on this machine";
-                return Err(Usage(text.to_owned()).into());
-            }
+            return Err(Usage(text.to_owned()));
         };
-        let pool = inventory.pool(self.group.as_deref(), self.limit.as_deref())?;
-        Ok((inventory.file, pool, inventory.warnings))
+        Ok(Hosts::Inventory(InventoryOptions {
+            path,
+            is_json: self.inventory_json.is_some(),
+            group: self.group.clone(),
+            limit: self.limit.clone(),
+        }))
     }
 
-    /// The programs that there are for devices.
-    pub fn binaries(&self) -> anyhow::Result<Binaries> {
-        let mut binaries = Binaries {
-            own: hcddl_files::program()?,
-            cache: std::env::var_os("HOME")
-                .filter(|home| !home.is_empty())
-                .map(|home| PathBuf::from(home).join(".hcddl/bin")),
-            ..Binaries::default()
-        };
+    pub fn programs(&self) -> anyhow::Result<Programs> {
+        let mut programs = Programs::new(hcddl_files::program()?);
         for given in &self.binaries {
             let Some((arch, path)) = given.split_once('=') else {
                 let text = format!("--binary {given}: write ARCH=PATH, as in aarch64=target/release/hcddl");
                 return Err(Usage(text).into());
             };
-            if !std::path::Path::new(path).is_file() {
-                return Err(Usage(format!("--binary {given}: there is no file `{path}`")).into());
-            }
-            binaries.given.insert(architecture(arch).to_owned(), PathBuf::from(path));
+            programs.by_architecture.push((arch.to_owned(), path.into()));
         }
-        Ok(binaries)
+        Ok(programs)
+    }
+
+    /// The scenario file.
+    pub fn file(&self) -> anyhow::Result<&PathBuf> {
+        Ok(self.file.as_ref().ok_or_else(|| Usage("name a scenario file".to_owned()))?)
     }
 }
 
@@ -177,8 +139,7 @@ pub struct KnownArgs {
 }
 
 impl KnownArgs {
-    /// Its local directory.
-    pub fn dir(&self) -> anyhow::Result<PathBuf> {
-        super::known::find(&self.run)
+    pub fn options(&self) -> RunOptions {
+        RunOptions { run: self.run.clone(), connection: self.reach.connection(), take_over: self.take_over }
     }
 }

@@ -10,17 +10,16 @@ mod progress;
 mod render;
 mod results;
 mod run;
-mod supplies;
-mod target;
 
 pub use args::TargetArgs;
 pub use host::{AgentArgs, RemoteArgs, agent, remote};
+pub use progress::Progress;
 
-use super::{Ending, output};
+use crate::cli::{Ending, output};
 use args::KnownArgs;
 use clap::{Args, Subcommand};
 use hcddl_plan::registry::Registry;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -72,28 +71,18 @@ fn token(args: &TokenArgs) -> anyhow::Result<Ending> {
     Ok(Ending::Done)
 }
 
-/// `hcddl deploy run` of another command, without its notes.
-pub fn run_quietly(target: TargetArgs, out: &Path, registry: &Registry) -> anyhow::Result<Ending> {
-    let args = run::RunArgs::quiet(target, out);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    runtime.block_on(run::execute(&args, registry))
-}
-
 pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    runtime.block_on(async {
-        match &args.what {
-            None => run::execute(&args.run, registry).await,
-            Some(What::Run(args)) => run::execute(args, registry).await,
-            Some(What::Check(args)) => check::execute(args, registry).await,
-            Some(What::Plan(args)) => plan::execute(args, registry),
-            Some(What::Status(args)) => known::status(args).await,
-            Some(What::Logs(args)) => logs::execute(args).await,
-            Some(What::Stop(args)) => known::stop(args).await,
-            Some(What::Clean(args)) => known::clean(args).await,
-            Some(What::Fetch(args)) => known::fetch(args, registry).await,
-            Some(What::Token(args)) => token(args),
-            Some(What::Render(args)) => render::execute(args, registry),
-        }
-    })
+    match &args.what {
+        None => run::execute(&args.run, registry),
+        Some(What::Run(args)) => run::execute(args, registry),
+        Some(What::Check(args)) => check::execute(args, registry),
+        Some(What::Plan(args)) => plan::execute(args, registry),
+        Some(What::Status(args)) => known::status(args, registry),
+        Some(What::Logs(args)) => logs::execute(args, registry),
+        Some(What::Stop(args)) => known::stop(args, registry),
+        Some(What::Clean(args)) => known::clean(args, registry),
+        Some(What::Fetch(args)) => known::fetch(args, registry),
+        Some(What::Token(args)) => token(args),
+        Some(What::Render(args)) => render::execute(args, registry),
+    }
 }

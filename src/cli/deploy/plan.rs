@@ -1,14 +1,16 @@
 //! `hcddl deploy plan`: what a run would do, without talking to any host.
 
 use super::args::TargetArgs;
-use super::target::Target;
+use crate::app::deploy::target::Target;
+use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use hcddl_plan::plan::Role;
 use hcddl_plan::registry::Registry;
 use serde_json::{Value, json};
 
 pub fn execute(args: &TargetArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let target = Target::load(args, registry)?;
+    let cx = &context(registry);
+    let target = Target::load(&args.options()?, cx)?;
     let rows = rows(&target)?;
     let pushed = pushed(&target);
     if args.json {
@@ -73,7 +75,9 @@ fn pushed(target: &Target<'_>) -> Vec<String> {
     }
     pushed.push(match &deploy.data_on_device {
         Some(dir) => format!("no data: it is read from `{}` on the device", dir.display()),
-        None if !target.session.plan.pushes_samples() => "no data: its nodes learn by acting".to_owned(),
+        None if !target.session.plan.pushes_samples() => {
+            "no data: its nodes use reinforcement learning".to_owned()
+        }
         None => "the samples of its nodes, unless they are there already".to_owned(),
     });
     pushed

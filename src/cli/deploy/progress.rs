@@ -3,7 +3,7 @@
 use hcddl_core::domain::text::in_cell;
 use hcddl_core::node::Reason;
 use hcddl_deploy::deploy::agent::NodeStatus;
-use hcddl_deploy::deploy::controller::{Follower, HostState, Record};
+use hcddl_deploy::deploy::controller::{HostState, Record};
 use hcddl_deploy::deploy::deployment::NodeState;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal;
@@ -15,17 +15,15 @@ const CELL_MAX: usize = 100;
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// Shows a run on stderr.
-pub struct Progress<'a> {
-    record: &'a Record,
+pub struct Progress {
     bar: Option<ProgressBar>,
     /// When something was said last, and what was wrong then.
     said: Option<(Instant, String)>,
-    quiet: bool,
 }
 
-impl<'a> Progress<'a> {
-    pub fn new(record: &'a Record, quiet: bool) -> Self {
-        let bar = (!quiet && std::io::stderr().is_terminal()).then(|| {
+impl Progress {
+    pub fn new(record: &Record) -> Self {
+        let bar = std::io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(record.rounds, ProgressDrawTarget::stderr_with_hz(5));
             let template = if record.rounds.is_some() {
                 "{elapsed} [{bar:24}] {msg}"
@@ -37,7 +35,7 @@ impl<'a> Progress<'a> {
             );
             bar
         });
-        Self { record, bar, said: None, quiet }
+        Self { bar, said: None }
     }
 
     pub fn clear(&self) {
@@ -45,22 +43,17 @@ impl<'a> Progress<'a> {
             bar.finish_and_clear();
         }
     }
-}
 
-impl Follower for Progress<'_> {
-    fn changed(&mut self, hosts: &[HostState]) {
-        if self.quiet {
-            return;
-        }
-        let text = line(self.record, hosts);
+    pub fn changed(&mut self, record: &Record, hosts: &[HostState]) {
+        let text = line(record, hosts);
         if let Some(bar) = &self.bar {
             bar.set_position(
-                root(self.record, hosts).and_then(|node| node.progress.as_ref()).map_or(0, |p| p.commits),
+                root(record, hosts).and_then(|node| node.progress.as_ref()).map_or(0, |p| p.commits),
             );
             bar.set_message(text);
             return;
         }
-        let problems = remarks(self.record, hosts);
+        let problems = remarks(record, hosts);
         let due =
             self.said.as_ref().is_none_or(|(at, before)| at.elapsed() >= LINE_EVERY || *before != problems);
         if due {
@@ -97,7 +90,7 @@ pub fn line(record: &Record, hosts: &[HostState]) -> String {
             _ => counts[4] += host.1.nodes.len(),
         }
     }
-    let words = ["starting", "running", "finished", "failed", "not heard of"];
+    let words = ["starting", "running", "finished", "failed", "not responding"];
     let counted = counts.iter().zip(words).filter(|(count, _)| **count > 0);
     let counted: Vec<String> = counted.map(|(count, word)| format!("{count} {word}")).collect();
     let nodes: usize = record.hosts.iter().map(|host| host.nodes.len()).sum();
@@ -116,11 +109,11 @@ fn remarks(record: &Record, hosts: &[HostState]) -> String {
     let mut text = String::new();
     let paused = names(running().filter(|node| node.paused).map(|node| node.name.clone()));
     if !paused.is_empty() {
-        text += &format!("; held by a signal (SIGSTOP): {paused}");
+        text += &format!("; paused by SIGSTOP: {paused}");
     }
     let failed = names(nodes().filter(|node| state(node) == FAILED).map(|node| {
         let reason = node.progress.as_ref().and_then(|progress| progress.reason.as_ref()?.problem());
-        format!("{} ({})", node.name, reason.or(node.ended.as_deref()).unwrap_or("it did not say why"))
+        format!("{} ({})", node.name, reason.or(node.ended.as_deref()).unwrap_or("no reason reported"))
     }));
     if !failed.is_empty() {
         text += &format!("; failed: {failed}");
@@ -190,7 +183,7 @@ pub fn table(record: &Record, hosts: &[HostState]) -> String {
                     }
                 }
                 (_, Some(problem)) => problem.clone(),
-                (Some(node), None) if node.paused => "held by a signal (SIGSTOP)".to_owned(),
+                (Some(node), None) if node.paused => "paused by SIGSTOP".to_owned(),
                 (Some(node), None) if node.pid.is_some() => match &progress.lost[..] {
                     [] => "running".to_owned(),
                     lost => format!("running; has lost {}", names(lost.iter().cloned())),

@@ -1,48 +1,11 @@
-//! What the nodes of a run reported, as a run directory has it.
+//! Prints the results of a deployment.
 
-use crate::cli::{ScenarioArgs, collapse, output, session};
-use anyhow::Context;
-use hcddl_deploy::deploy::block;
-use hcddl_deploy::deploy::gather::{self, Gathered};
-use hcddl_deploy::deploy::node_file;
+use crate::app::deploy::Status;
+use crate::cli::output;
+use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_plan::measure::outcome::Summary;
-use hcddl_plan::registry::Registry;
+use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::Path;
-
-/// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
-pub fn gather(dir: &Path, registry: &Registry) -> anyhow::Result<Gathered> {
-    let session = session::of_run(dir, &ScenarioArgs::default(), registry)?;
-    // The digest of several peers' models needs to know their tensors, and what a process that was killed has spent of its samples'
-    // privacy how many it has.
-    let plan = &session.plan;
-    let needs_model = (plan.peers.is_some() || plan.learning.rule.privacy.is_some())
-        && plan.deploy.settings.data_on_device.is_none();
-    let learner = needs_model.then(|| session.learner()).transpose()?;
-    let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
-    // The data may be on the devices only.
-    let classes = || learner.or_else(|| session.learner().ok())?.classes();
-    gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
-    let path = dir.join("results.txt");
-    hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
-        .with_context(|| format!("cannot write `{}`", path.display()))?;
-    Ok(gathered)
-}
-
-/// Frees the directory of a run that could not be started for another try, unless a node has said something.
-///
-/// The directory itself stays: it may be the user's.
-pub fn clear_unless_begun(dir: &Path) -> std::io::Result<()> {
-    let nodes = std::fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();
-    if nodes.into_iter().any(|node| node.path().join(node_file::LOG).is_file()) {
-        return Ok(());
-    }
-    for entry in std::fs::read_dir(dir)? {
-        let path = entry?.path();
-        if path.is_dir() { std::fs::remove_dir_all(path)? } else { std::fs::remove_file(path)? }
-    }
-    Ok(())
-}
 
 /// Says what came out; results of a run that ended early are what there is.
 pub fn show(gathered: &Gathered) -> anyhow::Result<()> {
@@ -56,4 +19,12 @@ pub fn show(gathered: &Gathered) -> anyhow::Result<()> {
     let energy_by_host_j = BTreeMap::new();
     let summary = Summary { energy_j: 0.0, energy_by_host_j, ..gathered.summary.clone() };
     output::result(&hcddl_report::terminal::table(&summary))
+}
+
+/// The state of each host, for `--json`.
+pub fn hosts_json(status: &Status) -> serde_json::Value {
+    let hosts = status.hosts.iter().zip(&status.record.hosts);
+    hosts
+        .map(|(state, host)| json!({"host": host.host.name, "state": state.status, "problem": state.problem}))
+        .collect()
 }

@@ -1,10 +1,9 @@
 //! The session of an earlier run, with the defaults and data that it recorded.
 
 use super::{Session, written};
-use crate::cli::{ScenarioArgs, output};
+use crate::app::{Context, Overrides};
 use hcddl_core::error::UserError;
 use hcddl_learn::Learner;
-use hcddl_plan::registry::Registry;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults;
 use hcddl_plan::scenario::load::Base;
@@ -16,31 +15,31 @@ use std::path::Path;
 /// The scenario of a run directory, resolved with the run's own defaults.
 ///
 /// # Errors
-/// When the directory is damaged or from a newer release, or `args` are wrong.
-pub fn of_run<'a>(dir: &Path, args: &ScenarioArgs, registry: &'a Registry) -> Result<Session<'a>, UserError> {
+/// When the directory is damaged or from a newer release, or `overrides` are wrong.
+pub fn of_run<'a>(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
     let provenance = Provenance::of_run(dir)?;
     let mut defaults = provenance.defaults(dir, 0)?;
     let base = Base::read(&dir.join(file::PLAN))?;
-    if !args.sets.is_empty() {
-        let unchanged = ScenarioArgs { sets: Vec::new(), ..args.clone() };
-        defaults = defaults.resolve(&mut written(&base, &unchanged, registry)?, registry)?.1;
+    if !overrides.sets.is_empty() {
+        let unchanged = Overrides { sets: Vec::new(), ..overrides.clone() };
+        defaults = defaults.resolve(&mut written(&base, &unchanged, cx)?, cx.registry)?.1;
     }
-    let mut written = written(&base, args, registry)?;
-    let (plan, _) = defaults.resolve(&mut written, registry)?;
-    Ok(Session { plan, written, provenance, registry })
+    let mut written = written(&base, overrides, cx)?;
+    let (plan, _) = defaults.resolve(&mut written, cx.registry)?;
+    Ok(Session { plan, written, provenance, cx })
 }
 
 /// The base scenario of a study's directory, resolved with the defaults of the study's release.
 ///
 /// # Errors
 /// As [`of_run`].
-pub fn of_study<'a>(dir: &Path, registry: &'a Registry) -> Result<Session<'a>, UserError> {
+pub fn of_study<'a>(dir: &Path, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
     // The recorded values belong to the levels, not to the base.
     let provenance = hcddl_sim::study::provenance(dir)?.derived();
     let base = Base::read(&dir.join(hcddl_sim::study::dir::file::SCENARIO))?;
-    let mut written = written(&base, &ScenarioArgs::default(), registry)?;
-    let (plan, _) = provenance.defaults(dir, 0)?.resolve(&mut written, registry)?;
-    Ok(Session { plan, written, provenance, registry })
+    let mut written = written(&base, &Overrides::default(), cx)?;
+    let (plan, _) = provenance.defaults(dir, 0)?.resolve(&mut written, cx.registry)?;
+    Ok(Session { plan, written, provenance, cx })
 }
 
 impl Session<'_> {
@@ -77,7 +76,7 @@ impl Session<'_> {
     fn json(&self, begun: Provenance, learner: Option<&dyn Learner>) -> String {
         let inputs = Inputs {
             fingerprints: fingerprints(&self.written, learner),
-            defaults: defaults::resolved(&self.written, &self.plan, self.registry),
+            defaults: defaults::resolved(&self.written, &self.plan, self.cx.registry),
         };
         hcddl_files::json(&begun.running(vec![inputs]))
     }
@@ -91,17 +90,23 @@ impl Session<'_> {
     }
 
     /// Names both versions and the corrections between them, if another version made the run.
-    pub fn explain_difference(&self) {
+    pub fn version_notes(&self) -> Vec<(&'static str, String)> {
         let (mut origin, own) = (self.provenance.origin(), release::describe());
         for other in self.provenance.continued_by() {
             origin += &format!(" and continued by {}", other.escape_debug());
         }
         if origin == own {
-            return;
+            return Vec::new();
         }
-        output::note("version", &format!("the run was made by hcddl {origin}; this is hcddl {own}"));
+        let mut notes = vec![("version", format!("the run was made by hcddl {origin}; this is hcddl {own}"))];
         for correction in defaults::corrections(self.provenance.revision(), &self.plan) {
-            output::note("corrected since", correction);
+            notes.push(("corrected since", correction.to_owned()));
         }
+        notes
+    }
+
+    /// Sends [`Session::version_notes`] to the observer.
+    pub fn explain_difference(&self) {
+        self.version_notes().iter().for_each(|(topic, text)| self.cx.note(topic, text));
     }
 }

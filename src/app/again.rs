@@ -1,47 +1,42 @@
-//! `hcddl replay RUN_DIR` with `--order`, `--clock` or `--from`: the run once more, but not quite the same.
+//! Simulates a variant of a deployed run, with another order, other durations or other settings.
 
-use super::replay::{ClockArg, OrderArg, ReplayArgs, parse_event};
-use super::{Ending, ScenarioArgs, interrupt, output, session, sim};
+use crate::app::replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, parse_event};
+use crate::app::{Context, Ending, Overrides, Usage, session, simulate};
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_deploy::replay::again::{Again, Keep, again};
 use hcddl_deploy::replay::{Logs, ReplayError};
 use hcddl_plan::measure::outcome::{Observer, RunnerKind, Silent, SimOptions};
 use hcddl_plan::plan::Plan;
-use hcddl_plan::registry::Registry;
 use hcddl_sim::record::repeat::Repeat;
 use hcddl_sim::record::rundir::file;
 use hcddl_sim::record::{Recorder, RecorderOptions, RunDir};
 
 pub(super) fn execute(
-    args: &ReplayArgs,
-    scenario: &ScenarioArgs,
-    registry: &Registry,
-) -> anyhow::Result<Ending> {
-    let session = session::of_run(&args.dir, scenario, registry)?;
-    let other = ScenarioArgs { sets: args.sets.clone(), ..scenario.clone() };
+    options: &ReplayOptions,
+    scenario: &Overrides,
+    cx: &Context<'_>,
+) -> anyhow::Result<Replay> {
+    let session = session::of_run(&options.dir, scenario, cx)?;
+    let other = Overrides { sets: options.sets.clone(), ..scenario.clone() };
     let changed =
-        (!args.sets.is_empty()).then(|| session::of_run(&args.dir, &other, registry)).transpose()?;
+        (!options.sets.is_empty()).then(|| session::of_run(&options.dir, &other, cx)).transpose()?;
     let plan = &session.plan;
-    hcddl_deploy::replay::check_replayable(plan).map_err(|error| super::Usage(error.to_string()))?;
-    let until = args.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
-    let order = args.order.unwrap_or(OrderArg::Kept) == OrderArg::Kept;
-    let clock = args.clock.unwrap_or(if order { ClockArg::Modelled } else { ClockArg::Recorded });
-    let keep = Keep { order, durations: clock == ClockArg::Recorded, until };
-    let logs = Logs::read(&args.dir, plan)?;
+    hcddl_deploy::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
+    let until = options.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
+    let order = options.order.unwrap_or(ReplayOrder::Kept) == ReplayOrder::Kept;
+    let clock = options.clock.unwrap_or(if order { ReplayClock::Modelled } else { ReplayClock::Recorded });
+    let keep = Keep { order, durations: clock == ReplayClock::Recorded, until };
+    let logs = Logs::read(&options.dir, plan)?;
     let learner = session.learner()?;
     session.check_inputs(Some(learner.as_ref()))?;
-    let options = SimOptions {
-        threads: usize::from(args.threads),
-        runner: RunnerKind::Direct,
-        ..SimOptions::default()
-    };
-    let flag = interrupt::flag();
+    let engine = SimOptions { threads: options.threads, runner: RunnerKind::Direct, ..SimOptions::default() };
+    let flag = cx.interrupt();
     let new_plan = changed.as_ref().map(|changed| &changed.plan);
     let run = |observer: &mut dyn Observer| -> Result<Again, ReplayError> {
-        again(plan, new_plan, registry, &learner, &logs, &keep, &options, observer, &flag)
+        again(plan, new_plan, cx.registry, &learner, &logs, &keep, &engine, observer, &flag)
             .inspect_err(|_| session.explain_difference())
     };
-    let done = match &args.out {
+    let done = match &options.out {
         None => run(&mut Silent)?,
         Some(out) => {
             let dir = RunDir::create(Some(out), &plan.name)?;
@@ -57,19 +52,20 @@ pub(super) fn execute(
             let mut repeat = Repeat::new(command, dir.path(), &text, seeds);
             repeat.repeat = again.join(" ");
             let done = run(&mut recorder)?;
-            for warning in sim::finish(&dir, recorder, &mut repeat, learner.as_ref(), &done.result)? {
-                output::note("warning", &warning);
+            for warning in simulate::finish(&dir, recorder, &mut repeat, learner.as_ref(), &done.result)? {
+                cx.warn(&warning);
             }
-            output::note("run directory", &dir.path().display().to_string());
+            cx.note("run directory", &dir.path().display().to_string());
             done
         }
     };
-    say(plan, &keep, &done, logs.end().seconds());
-    output::result(&hcddl_report::terminal::table(&done.result.summary))?;
-    Ok(Ending::of(&done.result.summary.reason))
+    let mut result = Replay::new(Ending::of(&done.result.summary.reason));
+    describe(&mut result, plan, &keep, &done, logs.end().seconds());
+    result.summary = Some(done.result.summary);
+    Ok(result)
 }
 
-fn say(plan: &Plan, keep: &Keep, done: &Again, real: f64) {
+fn describe(result: &mut Replay, plan: &Plan, keep: &Keep, done: &Again, real: f64) {
     let kept = &done.kept;
     if keep.order {
         let until = keep.until.map_or(String::new(), |until| {
@@ -79,7 +75,7 @@ fn say(plan: &Plan, keep: &Keep, done: &Again, real: f64) {
             "{} inputs in the order of the run{until}; {} commits have its digests",
             kept.inputs, kept.commits
         );
-        output::note("order", &text);
+        result.note("order", text);
     }
     let virtual_time = done.result.summary.virtual_time_s;
     let text = if keep.durations {
@@ -87,5 +83,5 @@ fn say(plan: &Plan, keep: &Keep, done: &Again, real: f64) {
     } else {
         "jobs and messages took as long as modelled"
     };
-    output::note("clock", &format!("{text}: {virtual_time:.3} s; the run took {real:.3} s"));
+    result.note("clock", format!("{text}: {virtual_time:.3} s; the run took {real:.3} s"));
 }

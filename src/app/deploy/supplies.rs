@@ -1,6 +1,6 @@
 //! What the hosts are given: who is where, the scenario, identities and samples.
 
-use crate::cli::session::Session;
+use crate::app::session::Session;
 use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::bundle::{self, BundleFile, Keys};
 use hcddl_deploy::deploy::controller::{NodeParcel, Parcel, RunFile};

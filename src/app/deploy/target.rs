@@ -1,13 +1,12 @@
 //! What is to be deployed where: the same for `check`, `plan`, `run` and `render`.
 
-use super::args::TargetArgs;
-use crate::cli::session::{self, Session};
-use crate::cli::{Usage, output};
+use super::StartOptions;
+use crate::app::session::{self, Session};
+use crate::app::{Context, Usage};
 use hcddl_core::error::UserError;
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
 use hcddl_deploy::deploy::inventory::{Host, doubtful_addresses};
 use hcddl_deploy::deploy::placement::{self, Address, PlacementError, Seat};
-use hcddl_plan::registry::Registry;
 use std::net::IpAddr;
 
 /// A checked scenario with a host for each node.
@@ -21,8 +20,8 @@ pub struct Target<'a> {
 
 impl<'a> Target<'a> {
     /// Reads scenario and inventory and places the nodes.
-    pub fn load(args: &TargetArgs, registry: &'a Registry) -> anyhow::Result<Self> {
-        let session = session::load(args.file()?, &args.scenario, registry)?;
+    pub fn load(options: &StartOptions, cx: &'a Context<'a>) -> anyhow::Result<Self> {
+        let session = session::load(&options.scenario, &options.overrides, cx)?;
         let plan = &session.plan;
         if plan.timing_only {
             return Err(Usage(
@@ -31,28 +30,24 @@ impl<'a> Target<'a> {
             .into());
         }
         if !plan.deploy.settings.tls {
-            output::note(
-                "warning",
-                "`deploy.tls` is off: whoever is on the network can read and change what nodes send",
-            );
+            cx.warn("`deploy.tls` is off: anyone on the network can read and change what nodes send");
         }
         if !plan.faults.events.is_empty() || !plan.faults.rules.is_empty() {
-            output::note("warning", "`faults` has no effect on real devices: they have their own");
+            cx.warn("`faults` has no effect on real devices: it applies only to simulations");
         }
         if !plan.traces.is_empty() {
-            output::note(
-                "warning",
-                "`traces` of rates and of who is there are simulated only: real lines and devices have their own; \
-                 traces of latency are injected",
+            cx.warn(
+                "`traces` of bandwidth and availability are simulated only; \
+                 latency traces are also injected on real devices",
             );
         }
         if plan.schedule.is_some() {
-            output::note("warning", "`schedule` has no effect on real devices: it is the simulator's");
+            cx.warn("`schedule` has no effect on real devices: it applies only to simulations");
         }
-        let (inventory, pool, warnings) = args.pool()?;
+        let (inventory, pool, warnings) = options.hosts.pool()?;
         let doubtful = doubtful_addresses(&pool);
         for warning in session.plan.warnings.iter().chain(&warnings).chain(&doubtful) {
-            output::note("warning", warning);
+            cx.warn(warning);
         }
         let seats = placement::place(&session.plan, &pool).map_err(|error| match error {
             PlacementError::Scenario(error) => session.option_error("deploy", error),
@@ -74,7 +69,7 @@ impl<'a> Target<'a> {
         };
         let hosts = used.iter().map(|host| pool[*host].clone()).collect();
         let mut target = Self { session, hosts, seats: seats.into_iter().map(place).collect() };
-        if args.local && !target.session.has("deploy.port") {
+        if options.hosts.is_local() && !target.session.has("deploy.port") {
             target.take_free_ports()?;
         }
         Ok(target)
@@ -125,7 +120,7 @@ pub fn address(host: &Host, probe: &Probe) -> Address {
 }
 
 /// Looks at every host; what is wrong with any is said, one line each, before this fails.
-pub async fn probe_all(fleet: &Fleet) -> anyhow::Result<Vec<Probe>> {
+pub async fn probe_all(cx: &Context<'_>, fleet: &Fleet) -> anyhow::Result<Vec<Probe>> {
     let probed = fleet.each(|_, remote| async move { Probe::of(&remote).await }).await;
     let mut probes = Vec::new();
     let mut failed = 0;
@@ -134,12 +129,12 @@ pub async fn probe_all(fleet: &Fleet) -> anyhow::Result<Vec<Probe>> {
             Ok(probe) => probes.push(probe),
             Err(error) => {
                 failed += 1;
-                output::note("error", &error.to_string());
+                cx.problem(&error.to_string());
             }
         }
     }
     if failed > 0 {
-        anyhow::bail!("{failed} of {} hosts cannot take part; nothing was started", fleet.hosts.len());
+        anyhow::bail!("{failed} of {} hosts are not usable; nothing was started", fleet.hosts.len());
     }
     Ok(probes)
 }

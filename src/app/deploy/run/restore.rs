@@ -1,9 +1,9 @@
 //! Prepares the hosts for `--resume`: after Ctrl-C, which removes a run from them, and after an upgrade of hcddl.
 
 use super::{Run, all, program_path, programs};
-use crate::cli::deploy::{supplies, target};
-use crate::cli::session::Session;
-use anyhow::Context;
+use crate::app::deploy::{Programs, supplies, target};
+use crate::app::session::Session;
+use anyhow::Context as _;
 use hcddl_deploy::deploy::controller::{self, Probe, Record, RunFile};
 use hcddl_deploy::deploy::remote::Program;
 use hcddl_deploy::deploy::{Deployment, bundle, node_file};
@@ -20,10 +20,10 @@ fn is_local(record: &Record) -> bool {
 }
 
 /// Points a `--local` run at this program and this directory; either may have moved.
-pub(super) fn relocate(record: &mut Record, dir: &Path) -> io::Result<()> {
+pub(super) fn relocate(record: &mut Record, dir: &Path, programs: &Programs) -> io::Result<()> {
     if is_local(record) {
         record.hosts[0].base = std::path::absolute(dir.join("local"))?.display().to_string();
-        record.hosts[0].program = hcddl_files::program()?.display().to_string();
+        record.hosts[0].program = programs.own_path()?;
     }
     Ok(())
 }
@@ -39,7 +39,7 @@ impl Run<'_> {
         let former = std::mem::replace(&mut deployment.version, release::VERSION.to_owned());
         let running = self.record.hosts.clone();
         let (probes, programs) = self.choose_programs().await?;
-        self.note(
+        self.cx.step(
             "upgrade",
             &format!("the hosts ran hcddl {former}; all nodes restart with {}", release::describe()),
         );
@@ -94,9 +94,9 @@ impl Run<'_> {
 
     /// Chooses this release's program for every host, and names it in the record.
     async fn choose_programs(&mut self) -> anyhow::Result<(Vec<Probe>, Vec<Option<Arc<Program>>>)> {
-        let probes = target::probe_all(&self.fleet).await?;
-        let programs = programs(self.args, is_local(&self.record), &self.record.pool(), &probes)?;
-        let own = hcddl_files::program()?.display().to_string();
+        let probes = target::probe_all(self.cx, &self.fleet).await?;
+        let programs = programs(self.programs, is_local(&self.record), &self.record.pool(), &probes)?;
+        let own = self.programs.own_path()?;
         for (host, program) in self.record.hosts.iter_mut().zip(&programs) {
             host.program = program_path(&host.host, &host.base, program.as_deref(), &own);
         }

@@ -1,14 +1,13 @@
-//! `hcddl deploy run --resume RUN`
+//! Resumes a deployment.
 
-use super::{Run, RunArgs, all, restore, succeeded};
-use crate::cli::deploy::{known, results};
-use crate::cli::session::{self, Session};
-use crate::cli::{Ending, interrupt};
+use super::{Run, all, restore, succeeded};
+use crate::app::deploy::{Deployed, Programs, RunOptions, known, results};
+use crate::app::session::{self, Session};
+use crate::app::{Context, Ending};
 use hcddl_core::node::Reason;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
-use hcddl_deploy::deploy::controller::{self, Fleet, Hold, HostState, Record};
-use hcddl_plan::registry::Registry;
+use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
 use hcddl_plan::release;
 use hcddl_sim::record::rundir::file;
 use hcddl_sim::record::{RunDir, provenance};
@@ -30,13 +29,12 @@ fn dir_has_results(dir: &Path) -> bool {
 }
 
 /// Refuses a run whose peers cannot be started again.
-fn check_peers(session: &Session<'_>, registry: &Registry) -> anyhow::Result<()> {
+fn check_peers(session: &Session<'_>, cx: &Context<'_>) -> anyhow::Result<()> {
     let Some(peers) = &session.plan.peers else { return Ok(()) };
-    let (row, choice) = registry.peers.resolve(&peers.algorithm)?;
+    let (row, choice) = cx.registry.peers.resolve(&peers.algorithm)?;
     anyhow::ensure!(
-        (row.build)(&choice, registry)?.takes_back(),
-        "the peers of `{}` cannot go on once one of them has stopped: start the run anew; `hcddl deploy fetch` brings what \
-         there is",
+        (row.build)(&choice, cx.registry)?.takes_back(),
+        "the peers of `{}` cannot resume after one of them has stopped; start a new run, or get the results so far with `hcddl deploy fetch`",
         peers.algorithm.name
     );
     Ok(())
@@ -57,43 +55,43 @@ async fn from_fetched(
     mut run: Run<'_>,
     session: &Session<'_>,
     deployment: Deployment,
-    registry: &Registry,
-) -> anyhow::Result<Ending> {
-    let gathered = results::gather(&run.dir, registry)?;
+    cx: &Context<'_>,
+) -> anyhow::Result<Deployed> {
+    let gathered = results::gather(&run.dir, cx)?;
     let is_current = run.record.cleaned && !run.dir.join(known::DISCARDED).exists();
     if gathered.summary.reason == Reason::Interrupted && is_current {
-        check_peers(session, registry)?;
+        check_peers(session, cx)?;
         check_inputs(session, &run.dir)?;
         run.relaunch(session, deployment).await?;
-        return run.follow(registry).await;
+        return run.follow().await;
     }
-    run.note("run", "its files on the hosts are gone; this is what was fetched before");
-    results::show(&gathered)?;
-    Ok(if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed })
+    cx.step("run", "its files on the hosts are gone; this is what was fetched before");
+    let ending = if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed };
+    Ok(Deployed { results: Some(gathered), ..run.result(ending) })
 }
 
 /// Starts what is not running of a run that was started before.
-pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> anyhow::Result<Ending> {
-    let dir = known::find(dir)?;
-    let hold = Hold::take(&dir, args.take_over)?;
+pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>) -> anyhow::Result<Deployed> {
+    let dir = known::find(&options.run)?;
+    let hold = Hold::take(&dir, options.take_over)?;
     let mut record = known::read(&dir)?;
     let deployment = Deployment::read(&dir)?;
-    let session = session::of_run(&dir, &Default::default(), registry)?;
-    restore::relocate(&mut record, &dir)?;
-    let reach = &args.target.reach;
-    let fleet = Fleet::connect(record.pool(), reach.timeout(), reach.forks.into()).await?;
-    let mut run = Run { args, dir, record, fleet, interrupt: interrupt::flag(), _hold: hold };
+    let session = session::of_run(&dir, &Default::default(), cx)?;
+    restore::relocate(&mut record, &dir, programs)?;
+    let fleet = options.connection.connect(record.pool()).await?;
+    let mut run =
+        Run { cx, programs, is_joined: false, dir, record, fleet, interrupt: cx.interrupt(), _hold: hold };
     let told = run.fleet.each(|index, remote| {
         let (host, name) = (run.record.hosts[index].clone(), run.record.run.clone());
         async move { controller::status(&remote, &host, &name).await }
     });
     let told: Vec<Option<Option<AgentStatus>>> = told.await.into_iter().map(Result::ok).collect();
     if is_over(&run.record, &told) {
-        run.note("run", "it is over: fetching its results");
-        return run.follow(registry).await;
+        cx.step("run", "it has finished; fetching its results");
+        return run.follow().await;
     }
     if told.iter().all(|status| *status == Some(None)) && dir_has_results(&run.dir) {
-        return from_fetched(run, &session, deployment, registry).await;
+        return from_fetched(run, &session, deployment, cx).await;
     }
     // A host that says nothing now may well be at work.
     let has_lost_one = |status: &Option<AgentStatus>| match status {
@@ -101,7 +99,7 @@ pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> a
         Some(status) => status.nodes.iter().any(|node| node.pid.is_none() && !node.succeeded()),
     };
     if told.iter().flatten().any(has_lost_one) {
-        check_peers(&session, registry)?;
+        check_peers(&session, cx)?;
     }
     let is_at_work = |status: &Option<AgentStatus>| {
         let ended = status.as_ref().and_then(|status| status.ended);
@@ -111,7 +109,7 @@ pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> a
         deployment.version != release::VERSION || !run.dir.join(provenance::FILE).exists();
     check_inputs(&session, &run.dir)?;
     if is_of_other_release && !told.iter().all(|status| status.as_ref().is_some_and(is_at_work)) {
-        check_peers(&session, registry)?;
+        check_peers(&session, cx)?;
         run.upgrade(&session, deployment).await?;
     }
     run.record.write(&run.dir)?;
@@ -129,8 +127,8 @@ pub(super) async fn resume(args: &RunArgs, dir: &Path, registry: &Registry) -> a
     });
     for (host, started) in run.record.hosts.iter().zip(all(started.await)?) {
         if let Err(other) = started {
-            anyhow::bail!("`{}` is taken by the run `{other}`", host.host.name);
+            anyhow::bail!("`{}` is in use by the run `{other}`", host.host.name);
         }
     }
-    run.follow(registry).await
+    run.follow().await
 }

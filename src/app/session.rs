@@ -4,22 +4,21 @@ mod recorded;
 
 pub use recorded::{of_run, of_study};
 
-use super::ScenarioArgs;
-use crate::run::RunError;
-use crate::sim::checkpoint::Checkpoint;
-use crate::sim::{self, RunResult};
+use crate::app::{Context, Overrides, Scenario};
 use hcddl_core::domain::OptionError;
 use hcddl_core::error::UserError;
+use hcddl_learn::Learner;
 use hcddl_learn::environment::Body;
 use hcddl_learn::split::Holdings;
-use hcddl_learn::{self, Learner};
 use hcddl_plan::measure::outcome::{Observer, SimOptions};
 use hcddl_plan::plan::Plan;
-use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::file::ScenarioFile;
 use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Written};
 use hcddl_sim::record::provenance::Provenance;
+use hcddl_sim::run::RunError;
+use hcddl_sim::sim::RunResult;
+use hcddl_sim::sim::checkpoint::Checkpoint;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,34 +30,41 @@ pub struct Session<'a> {
     pub plan: Plan,
     written: Written,
     provenance: Provenance,
-    registry: &'a Registry,
+    cx: &'a Context<'a>,
 }
 
 /// Reads and checks a scenario.
 ///
 /// # Errors
 /// The first mistake, with its place.
-pub fn load<'a>(file: &Path, args: &ScenarioArgs, registry: &'a Registry) -> Result<Session<'a>, UserError> {
-    of(&Base::read(file)?, args, registry)
+pub fn load<'a>(
+    scenario: &Scenario,
+    overrides: &Overrides,
+    cx: &'a Context<'a>,
+) -> Result<Session<'a>, UserError> {
+    of(&scenario.read()?, overrides, cx)
 }
 
 /// As [`load`], for a scenario that was read.
 ///
 /// # Errors
 /// As [`load`].
-pub fn of<'a>(base: &Base, args: &ScenarioArgs, registry: &'a Registry) -> Result<Session<'a>, UserError> {
-    let written = written(base, args, registry)?;
-    let plan = scenario::resolve(&written, registry)?;
-    Ok(Session { plan, written, provenance: Provenance::current(), registry })
+pub fn of<'a>(base: &Base, overrides: &Overrides, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
+    let written = written(base, overrides, cx)?;
+    let plan = scenario::resolve(&written, cx.registry)?;
+    Ok(Session { plan, written, provenance: Provenance::current(), cx })
 }
 
 /// A scenario with the options of the command line applied.
-fn written(base: &Base, args: &ScenarioArgs, registry: &Registry) -> Result<Written, UserError> {
-    let mut written = base.with(|source, value| source.apply_sets(value, &sets(args)))?;
-    if let Some(seed) = args.seed {
+fn written(base: &Base, overrides: &Overrides, cx: &Context<'_>) -> Result<Written, UserError> {
+    let mut written = base.with(|source, value| source.apply_sets(value, &sets(overrides)))?;
+    if let Some(seed) = overrides.seed {
         written.file.seed = Some(seed);
         let set = |key: &str| {
-            args.sets.iter().any(|set| set.starts_with(&format!("seeds.{key}=")) || set.starts_with("seeds="))
+            overrides
+                .sets
+                .iter()
+                .any(|set| set.starts_with(&format!("seeds.{key}=")) || set.starts_with("seeds="))
         };
         let seeds = &mut written.file.seeds;
         for (key, own) in
@@ -67,24 +73,24 @@ fn written(base: &Base, args: &ScenarioArgs, registry: &Registry) -> Result<Writ
             own.take_if(|_| !set(key));
         }
     }
-    if let Some(dir) = &args.data_dir {
+    if let Some(dir) = &overrides.data_dir {
         written.file.data_dir = Some(dir.clone());
     }
-    written.file.timing_only |= args.timing_only;
-    if let Some(schedule) = &args.schedule {
+    written.file.timing_only |= overrides.timing_only;
+    if let Some(schedule) = &overrides.schedule {
         scenario::load::load_schedule(&mut written, schedule)?;
     }
-    written.keep_custom_names(registry);
+    written.keep_custom_names(cx.registry);
     Ok(written)
 }
 
 /// The options that change a scenario, as `--set` has them: what a topology takes from the data depends on these.
-fn sets(args: &ScenarioArgs) -> Vec<String> {
+fn sets(overrides: &Overrides) -> Vec<String> {
     let quoted = |path: &Path| Value::from(path.display().to_string()).to_string();
-    let dir = args.data_dir.as_ref().and_then(|dir| std::path::absolute(dir).ok());
+    let dir = overrides.data_dir.as_ref().and_then(|dir| std::path::absolute(dir).ok());
     let dir = dir.map(|dir| format!("data_dir={}", quoted(&dir)));
-    let seed = args.seed.map(|seed| [format!("seed={seed}"), "seeds={}".to_owned()]);
-    seed.into_iter().flatten().chain(args.sets.iter().cloned()).chain(dir).collect()
+    let seed = overrides.seed.map(|seed| [format!("seed={seed}"), "seeds={}".to_owned()]);
+    seed.into_iter().flatten().chain(overrides.sets.iter().cloned()).chain(dir).collect()
 }
 
 impl Session<'_> {
@@ -130,8 +136,8 @@ impl Session<'_> {
     /// # Errors
     /// A missing or damaged file, too few samples, with the key concerned.
     pub fn learner(&self) -> Result<Arc<dyn Learner>, UserError> {
-        let learner = self.written.learner(&self.plan, self.registry)?;
-        learner.notes().iter().for_each(|note| super::output::note("warning", note));
+        let learner = self.written.learner(&self.plan, self.cx.registry)?;
+        learner.notes().iter().for_each(|note| self.cx.warn(note));
         Ok(learner)
     }
 
@@ -140,8 +146,8 @@ impl Session<'_> {
     /// # Errors
     /// As [`Session::learner`].
     pub fn holdings(&self) -> Result<Holdings, UserError> {
-        let holdings = self.written.holdings(&self.plan, self.registry)?;
-        holdings.data.notes.iter().for_each(|note| super::output::note("warning", note));
+        let holdings = self.written.holdings(&self.plan, self.cx.registry)?;
+        holdings.data.notes.iter().for_each(|note| self.cx.warn(note));
         Ok(holdings)
     }
 
@@ -157,7 +163,7 @@ impl Session<'_> {
         interrupt: Arc<AtomicBool>,
         resume: Option<Checkpoint>,
     ) -> Result<RunResult, RunError> {
-        sim::run(&self.plan, self.registry, learner, options, observer, interrupt, resume)
+        hcddl_sim::sim::run(&self.plan, self.cx.registry, learner, options, observer, interrupt, resume)
     }
 }
 

@@ -1,7 +1,7 @@
 //! `hcddl profile --device`: this machine as a device for scenarios.
 
-use super::{Ending, Usage, output};
-use anyhow::Context;
+use crate::app::{Context, Usage};
+use anyhow::Context as _;
 use hcddl_core::domain::operation::Kind;
 use hcddl_core::yaml::block;
 use hcddl_files::atomic;
@@ -20,8 +20,8 @@ const TIME: Duration = Duration::from_millis(50);
 /// What is in the file until the result is there.
 const NOTHING: &[u8] = b"{}\n";
 
-/// Measures, writes the table to a new file and prints the device that uses it.
-pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending> {
+/// Measures, writes the table to a new file and returns the YAML of the device that uses it.
+pub fn measure(cx: &Context<'_>, out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<String> {
     let path = out.unwrap_or(Path::new("device.json"));
     // What an interrupted measurement has left is no result.
     if path.exists() && std::fs::read(path).is_ok_and(|text| text != NOTHING) {
@@ -34,9 +34,8 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     })?;
     let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let passes = passes.unwrap_or(calibrate::PASSES);
-    let what =
-        format!("kernels for {}; passes: {passes}, of about a quarter of a minute each", Isa::best().name());
-    output::note("measuring", &what);
+    let what = format!("kernels for {}; passes: {passes}, about 15 s each", Isa::best().name());
+    cx.note("measuring", &what);
     let mut cases = check::cases();
     cases.retain(|case| CHECKED.contains(&case.model));
     let mut steps = check::Steps::new(cases.iter().flat_map(|case| BATCHES.map(|batch| (case, batch))), TIME);
@@ -47,10 +46,10 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
     let text = hcddl_plan::scenario::device_table::to_json(&found.efficiency);
     atomic::replace(path, text.as_bytes()).with_context(|| format!("cannot write `{}`", path.display()))?;
     for line in kinds(&found) {
-        output::note("efficiency", &line);
+        cx.note("efficiency", &line);
     }
-    self_check(&found, &steps);
-    output::note("measured", &took);
+    self_check(cx, &found, &steps);
+    cx.note("measured", &took);
     // A thread of a large step has what remains when all compute.
     let gflops = found.flops_per_second * speedup / 1e9;
     let device = json!({
@@ -61,14 +60,16 @@ pub fn measure(out: Option<&Path>, passes: Option<u16>) -> anyhow::Result<Ending
         "cache": found.efficiency.cache,
         "efficiency": path.display().to_string(),
     });
-    output::result(&block::block(&json!({"devices": {"default": device}})))?;
-    Ok(Ending::Done)
+    Ok(block::block(&json!({"devices": {"default": device}})))
 }
 
 /// How long it took, and what to do if much of that was waiting.
 fn time_taken(all: Duration, waited: Duration) -> String {
-    let advice =
-        if waited > all / 3 { "; on so busy a machine more `--passes` give a better table" } else { "" };
+    let advice = if waited > all / 3 {
+        "; this machine is busy, so more `--passes` give a better profile"
+    } else {
+        ""
+    };
     format!("in {} s, {} s of them waiting for an undisturbed core{advice}", all.as_secs(), waited.as_secs())
 }
 
@@ -90,7 +91,7 @@ fn kinds(found: &Found) -> Vec<String> {
 }
 
 /// Steps of some models, predicted by the table and measured.
-fn self_check(found: &Found, steps: &check::Steps<'_>) {
+fn self_check(cx: &Context<'_>, found: &Found, steps: &check::Steps<'_>) {
     let mut errors = Vec::new();
     for (case, batch, measured) in &steps.all {
         let predicted = found.seconds(&case.operations(*batch));
@@ -98,12 +99,9 @@ fn self_check(found: &Found, steps: &check::Steps<'_>) {
         errors.push(error.abs());
         let step = format!("{} with batches of {batch}", case.model);
         let (predicted, measured) = (predicted * 1e3, measured * 1e3);
-        output::note(
-            "check",
-            &format!("{step}: {predicted:.3} ms, measured {measured:.3} ms, {error:+.1} %"),
-        );
+        cx.note("check", &format!("{step}: {predicted:.3} ms, measured {measured:.3} ms, {error:+.1} %"));
     }
     errors.sort_by(f64::total_cmp);
     let (median, worst) = (errors[errors.len() / 2], errors[errors.len() - 1]);
-    output::note("check", &format!("median error {median:.1} %, worst {worst:.1} %"));
+    cx.note("check", &format!("median error {median:.1} %, worst {worst:.1} %"));
 }

@@ -1,11 +1,11 @@
 //! What `hcddl report` shows of peers beyond the files of a run: their graph, from the scenario, and the maps that robots have
 //! learned, from the models that were kept.
 
-use super::session::Session;
+use crate::app::Context;
+use crate::app::session::Session;
 use hcddl_core::domain::NodeId;
-use hcddl_learn::Learner;
 use hcddl_learn::data::{DataContext, lidar};
-use hcddl_learn::safetensors;
+use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::plan::{LocalWork, Plan};
 use hcddl_plan::scenario::shape;
 use hcddl_report::read::Run;
@@ -20,7 +20,7 @@ const SIDE: usize = 180;
 const FRAMES_MAX: usize = 24;
 
 /// Adds what there is; why a map is missing is said.
-pub fn add(run: &mut Run, session: &Session<'_>) {
+pub fn add(cx: &Context<'_>, run: &mut Run, session: &Session<'_>) {
     let plan = &session.plan;
     if plan.peers.is_none() {
         return;
@@ -29,7 +29,7 @@ pub fn add(run: &mut Run, session: &Session<'_>) {
     if plan.learning.data.name == "lidar" && run.dir.join(file::MODELS).is_dir() {
         match maps(run, session) {
             Ok(maps) => run.maps = Some(maps),
-            Err(error) => super::output::note("note", &format!("no maps of the building: {error:#}")),
+            Err(error) => cx.note("note", &format!("no maps of the building: {error:#}")),
         }
     }
 }

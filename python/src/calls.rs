@@ -1,0 +1,238 @@
+//! The calls of [`hcddl::app`] as Python functions.
+
+use crate::failure::Failure;
+use crate::rows::registry;
+use hcddl::app::{self, Context, Ending, Event, Observer, Scenario};
+use hcddl::cli::Bars;
+use pyo3::exceptions::PyRuntimeError;
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// How often Ctrl-C is looked for.
+const SIGNALS_EVERY: Duration = Duration::from_millis(50);
+
+/// A `threading.Event` that cancels the call.
+type Stop<'py> = Option<Bound<'py, PyAny>>;
+/// The result of a call and its warnings.
+type Outcome<T> = PyResult<(T, Vec<String>)>;
+/// A scenario's path, or its text if there is one.
+type Source = (PathBuf, Option<String>);
+
+fn scenario((path, text): Source) -> Scenario {
+    text.map_or(Scenario::File(path), Scenario::Text)
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub struct SimulateArguments {
+    sets: Vec<String>,
+    seed: Option<u64>,
+    threads: usize,
+    out: Option<PathBuf>,
+    timing_only: bool,
+    timeline: bool,
+    progress: bool,
+}
+
+/// Simulates a scenario and returns its directory.
+#[pyfunction]
+pub fn simulate(
+    py: Python<'_>,
+    source: Source,
+    given: SimulateArguments,
+    stop: Stop<'_>,
+) -> Outcome<PathBuf> {
+    let mut options = app::SimulateOptions::new(scenario(source));
+    options.overrides.sets = given.sets;
+    options.overrides.seed = given.seed;
+    options.overrides.timing_only = given.timing_only;
+    options.threads = given.threads;
+    options.out = given.out;
+    options.timeline = given.timeline;
+    call(py, stop, given.progress, move |cx| Ok(app::simulate(cx, &options)?.dir))
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub struct StudyArguments {
+    sets: Vec<String>,
+    threads: usize,
+    out: Option<PathBuf>,
+    timing_only: bool,
+    progress: bool,
+}
+
+/// Runs a study and returns whether any run failed.
+#[pyfunction]
+pub fn study(py: Python<'_>, file: PathBuf, given: StudyArguments, stop: Stop<'_>) -> Outcome<bool> {
+    let mut options = app::StudyOptions::new(file);
+    options.sets = given.sets;
+    options.timing_only = given.timing_only;
+    options.threads = given.threads;
+    options.out = given.out;
+    call(py, stop, given.progress, move |cx| Ok(app::study(cx, &options)?.ending == Ending::Failed))
+}
+
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub struct ExploreArguments {
+    sets: Vec<String>,
+    schedules: usize,
+    search_seed: Option<u64>,
+    threads: usize,
+    keep_going: bool,
+    out: Option<PathBuf>,
+}
+
+/// Searches event orderings and returns the findings as JSON.
+#[pyfunction]
+pub fn explore(py: Python<'_>, source: Source, given: ExploreArguments, stop: Stop<'_>) -> Outcome<String> {
+    let mut options = app::SearchOptions::new(scenario(source));
+    options.overrides.sets = given.sets;
+    options.schedules = given.schedules;
+    options.search_seed = given.search_seed;
+    options.threads = given.threads;
+    options.keep_going = given.keep_going;
+    options.out = given.out;
+    call(py, stop, false, move |cx| Ok(app::explore(cx, &options)?.json()))
+}
+
+/// Whether a run was reproduced, and the topics and texts of the findings.
+type Verdict = (bool, Vec<(&'static str, String)>);
+
+/// Replays a run.
+#[pyfunction]
+pub fn replay(py: Python<'_>, directory: PathBuf, threads: usize, stop: Stop<'_>) -> Outcome<Verdict> {
+    let mut options = app::ReplayOptions::new(directory);
+    options.threads = threads;
+    call(py, stop, false, move |cx| {
+        app::replay(cx, &options).map(|replay| (replay.ending == Ending::Done, replay.notes))
+    })
+}
+
+/// Writes a report and returns the path of its page.
+#[pyfunction]
+pub fn report(py: Python<'_>, directory: PathBuf, out: Option<PathBuf>, stop: Stop<'_>) -> Outcome<PathBuf> {
+    let mut options = app::ReportOptions::new(directory);
+    options.out = out;
+    call(py, stop, false, move |cx| Ok(app::report(cx, &options)?.page))
+}
+
+/// Validates a scenario and returns its explanation.
+#[pyfunction]
+pub fn check(py: Python<'_>, source: Source, sets: Vec<String>, stop: Stop<'_>) -> Outcome<String> {
+    let mut overrides = app::Overrides::default();
+    overrides.sets = sets;
+    let (checked, warnings) = call(py, stop, false, move |cx| app::check(cx, &scenario(source), &overrides))?;
+    Ok((checked.text(), [warnings, checked.warnings].concat()))
+}
+
+/// Keeps warnings for the calling thread, where Python's filters and stack levels apply.
+struct Listener {
+    warnings: Sender<String>,
+    progress: bool,
+    bars: Bars,
+}
+
+impl Observer for Listener {
+    fn on(&self, event: Event<'_>) {
+        match event {
+            Event::Advice(_) if !self.progress => {}
+            Event::Warning(text) | Event::Advice(text) => drop(self.warnings.send(text.to_owned())),
+            _ => self.bars.on(event),
+        }
+    }
+
+    fn wants_progress(&self) -> bool {
+        self.bars.wants_progress()
+    }
+}
+
+fn call<T: Send + 'static>(
+    py: Python<'_>,
+    stop: Stop<'_>,
+    progress: bool,
+    work: impl FnOnce(&Context<'_>) -> Result<T, app::Error> + Send + 'static,
+) -> Outcome<T> {
+    let (warnings, received) = channel();
+    let listener = Arc::new(Listener { warnings, progress, bars: Bars::new(progress) });
+    let result = run_in_thread(py, stop, move |interrupt| {
+        app::select_kernels(None)?;
+        work(&Context::new(&registry()).with_observer(listener).with_cancel_token(interrupt.into()))
+    })?;
+    Ok((result.map_err(|error| raised(py, &error))?, received.try_iter().collect()))
+}
+
+/// Runs `work` with a flag that Ctrl-C, `stop` and any exception in a Python component raise.
+pub fn run_in_thread<T: Send + 'static>(
+    py: Python<'_>,
+    stop: Stop<'_>,
+    work: impl FnOnce(Arc<AtomicBool>) -> T + Send + 'static,
+) -> PyResult<T> {
+    let failure = Arc::new(Failure::default());
+    let (send, receive) = sync_channel(1);
+    let receive = Mutex::new(receive);
+    let run = Arc::clone(&failure);
+    // A thread of its own, so that this one can look for Ctrl-C, whatever the command is waiting for.
+    let thread = std::thread::Builder::new().name("hcddl".to_owned()).spawn(move || {
+        let done = run.during(|| work(Arc::clone(&run.interrupt)));
+        // Nobody takes it when Python is going down.
+        let _ = send.send(done);
+    })?;
+    let mut interrupted = None;
+    let done = loop {
+        let waited = py.detach(|| {
+            let receive = receive.lock().unwrap_or_else(PoisonError::into_inner);
+            receive.recv_timeout(SIGNALS_EVERY)
+        });
+        match waited {
+            Ok(done) => break Some(done),
+            Err(RecvTimeoutError::Disconnected) => break None,
+            Err(RecvTimeoutError::Timeout) => {
+                if let Some(stop) = &stop
+                    && stop.call_method0("is_set")?.is_truthy()?
+                {
+                    failure.interrupt.store(true, Ordering::SeqCst);
+                }
+                if let Err(signal) = py.check_signals() {
+                    failure.interrupt.store(true, Ordering::SeqCst);
+                    interrupted.get_or_insert(signal);
+                }
+            }
+        }
+    };
+    let ended = py.detach(|| thread.join());
+    if let Some(error) = failure.take().or(interrupted) {
+        return Err(error);
+    }
+    let (Some(done), Ok(())) = (done, ended) else {
+        return Err(PyRuntimeError::new_err("hcddl stopped unexpectedly: this is a bug, please report it"));
+    };
+    Ok(done)
+}
+
+/// An error of the program as an exception: a mistake with a place has that as attributes.
+pub fn raised(py: Python<'_>, error: &app::Error) -> PyErr {
+    let make = || -> PyResult<Bound<'_, PyAny>> {
+        let errors = py.import("hcddl._errors")?;
+        let Some(user) = error.location() else {
+            return errors.getattr("HcddlError")?.call1((error.to_string(),));
+        };
+        let place = PyDict::new(py);
+        place.set_item("file", &user.file)?;
+        place.set_item("line", user.line)?;
+        place.set_item("path", &user.path)?;
+        place.set_item("allowed", &user.allowed)?;
+        place.set_item("next_step", &user.next_step)?;
+        errors.getattr("ScenarioError")?.call((user.to_string(),), Some(&place))
+    };
+    match make() {
+        Ok(exception) => PyErr::from_value(exception),
+        Err(error) => error,
+    }
+}

@@ -1,0 +1,42 @@
+//! Validates a scenario without running it.
+
+use crate::app::{Context, Error, Overrides, Scenario, session};
+use hcddl_report::explain;
+use hcddl_report::memory::Memory;
+
+/// A valid scenario.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Checked {
+    /// Its name.
+    pub name: String,
+    /// Its settings, as topics and explanations.
+    pub lines: Vec<(String, String)>,
+    /// Warnings about its settings.
+    pub warnings: Vec<String>,
+    /// Warnings about its data, which the observer has received too.
+    pub data_warnings: Vec<String>,
+}
+
+impl Checked {
+    /// The explanation for people.
+    #[must_use]
+    pub fn text(&self) -> String {
+        explain::as_text(&self.name, &self.lines)
+    }
+}
+
+/// Validates a scenario with its data, and explains its settings.
+pub fn check(cx: &Context<'_>, scenario: &Scenario, overrides: &Overrides) -> Result<Checked, Error> {
+    cx.call(|| {
+        let session = session::load(scenario, overrides, cx)?;
+        let learner = session.learner()?;
+        let notes = learner.notes();
+        let mut lines = explain::plan(&session.plan, Some(learner.as_ref()));
+        lines.extend(Memory::of(&session.plan, learner.as_ref(), cx.registry)?.lines());
+        let look = learner.look();
+        explain::with_samples(&mut lines, look.lines);
+        look.doubts.iter().for_each(|doubt| cx.warn(doubt));
+        Ok(Checked { name: session.plan.name, lines, warnings: session.plan.warnings, data_warnings: notes })
+    })
+}

@@ -1,0 +1,217 @@
+//! Inspects, stops, fetches and cleans runs that were started before.
+
+use super::{Connection, Deployed, RunOptions, Status, Stopped, results};
+use crate::app::{Context, Ending, Usage};
+use hcddl_deploy::deploy::agent::status::FILE as STATUS;
+use hcddl_deploy::deploy::agent::{AgentStatus, Order};
+use hcddl_deploy::deploy::controller::{self, Closing, Fleet, Hold, HostRecord, HostState, RECORD, Record};
+use std::path::{Path, PathBuf};
+
+/// Marks a run that `hcddl deploy clean` ended. Its fetched files may be older than the hosts' were, so that resuming from them
+/// could spend a privacy budget twice.
+pub const DISCARDED: &str = "discarded";
+
+/// The local directory of a run: itself, or its name below `runs/`.
+pub fn find(run: &Path) -> anyhow::Result<PathBuf> {
+    let below = Path::new("runs").join(run);
+    match [run.to_owned(), below].into_iter().find(|dir| dir.join(RECORD).is_file()) {
+        Some(dir) => Ok(dir),
+        None => {
+            let run = run.display();
+            let text = format!(
+                "found no deployed run at `{run}` or `runs/{run}`; name the directory that it was started with"
+            );
+            Err(Usage(text).into())
+        }
+    }
+}
+
+/// The record of a run.
+pub fn read(dir: &Path) -> anyhow::Result<Record> {
+    let path = dir.join(RECORD);
+    Ok(Record::read(dir).map_err(|error| match error.kind() {
+        std::io::ErrorKind::Unsupported => Usage(error.to_string()),
+        _ => Usage(format!("`{}` is damaged: {error}", path.display())),
+    })?)
+}
+
+/// A run with connections to its hosts.
+pub async fn open(options: &RunOptions) -> anyhow::Result<(PathBuf, Record, Fleet)> {
+    let dir = find(&options.run)?;
+    let record = read(&dir)?;
+    let fleet = options.connection.connect(record.pool()).await?;
+    Ok((dir, record, fleet))
+}
+
+/// What supervisors had said when their files were fetched.
+fn fetched(dir: &Path, record: &Record) -> Vec<HostState> {
+    let state = |host: &HostRecord| {
+        let text = std::fs::read(dir.join("hosts").join(&host.host.name).join(STATUS)).ok();
+        let mut status = text.and_then(|text| serde_json::from_slice::<AgentStatus>(&text).ok());
+        status.iter_mut().for_each(|status| status.nodes.retain(|node| host.nodes.contains(&node.name)));
+        let problem = status.is_none().then(|| "nothing was fetched from it".to_owned());
+        HostState { status, problem, over: true }
+    };
+    record.hosts.iter().map(state).collect()
+}
+
+pub async fn status(options: &RunOptions) -> anyhow::Result<Status> {
+    let dir = find(&options.run)?;
+    let record = read(&dir)?;
+    // Nothing is left on the hosts of a run that was fetched and cleaned.
+    let states =
+        if record.cleaned { fetched(&dir, &record) } else { asked(&record, &options.connection).await? };
+    Ok(Status { record, hosts: states })
+}
+
+/// Asks every supervisor.
+async fn asked(record: &Record, connection: &Connection) -> anyhow::Result<Vec<HostState>> {
+    let fleet = connection.connect(record.pool()).await?;
+    let asked = fleet.each(|index, remote| {
+        let (host, run) = (record.hosts[index].clone(), record.run.clone());
+        async move { controller::status(&remote, &host, &run).await }
+    });
+    let mut states = Vec::new();
+    for asked in asked.await {
+        states.push(match asked {
+            Ok(Some(mut status)) => {
+                let own = &record.hosts[states.len()].nodes;
+                status.nodes.retain(|node| own.contains(&node.name));
+                HostState { over: status.ended.is_some(), status: Some(status), problem: None }
+            }
+            Ok(None) => {
+                HostState { problem: Some("no files of this run".to_owned()), over: true, status: None }
+            }
+            Err(error) => HostState { problem: Some(error.to_string()), ..HostState::default() },
+        });
+    }
+    fleet.close().await;
+    Ok(states)
+}
+
+pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stopped> {
+    let (_, record, fleet) = open(options).await?;
+    let stopped = stop_all(cx, &fleet, &record).await;
+    fleet.close().await;
+    Ok(Stopped { record, ending: ending(stopped.iter().all(Option::is_some)) })
+}
+
+pub async fn clean(cx: &Context<'_>, options: &RunOptions, cache: bool) -> anyhow::Result<Stopped> {
+    let _hold = Hold::take(&find(&options.run)?, options.take_over)?;
+    let (dir, mut record, fleet) = open(options).await?;
+    if !record.cleaned {
+        hcddl_files::atomic::replace(&dir.join(DISCARDED), b"")?;
+    }
+    let stopped: Vec<bool> = stop_all(cx, &fleet, &record).await.iter().map(Option::is_some).collect();
+    let cleaned = clean_all(cx, &fleet, &record, cache, &stopped).await;
+    fleet.close().await;
+    let cleaned = cleaned && !stopped.contains(&false);
+    if cleaned {
+        record.cleaned = true;
+        record.write(&dir)?;
+    }
+    Ok(Stopped { record, ending: ending(cleaned) })
+}
+
+pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
+    let _hold = Hold::take(&find(&options.run)?, options.take_over)?;
+    let (dir, record, fleet) = open(options).await?;
+    // Nothing is left on the hosts of a run that was cleaned.
+    let fetched =
+        record.cleaned || fetch_all(cx, &fleet, &record, &dir).await.into_iter().all(|fetched| fetched);
+    fleet.close().await;
+    let results = Some(results::gather(&dir, cx)?);
+    Ok(Deployed { run: record.run, dir, ending: ending(fetched), status: None, results })
+}
+
+fn ending(succeeded: bool) -> Ending {
+    if succeeded { Ending::Done } else { Ending::Failed }
+}
+
+/// Stops, fetches and cleans, as far as hosts can be reached; what supervisors said last, and whether everything was
+/// fetched.
+pub async fn end(
+    cx: &Context<'_>,
+    fleet: &Fleet,
+    record: &Record,
+    dir: &Path,
+) -> (Vec<Option<AgentStatus>>, bool) {
+    let stopped = stop_all(cx, fleet, record).await;
+    let fetched = fetch_all(cx, fleet, record, dir).await;
+    // What could not be fetched stays where it is; what one host keeps does not keep others from being cleaned.
+    let ends = stopped.iter().zip(&fetched);
+    let may_clean: Vec<bool> = ends
+        .map(|(stopped, fetched)| Closing { is_stopped: stopped.is_some(), is_fetched: *fetched }.may_clean())
+        .collect();
+    let cleaned = clean_all(cx, fleet, record, false, &may_clean).await && !may_clean.contains(&false);
+    let fetched = fetched.into_iter().all(|fetched| fetched);
+    let last = stopped.into_iter().map(Option::flatten).collect();
+    let mut record = record.clone();
+    record.cleaned = cleaned;
+    let written = record.write(dir);
+    if !cleaned || written.is_err() {
+        let dir = dir.display();
+        let text = format!(
+            "not every host could be cleaned; later: hcddl deploy fetch {dir}; hcddl deploy clean {dir}"
+        );
+        cx.warn(&text);
+    } else {
+        // What `--local` used as the base directory of this machine.
+        let _ = std::fs::remove_dir_all(dir.join("local"));
+    }
+    (last, fetched)
+}
+
+/// Gives an order to every supervisor that can be reached.
+pub async fn order_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, order: Order) {
+    let ordered = fleet.each(|index, remote| {
+        let (host, run) = (record.hosts[index].clone(), record.run.clone());
+        async move { controller::order(&remote, &host, &run, order).await }
+    });
+    for problem in ordered.await.into_iter().filter_map(Result::err) {
+        cx.warn(&problem.to_string());
+    }
+}
+
+/// Stops every host; what its supervisor said last, if it has one, for those that could be stopped.
+async fn stop_all(cx: &Context<'_>, fleet: &Fleet, record: &Record) -> Vec<Option<Option<AgentStatus>>> {
+    let stopped = fleet.each(|index, remote| {
+        let (host, run) = (record.hosts[index].clone(), record.run.clone());
+        async move { controller::stop(&remote, &host, &run).await }
+    });
+    let said = |stopped: Result<Option<AgentStatus>, _>| match stopped {
+        Ok(last) => Some(last),
+        Err(problem) => {
+            let problem: std::sync::Arc<hcddl_deploy::deploy::remote::RemoteError> = problem;
+            cx.warn(&problem.to_string());
+            None
+        }
+    };
+    stopped.await.into_iter().map(said).collect()
+}
+
+/// Fetches from every host; from which ones it went well.
+pub async fn fetch_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, dir: &Path) -> Vec<bool> {
+    let fetched = fleet.each(|index, remote| {
+        let (host, run, dir) = (record.hosts[index].clone(), record.run.clone(), dir.to_owned());
+        async move { controller::fetch(&remote, &host, &run, &dir).await }
+    });
+    let said = |fetched: Result<(), _>| said_good(cx, vec![fetched]);
+    fetched.await.into_iter().map(said).collect()
+}
+
+/// Cleans those hosts that `which` says.
+async fn clean_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, cache: bool, which: &[bool]) -> bool {
+    let cleaned = fleet.each(|index, remote| {
+        let (host, run, wanted) = (record.hosts[index].clone(), record.run.clone(), which[index]);
+        async move { if wanted { controller::clean(&remote, &host, &run, cache).await } else { Ok(()) } }
+    });
+    said_good(cx, cleaned.await)
+}
+
+/// Whether nothing failed; what did is said.
+fn said_good<T, E: ToString>(cx: &Context<'_>, results: Vec<Result<T, E>>) -> bool {
+    let problems: Vec<E> = results.into_iter().filter_map(Result::err).collect();
+    problems.iter().for_each(|problem| cx.warn(&problem.to_string()));
+    problems.is_empty()
+}

@@ -1,0 +1,41 @@
+//! What the nodes of a run reported, as a run directory has it.
+
+use crate::app::{Context, Overrides, collapse, session};
+use anyhow::Context as _;
+use hcddl_deploy::deploy::gather::{self, Gathered};
+use hcddl_deploy::deploy::{block, node_file};
+use std::path::Path;
+
+/// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
+pub fn gather(dir: &Path, cx: &Context<'_>) -> anyhow::Result<Gathered> {
+    let session = session::of_run(dir, &Overrides::default(), cx)?;
+    // The digest of several peers' models needs to know their tensors, and what a process that was killed has spent of its samples'
+    // privacy how many it has.
+    let plan = &session.plan;
+    let needs_model = (plan.peers.is_some() || plan.learning.rule.privacy.is_some())
+        && plan.deploy.settings.data_on_device.is_none();
+    let learner = needs_model.then(|| session.learner()).transpose()?;
+    let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
+    // The data may be on the devices only.
+    let classes = || learner.or_else(|| session.learner().ok())?.classes();
+    gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
+    let path = dir.join("results.txt");
+    hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
+        .with_context(|| format!("cannot write `{}`", path.display()))?;
+    Ok(gathered)
+}
+
+/// Frees the directory of a run that could not be started for another try, unless a node has said something.
+///
+/// The directory itself stays: it may be the user's.
+pub fn clear_unless_begun(dir: &Path) -> std::io::Result<()> {
+    let nodes = std::fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();
+    if nodes.into_iter().any(|node| node.path().join(node_file::LOG).is_file()) {
+        return Ok(());
+    }
+    for entry in std::fs::read_dir(dir)? {
+        let path = entry?.path();
+        if path.is_dir() { std::fs::remove_dir_all(path)? } else { std::fs::remove_file(path)? }
+    }
+    Ok(())
+}

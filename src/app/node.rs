@@ -1,0 +1,43 @@
+//! A device's part in a deployment.
+
+use crate::app::{Context, Ending, Usage};
+use anyhow::Context as _;
+use hcddl_deploy::deploy;
+use hcddl_deploy::deploy::inventory::is_host_name;
+use hcddl_deploy::deploy::join::{Token, serve};
+use std::path::Path;
+
+/// Runs one node of a deployment.
+pub fn run(cx: &Context<'_>, dir: &Path, node: &str) -> anyhow::Result<Ending> {
+    let ended_well = deploy::node::run(dir, node, cx.registry, cx.interrupt())?;
+    Ok(if ended_well { Ending::Done } else { Ending::Failed })
+}
+
+/// Registers with a controller and serves its runs until the call is cancelled.
+pub fn join(cx: &Context<'_>, address: &str, token: &Path, name: Option<&str>) -> anyhow::Result<()> {
+    let identity = Token::read(token, "device")?.identity();
+    let name = match name {
+        Some(name) => name.to_owned(),
+        None => host_name().context("cannot determine this device's host name; set --name")?,
+    };
+    if address
+        .rsplit_once(':')
+        .is_none_or(|(host, port)| host.is_empty() || !port.parse::<u16>().is_ok_and(|port| port > 0))
+    {
+        return Err(Usage(format!("--join: expected HOST:PORT, found `{address}`")).into());
+    }
+    if !is_host_name(&name) {
+        let text =
+            format!("--name: a device name may contain letters, digits, `.`, `_` and `-`, found `{name}`");
+        return Err(Usage(text).into());
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    runtime.block_on(serve(address, &identity, &name, cx.interrupt()));
+    runtime.shutdown_background();
+    Ok(())
+}
+
+fn host_name() -> Option<String> {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}

@@ -1,0 +1,194 @@
+//! Runs and merges studies.
+
+use crate::app::error::check_threads;
+use crate::app::{Context, Ending, Error, Event, Overrides, Usage, session};
+use hcddl_sim::study::design::RUNS_MAX;
+use hcddl_sim::study::dir::{StudyJson, default_dir, file};
+use hcddl_sim::study::outcome::Status;
+use hcddl_sim::study::{Study, StudyDir, merge, queue, summary};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+
+/// Options of [`study()`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StudyOptions {
+    /// The study file.
+    pub file: PathBuf,
+    /// The output directory; an unfinished study in it is continued. Default: `runs/<name>`.
+    pub out: Option<PathBuf>,
+    /// The number of parallel runs; 0 for one per core.
+    pub threads: usize,
+    /// `[i, n]` runs only shard `i` of `n`, counted from 1. [`merge_studies`] combines the shards.
+    pub shard: Option<[u64; 2]>,
+    /// Skips training, and simulates only time, traffic, versions and staleness.
+    pub timing_only: bool,
+    /// A study with more runs is refused.
+    pub max_runs: u64,
+    /// `KEY=VALUE` overrides of scenario keys, or of the study's `seeds`, `target_accuracy` and `keep`.
+    pub sets: Vec<String>,
+    /// The dataset directory, instead of the scenario's or `HCDDL_DATA`.
+    pub data_dir: Option<PathBuf>,
+}
+
+impl StudyOptions {
+    /// Sets the required options; the others have their defaults.
+    #[must_use]
+    pub fn new(file: impl Into<PathBuf>) -> Self {
+        Self {
+            file: file.into(),
+            out: None,
+            threads: 0,
+            shard: None,
+            timing_only: false,
+            max_runs: RUNS_MAX,
+            sets: Vec::new(),
+            data_dir: None,
+        }
+    }
+}
+
+/// The result of [`study()`] and [`merge_studies`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StudyResult {
+    /// The study directory, with `runs.csv` and `curves.csv`.
+    pub dir: PathBuf,
+    /// Whether every run of this call finished.
+    pub ending: Ending,
+    /// The number and the reason of each run that failed in this call.
+    pub failed: Vec<(u64, String)>,
+    /// A summary for people, with a row for each combination of levels.
+    pub table: String,
+}
+
+/// Runs a parameter sweep, like `hcddl study`.
+///
+/// ```
+/// # use hcddl::app::{self, *};
+/// # let registry = hcddl::Registry::default();
+/// # let cx = Context::new(&registry);
+/// # let folder = tempfile::tempdir()?;
+/// # let dir = folder.path().join("run");
+/// let file = folder.path().join("study.yml");
+/// std::fs::write(&file, "
+/// scenario: {topology: flat(2), model: softmax, training: {rounds: 2}}
+/// axes: {tiers.global.policy: [sync, async]}
+/// seeds: {data: 1, init: 1, interleaving: 1}
+/// ")?;
+/// let mut options = StudyOptions::new(file);
+/// options.out = Some(dir);
+/// let study = app::study(&cx, &options)?;
+/// assert!(study.failed.is_empty() && study.dir.join("runs.csv").is_file());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The study is invalid, or the directory holds another one. Failed runs are part of the result.
+pub fn study(cx: &Context<'_>, options: &StudyOptions) -> Result<StudyResult, Error> {
+    cx.call(|| run(cx, options))
+}
+
+/// Combines the shards of a study in the directory `out`.
+///
+/// ```no_run
+/// # use hcddl::app::{self, *};
+/// # let registry = hcddl::Registry::default();
+/// # let cx = Context::new(&registry);
+/// let study = app::merge_studies(&cx, &["shard1".into(), "shard2".into()], "merged".as_ref())?;
+/// println!("{}", study.table);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The directories are not the shards of one study.
+pub fn merge_studies(cx: &Context<'_>, shards: &[PathBuf], out: &Path) -> Result<StudyResult, Error> {
+    cx.call(|| {
+        if shards.is_empty() {
+            return Err(Usage("name at least one shard directory".to_owned()).into());
+        }
+        let table = summary::table(&merge::merge(shards, out)?)?;
+        Ok(StudyResult { dir: out.to_owned(), ending: Ending::Done, failed: Vec::new(), table })
+    })
+}
+
+/// Validates a study and finds its directory, without running it.
+pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Result<(Study<'a>, PathBuf)> {
+    check_threads(options.threads)?;
+    if let Some([index, count]) = options.shard
+        && !(1..=count).contains(&index)
+    {
+        return Err(
+            Usage(format!("shard: expected I of N with 1 <= I <= N, found {index} of {count}")).into()
+        );
+    }
+    let engine = hcddl_sim::study::design::StudyOptions {
+        timing_only: options.timing_only,
+        runs_max: options.max_runs,
+    };
+    let dir = options.data_dir.as_ref().map(std::path::absolute).transpose()?;
+    let dir = dir.map(|dir| format!("data_dir={}", serde_json::Value::from(dir.display().to_string())));
+    let sets: Vec<String> = options.sets.iter().cloned().chain(dir).collect();
+    let mut study = Study::new(hcddl_sim::study::file::read(&options.file, &sets)?, engine, cx.registry)?;
+    let out = options.out.clone().unwrap_or_else(|| default_dir(&study.name, options.shard));
+    study.continue_in(&out)?;
+    study.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
+    Ok((study, out))
+}
+
+fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> {
+    let (study, out) = design(cx, options)?;
+    let base = base(&study, cx).unwrap_or_else(|| study.written.base_text.clone());
+    let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
+    let mut dir = StudyDir::open(&out, StudyJson::of(&study, options.shard), &copies)?;
+    study.record(&dir)?;
+    let pending = dir.pending();
+    let (all, left) = (dir.json.numbers().len() as u64, pending.len() as u64);
+    cx.step("study directory", &out.display().to_string());
+    if left < all {
+        cx.step("continued", &format!("{} of {all} runs are done", all - left));
+    }
+    cx.emit(Event::StudyStarted { runs: all, done: all - left });
+    let interrupt = cx.interrupt();
+    let mut failed = Vec::new();
+    let ran = queue::run(&study, pending, options.threads, &interrupt, |finished| {
+        dir.push(&finished)?;
+        if finished.status == Status::Failed {
+            failed.push((finished.run, finished.reason.clone()));
+        }
+        cx.emit(Event::StudyRunEnded { run: finished.run, failed: failed.len() });
+        Ok::<(), hcddl_sim::study::StudyError>(())
+    });
+    cx.emit(Event::ProgressEnded);
+    ran?;
+    dir.write_tables()?;
+    tell_failed(cx, &study, &failed);
+    super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| cx.warn(warning));
+    let ending = match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {
+        (true, _) => Ending::Interrupted,
+        (false, true) => Ending::Done,
+        (false, false) => Ending::Failed,
+    };
+    Ok(StudyResult { dir: out, ending, failed, table: summary::table(&dir)? })
+}
+
+/// The scenario that is varied, with its options and files, if it is one without any level.
+fn base(study: &Study<'_>, cx: &Context<'_>) -> Option<String> {
+    let (sets, timing_only) = (study.written.sets.clone(), study.timing_only);
+    let options = Overrides { sets, timing_only, ..Overrides::default() };
+    session::of(&study.written.base, &options, cx).ok()?.effective().ok()
+}
+
+/// Failed runs, those with the same reason once.
+fn tell_failed(cx: &Context<'_>, study: &Study<'_>, failed: &[(u64, String)]) {
+    let mut told: Vec<&str> = Vec::new();
+    for (run, why) in failed {
+        if !told.contains(&why.as_str()) {
+            told.push(why);
+            let levels = study.levels(&study.cell(*run));
+            let count = failed.iter().filter(|(_, other)| other == why).count();
+            let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+            cx.note("failed", &format!("run {run}{others} ({levels}): {why}"));
+        }
+    }
+}
