@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 9] = [
+const LAYERS: [(&str, &[&str]); 10] = [
     ("crates/files", &["atomic", "bytes", "columns", "npy"]),
     (
         "crates/kernels",
@@ -49,11 +49,25 @@ const LAYERS: [(&str, &[&str]); 9] = [
         ],
     ),
     (
+        "crates/data",
+        &[
+            "shape",
+            "batch",
+            "options",
+            "augment",
+            "dataset",
+            "partition",
+            "order",
+            "source",
+            "central",
+            "portion",
+        ],
+    ),
+    (
         "crates/learn",
         &[
             // Numbers, and what a layer, a rate and an optimiser do with them.
             "team",
-            "batch",
             "privacy",
             "loss",
             "frozen",
@@ -65,9 +79,6 @@ const LAYERS: [(&str, &[&str]); 9] = [
             // What can be chosen by name.
             "model",
             "candle",
-            "augment",
-            "data",
-            "partition",
             "environment",
             "poison",
             "halves",
@@ -80,7 +91,6 @@ const LAYERS: [(&str, &[&str]); 9] = [
             "learners",
             "tables", //
             // Who holds what, and the engine over all of it.
-            "shard",
             "split",
             "safetensors",
             "pretrained",

@@ -20,7 +20,7 @@ COUNT, PIXELS, TRAIN, BATCH, RATE = 1797, 64, 1437, 32, np.float32(0.1)
 @cache
 def data():
     """Images in [0, 1] and labels, shuffled once."""
-    raw = np.frombuffer((Path(__file__).parents[2] / "assets/digits.bin").read_bytes(), np.uint8)
+    raw = np.frombuffer((Path(__file__).parents[2] / "crates/data/assets/digits.bin").read_bytes(), np.uint8)
     images = raw[: COUNT * PIXELS].reshape(COUNT, PIXELS).astype(np.float32) / 16
     labels = raw[COUNT * PIXELS :].astype(np.int64)
     order = np.random.default_rng(0).permutation(COUNT)

@@ -10,7 +10,7 @@ FENCE = re.compile(
 )
 UPDATE = "if the change is intended, run `python -m pytest tests/manual --update` and read the diff"
 
-FOLDERS = ["assets", "bench", "crates", "docs", "python", "tests"]
+FOLDERS = ["bench", "crates", "docs", "python", "tests"]
 NESTED = [page for folder in FOLDERS for page in (ROOT / folder).rglob("*.md")]
 PAGES = sorted([*ROOT.glob("*.md"), *(page for page in NESTED if "/." not in str(page.relative_to(ROOT)))])
 

@@ -26,7 +26,6 @@ use super::model::{Network, Output, Workspace};
 use super::poison::Poisoned;
 use super::pretrained::Pretrained;
 use super::privacy::Alone;
-use super::shard::Shard;
 use super::slices::Slices;
 use super::split::Holdings;
 use super::tables::LearnError;
@@ -37,6 +36,7 @@ use hcddl_core::domain::noise::NoiseSource;
 use hcddl_core::domain::operation::{Kind, Operation};
 use hcddl_core::domain::work::{Train, Trained};
 use hcddl_core::domain::{NodeId, OptionError, Seeds, Tables};
+use hcddl_data::{DataSource, Partitioned};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -78,14 +78,12 @@ pub struct Engine {
     network: Network,
     /// Its layers if all are fully connected, else none.
     dense: Vec<Linear>,
-    data: DataSet,
+    /// The schema that all sources share, and the central test and validation sets. Training reads only `sources`.
+    data: Arc<DataSet>,
     augment: Pipeline,
-    shards: Vec<Shard>,
-    /// Of each shard the test samples that it has held out, if any are.
-    held: Vec<Vec<u32>>,
-    /// Samples on each shard; more than are here on a device that has only its own.
-    sizes: Vec<u32>,
-    /// Index into `shards`, in order of the nodes.
+    /// One for each shard of the run, also for those that other processes hold.
+    sources: Vec<DataSource>,
+    /// Index into `sources`, in order of the nodes.
     shard_of: Vec<Option<u32>>,
     /// Samples in a batch, and in one of each shard.
     batch: usize,
@@ -153,6 +151,7 @@ impl Engine {
         shards: &[Option<u32>],
     ) -> Result<Self, LearnError> {
         let Holdings { data, augment, shards: split, held, sizes } = holdings;
+        let (data, sources) = Partitioned { data, shards: split, held, sizes }.into_sources();
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
@@ -169,9 +168,7 @@ impl Engine {
         halves::check_changes(plan, &augment)?;
         let slices = plan.overlap.then(|| sliced::of(plan, tables, &data.shape)).transpose()?;
         Ok(Self {
-            shards: split.into_iter().map(Shard::new).collect(),
-            held,
-            sizes,
+            sources,
             shard_of: shards.to_vec(),
             batch: plan.batch,
             batches: (0..plan.shards as u32).map(|shard| plan.batch_of(shard)).collect(),
@@ -218,7 +215,7 @@ impl Engine {
 
     /// The training samples on each shard, in order.
     pub fn shards(&self) -> impl ExactSizeIterator<Item = &[u32]> {
-        self.shards.iter().map(|shard| shard.samples.as_slice())
+        self.sources.iter().map(DataSource::train_indexes)
     }
 
     /// How many there are on each shard, and in a batch of it.
@@ -226,15 +223,14 @@ impl Engine {
         self.shards().map(<[u32]>::len).zip(self.batches.iter().copied())
     }
 
-    fn shard(&self, node: NodeId) -> Option<(u32, &Shard)> {
+    fn shard(&self, node: NodeId) -> Option<(u32, &DataSource)> {
         let shard = self.shard_of.get(node.index()).copied().flatten()?;
-        self.shards.get(shard as usize).map(|s| (shard, s))
+        self.sources.get(shard as usize).map(|s| (shard, s))
     }
 
     /// A node's shard, also one that another process holds, and how many samples are on it.
     fn size(&self, node: NodeId) -> Option<(u32, usize)> {
-        let shard = self.shard_of.get(node.index()).copied().flatten()?;
-        self.sizes.get(shard as usize).map(|size| (shard, *size as usize))
+        self.shard(node).map(|(shard, source)| (shard, source.size()))
     }
 
     /// Samples of one epoch of a shard with so many.
@@ -266,11 +262,9 @@ impl Engine {
             Split::Test => (&self.data.test, None),
             Split::Validation => (self.data.validation.as_ref().unwrap_or(&self.data.test), None),
             Split::Shard(node) => {
-                let Some((index, shard)) = self.shard(node) else { return (&self.data.train, Some(&[])) };
-                match self.held.get(index as usize) {
-                    Some(held) => (&self.data.test, Some(held)),
-                    None => (&self.data.train, Some(&shard.samples)),
-                }
+                let Some((_, source)) = self.shard(node) else { return (&self.data.train, Some(&[])) };
+                let (samples, indexes) = source.evaluation();
+                (samples, Some(indexes))
             }
         }
     }
@@ -296,7 +290,7 @@ impl Learner for Engine {
     /// Fewer nodes than threads, and large steps: then a step is made by a team.
     fn offer_threads(&self, threads: usize) {
         // A deployed process knows of all shards, and holds its own.
-        let holds = |shard: &&u32| self.shards.get(**shard as usize).is_some_and(|s| !s.samples.is_empty());
+        let holds = |shard: &&u32| self.sources.get(**shard as usize).is_some_and(|s| s.local_size() > 0);
         let nodes = self.shard_of.iter().flatten().filter(holds).count().max(1);
         *self.sharing() = Sharing::new(&self.cost(), threads / nodes);
     }

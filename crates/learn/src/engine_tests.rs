@@ -53,9 +53,9 @@ fn one_worker_learns_the_digits() {
 #[test]
 fn an_epoch_visits_every_sample_of_the_shard_once_and_epochs_differ() {
     let engine = engine(&LearningPlan { batch: 10, ..plan(10) });
-    let shard = &engine.shards[3];
+    let shard = &engine.sources[3];
     let batches = engine.batches_per_epoch(NodeId(4));
-    assert_eq!((shard.samples.len(), batches), (144, 15));
+    assert_eq!((shard.size(), batches), (144, 15));
     let epoch = |number: u64| {
         let (mut batch, mut all) = (Batch::default(), Vec::new());
         for cursor in number * batches..(number + 1) * batches {
@@ -287,20 +287,42 @@ fn the_example_of_every_row_is_its_default() {
 
 #[test]
 fn windows_move_on_by_a_step_and_begin_again_after_the_last_whole_one() {
-    let mut engine =
-        engine(&LearningPlan { data: choice(json!({"name": "blobs", "samples": 100})), ..plan(1) });
-    engine.data.order = Order::Windows { len: 40, step: 25 };
-    let shard = &engine.shards[0];
-    assert_eq!(engine.epoch_batches(0, shard.samples.len()), 2);
+    let plan = LearningPlan { data: choice(json!({"name": "blobs", "samples": 100})), ..plan(1) };
+    let with_windows = |len| {
+        let tables = LearnTables::default();
+        let mut holdings = Holdings::new(&plan, 1, &tables).unwrap();
+        holdings.data.order = Order::Windows { len, step: 25 };
+        Engine::of(holdings, &plan, Seeds::all(1), &tables, &[Some(0)]).unwrap()
+    };
+    let engine = with_windows(40);
+    let shard = &engine.sources[0];
+    assert_eq!(engine.epoch_batches(0, shard.size()), 2);
     for (epoch, start) in [(0, 0), (1, 25), (2, 50), (3, 0)] {
-        let mut order = engine.epoch_order(shard, 32, epoch, Stream::new(1, "test", 0, epoch));
+        let mut order = shard.epoch_order(epoch, 32, 1, || Stream::new(1, "test", 0, epoch)).to_vec();
         assert!(!order.is_sorted(), "a window is shuffled");
         order.sort_unstable();
         assert_eq!(order, (start..start + 40).collect::<Vec<u32>>(), "epoch {epoch}");
     }
-    engine.data.order = Order::Windows { len: 400, step: 25 };
-    let whole = engine.epoch_order(&engine.shards[0], 32, 7, Stream::new(1, "test", 0, 7));
+    let whole = with_windows(400).sources[0].epoch_order(7, 32, 1, || Stream::new(1, "test", 0, 7));
     assert_eq!(whole.len(), 100, "a window is not longer than the shard");
+}
+
+#[test]
+fn sources_with_their_own_datasets_train_like_a_partition() {
+    let (central, mut separate) = (engine(&plan(3)), engine(&plan(3)));
+    let empty = || central.data.clone_without_samples();
+    let own =
+        |indexes: &[u32]| DataSource::new(DataSet { train: central.data.train.select(indexes), ..empty() });
+    separate.sources = central.shards().map(own).collect();
+    separate.data = Arc::new(empty());
+    for node in [1, 2, 3].map(NodeId) {
+        let result = |engine: &Engine| {
+            let trained = engine.train(node, &job(engine.init(1), 0, 20, UpdateKind::Model)).unwrap();
+            let model = trained.tensor.values().unwrap();
+            (engine.shard_len(node), of_values(model), engine.evaluate(model, Split::Shard(node), 0))
+        };
+        assert_eq!(result(&separate), result(&central));
+    }
 }
 
 /// 60 samples on each of two shards: one goes through them in batches of 32, the other in batches of 10.

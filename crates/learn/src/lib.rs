@@ -9,14 +9,11 @@
 //! step, [`invert`] finds them where they are not hidden, [`poison`] is what liars do to theirs. `candle` takes models written in candle; `reference` is an independent second engine to
 //! check gradients against. This file, `quadratic`, `local`, `optimizer` and `schedule` are pure.
 
-pub mod augment;
-pub mod batch;
 pub mod calibrate;
 #[cfg(feature = "candle")]
 pub mod candle;
 pub mod capability;
 pub mod columns;
-pub mod data;
 pub mod engine;
 pub mod environment;
 mod frozen;
@@ -29,7 +26,6 @@ pub mod local;
 pub mod loss;
 pub mod model;
 pub mod optimizer;
-pub mod partition;
 pub mod plan;
 pub mod poison;
 pub mod portion;
@@ -41,7 +37,6 @@ pub mod quadratic;
 pub mod reference;
 pub mod safetensors;
 pub mod schedule;
-mod shard;
 pub mod slices;
 pub mod split;
 pub mod tables;
@@ -53,6 +48,7 @@ use hcddl_core::domain::NodeId;
 pub use hcddl_core::domain::operation::Operations;
 pub use hcddl_core::domain::work::{Cost, Train, Trained};
 use hcddl_core::domain::work::{HalfMade, HalfStep, SliceMade, SliceStep};
+pub use hcddl_data::{Look, augment, batch, dataset as data, partition};
 /// What networks compute with: their functions take an `Isa`.
 pub use hcddl_kernels as kernels;
 use invert::{Effort, Inversion, Seen};
@@ -228,15 +224,6 @@ pub enum Made {
     Half(HalfMade),
     /// The first layers after the step.
     Trained(Trained),
-}
-
-/// What data look like to a person.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Look {
-    /// A part of the data and a sentence about its samples.
-    pub lines: Vec<(String, String)>,
-    /// What is unlikely about them, each a sentence.
-    pub doubts: Vec<String>,
 }
 
 /// Which samples to evaluate on.

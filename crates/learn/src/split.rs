@@ -1,22 +1,14 @@
-//! Who holds what: a data set with its limits and validation set, dealt to shards, with what each shard holds
-//! out for testing. These options belong to every data set and every partitioner; their rows never see them.
+//! Loads and partitions the data of a [`LearningPlan`].
 
 use super::augment::Pipeline;
-use super::data::look::counts;
-use super::data::{Average, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set};
-use super::model::{DataShape, Input, Output};
-use super::partition::{PartitionOptions, Partitioner};
+use super::data::{DataContext, DataSet};
 use super::plan::LearningPlan;
 use super::tables::LearnError;
-use hcddl_core::domain::{Choice, OptionError, Pluggable, Stream, Tables, math, option_names};
-use serde::de::DeserializeOwned;
-use std::collections::BTreeSet;
-
-/// Options of every data set besides its own, with their defaults.
-pub const DATA_OPTIONS: &str =
-    "{limit_train: null, limit_test: null, long_tail: null, validation: null, augment: []}";
-/// Options of every partitioner besides its own, with their defaults.
-pub const PARTITION_OPTIONS: &str = "{test_share: null}";
+use hcddl_core::domain::{OptionError, Tables};
+use hcddl_data::Partitioned;
+pub use hcddl_data::central::{DATA_OPTIONS, PARTITION_OPTIONS, data_set, pipeline};
+use hcddl_data::central::{Partitioning, partition};
+use std::num::NonZeroUsize;
 
 /// A data set and who holds which of its training samples.
 #[derive(Debug)]
@@ -41,332 +33,22 @@ impl Holdings {
     /// too few samples.
     pub fn new(plan: &LearningPlan, data_seed: u64, tables: &dyn Tables) -> Result<Self, LearnError> {
         let context = DataContext { data_dir: plan.data_dir.clone(), seed: data_seed };
-        let (mut data, augment) =
+        let (data, augment) =
             data_set(&plan.data, &context, tables).map_err(|error| LearnError::at("data", error))?;
-        let (mut shards, mut held) =
-            deal(plan, &mut data, data_seed, tables).map_err(|error| LearnError::at("partition", error))?;
-        let limit = plan.shard_limit.unwrap_or(usize::MAX);
-        if limit == 0 {
+        if plan.shard_limit == Some(0) {
             return Err(LearnError::at("shard_limit", OptionError::new("", "shard_limit is 0", "1 or more")));
         }
-        for shard in &mut shards {
-            shard.truncate(limit);
-            shard.shrink_to_fit();
-        }
-        if data.average == Average::Batches {
-            // Where each of them is then.
-            let mut places = vec![0; data.test.len()];
-            by_length(&data.test)
-                .iter()
-                .zip(0..)
-                .for_each(|(sample, place)| places[*sample as usize] = place);
-            held.iter_mut().flatten().for_each(|sample| *sample = places[*sample as usize]);
-            data.test = sorted(&data.test);
-            data.validation = data.validation.as_ref().map(sorted);
-        }
-        // Who keeps the first few samples knows that classes are missing.
-        if !["limit_train", "limit_test"].into_iter().any(|key| plan.data.options.contains_key(key)) {
-            data.notes.extend(one_sided(&data));
-        }
-        if matches!(data.order, Order::Windows { .. }) && plan.partition.name == "iid" {
-            let note = "`partition: iid` shuffles samples that should arrive in order (`online`); use `natural` to keep their order";
-            data.notes.push(note.to_owned());
-        }
-        let sizes = shards.iter().map(|shard| shard.len() as u32).collect();
+        let partitioning = Partitioning {
+            data: &plan.data,
+            partition: &plan.partition,
+            shards: plan.shards,
+            drawn: &plan.drawn,
+            shard_limit: plan.shard_limit.and_then(NonZeroUsize::new),
+        };
+        let Partitioned { data, shards, held, sizes } = partition(data, &partitioning, data_seed, tables)
+            .map_err(|error| LearnError::at("partition", error))?;
         Ok(Self { data, augment, shards, held, sizes })
     }
-}
-
-/// Reads or makes a data set, with the options that every data set has.
-///
-/// # Errors
-/// [`OptionError`] with the option concerned.
-pub fn data_set(
-    choice: &Choice,
-    context: &DataContext,
-    tables: &dyn Tables,
-) -> Result<(DataSet, Pipeline), OptionError> {
-    let (build, choice, options): (_, _, DataOptions) = taken::<DataSet, _>(choice, tables)?;
-    let mut data = build(&choice, tables, context)
-        .map_err(|error| of_set(&choice.name, error.or_options(&common::<DataSet>())))?;
-    check(&data)?;
-    limit("limit_train", options.limit_train, &mut data.train)?;
-    limit("limit_test", options.limit_test, &mut data.test)?;
-    if let Some(ratio) = options.long_tail {
-        OptionError::check(ratio.is_finite() && ratio >= 1.0, "long_tail", ratio, "1 or more, as in 500")?;
-        for samples in [&mut data.train, &mut data.test] {
-            *samples = long_tail(ratio, samples).map_err(|error| error.below("long_tail"))?;
-        }
-    }
-    if let Some(share) = options.validation {
-        validation(share, &mut data, context.seed)?;
-    }
-    let augment = Pipeline::new(&options.augment, tables, &data.shape)?;
-    Ok((data, augment))
-}
-
-/// The changes of training images that a choice of a data set asks for.
-///
-/// # Errors
-/// [`OptionError`] with the option concerned.
-pub fn pipeline(choice: &Choice, shape: &DataShape, tables: &dyn Tables) -> Result<Pipeline, OptionError> {
-    let (_, _, options): (_, _, DataOptions) = taken::<DataSet, _>(choice, tables)?;
-    Pipeline::new(&options.augment, tables, shape)
-}
-
-/// The builder of a choice, the choice with its own options, and those that all rows have.
-pub(crate) fn taken<T: ?Sized + Pluggable, C: DeserializeOwned>(
-    choice: &Choice,
-    tables: &dyn Tables,
-) -> Result<(T::Build, Choice, C), OptionError> {
-    let (row, mut own) = tables.of::<T>().resolve(choice)?;
-    let mut all = Choice::default();
-    if own.options.is_empty() {
-        // Names come from schemas, which take long to make.
-        return Ok((row.build, own, all.options()?));
-    }
-    let rows_own = option_names(row.options);
-    for name in common::<T>() {
-        // Where the row has such an option, too, a text is a file and its own matter: `validation: dev.conllu`.
-        if own.options.get(&name).is_some_and(|value| !value.is_string() || !rows_own.contains(&name)) {
-            all.options.extend(own.options.shift_remove(&name).map(|value| (name, value)));
-        }
-    }
-    Ok((row.build, own, all.options()?))
-}
-
-/// Says if training and test samples hardly have the same classes, as where a file is sorted by them.
-fn one_sided(data: &DataSet) -> Option<String> {
-    // Letters of a text need not all be there.
-    if matches!(data.train.features(), Features::Tokens(_)) {
-        return None;
-    }
-    let classes = |samples: &Samples| -> Option<BTreeSet<usize>> {
-        let labels = samples.classes()?;
-        let counts = counts(labels, labels.iter().copied().max().map_or(0, |last| usize::from(last) + 1));
-        Some((0..counts.len()).filter(|class| counts[*class] > 0).collect())
-    };
-    let (train, test) = (classes(&data.train)?, classes(&data.test)?);
-    let unknown = test.difference(&train).count();
-    let why = "are the samples sorted by class, and the last ones kept for testing?";
-    if unknown > 0 {
-        return Some(format!(
-            "{unknown} of {} classes to test on are not among the training samples: {why}",
-            test.len()
-        ));
-    }
-    let is_partial = 2 * test.len() <= train.len() && data.test.len() >= 10 * train.len();
-    is_partial.then(|| format!("the test samples have {} of {} classes: {why}", test.len(), train.len()))
-}
-
-/// The options that all rows have.
-pub(crate) fn common<T: ?Sized + Pluggable>() -> Vec<String> {
-    T::COMMON.map(option_names).unwrap_or_default()
-}
-
-/// Refuses data that would not train: no samples, labels or tokens that the shape does not know.
-fn check(data: &DataSet) -> Result<(), OptionError> {
-    let parts = [
-        ("training", Some(&data.train)),
-        ("validation", data.validation.as_ref()),
-        ("test", Some(&data.test)),
-    ];
-    for (part, samples) in parts.into_iter().filter_map(|(part, samples)| Some((part, samples?))) {
-        if samples.is_empty() && part != "test" {
-            let hint = "choose other files or another part of them".to_owned();
-            return Err(OptionError {
-                hint,
-                ..OptionError::new("", format!("no {part} samples"), "1 or more")
-            });
-        }
-        let DataShape { input, output, .. } = data.shape;
-        let labels = match output {
-            Output::Classes(classes) | Output::Tags(classes) => Some(classes),
-            Output::Probabilities(_) | Output::Numbers(_) => None,
-        };
-        let tokens = match input {
-            Input::Token { vocabulary } => Some(vocabulary),
-            Input::Values { .. } => None,
-        };
-        for (what, largest, count) in
-            [("label", samples.largest_label(), labels), ("token", samples.largest_token(), tokens)]
-        {
-            if let (Some(largest), Some(count)) = (largest, count)
-                && largest as usize >= count
-            {
-                let message = format!("{what} {largest} among the {part} samples");
-                return Err(OptionError::new("", message, format!("0 to {}", count.saturating_sub(1))));
-            }
-        }
-    }
-    Ok(())
-}
-
-fn limit(key: &str, limit: Option<usize>, samples: &mut Samples) -> Result<(), OptionError> {
-    if limit == Some(0) {
-        let allowed = format!("1 to {}, or leave it out", samples.len());
-        return Err(OptionError::new(key, format!("{key} is 0"), allowed));
-    }
-    samples.truncate(limit);
-    Ok(())
-}
-
-/// Of class i of C the first r^(-i/(C - 1)) of its samples, r the ratio between the first class and the last (Y. Cui et al.: Class-balanced
-/// loss based on effective number of samples, CVPR 2019).
-fn long_tail(ratio: f64, samples: &Samples) -> Result<Samples, OptionError> {
-    let without = || {
-        OptionError::new(
-            "",
-            "the samples do not have one class label each",
-            "data with a class for each sample",
-        )
-    };
-    let classes = samples.overview().classes().map_err(|_| without())?;
-    let count = classes.iter().max().map_or(0, |most| usize::from(*most) + 1);
-    let first = classes.iter().min().map_or(0, |least| usize::from(*least));
-    let mut left = vec![0_usize; count];
-    classes.iter().for_each(|class| left[usize::from(*class)] += 1);
-    for (class, left) in left.iter_mut().enumerate() {
-        let place = class.saturating_sub(first) as f64 / (count - 1 - first).max(1) as f64;
-        let share = math::exp(-math::ln(ratio) * place);
-        *left = (*left as f64 * share).round().max(1.0) as usize;
-    }
-    let kept = (0_u32..).zip(classes).filter(|(_, class)| {
-        let left = &mut left[usize::from(**class)];
-        let is_kept = *left > 0;
-        *left = left.saturating_sub(1);
-        is_kept
-    });
-    let kept: Vec<u32> = kept.map(|(sample, _)| sample).collect();
-    Ok(samples.select(&kept))
-}
-
-/// The whole part of a share of some samples: .1 of 10 is 1, whatever rounding makes of it.
-fn whole(samples: f64) -> usize {
-    (samples + 1e-9) as usize
-}
-
-/// A share between 0 and 1, both left out.
-fn share_of(key: &str, share: f64) -> Result<f64, OptionError> {
-    OptionError::check(share > 0.0 && share < 1.0, key, share, "above 0 and below 1, as in 0.1")?;
-    Ok(share)
-}
-
-/// Moves a share of the training samples into a validation set; both keep their order.
-fn validation(share: f64, data: &mut DataSet, seed: u64) -> Result<(), OptionError> {
-    let key = "validation";
-    let (share, len) = (share_of(key, share)?, data.train.len());
-    if data.validation.is_some() {
-        let message = "this dataset already has a validation set";
-        let hint = "leave it out".to_owned();
-        return Err(OptionError { hint, ..OptionError::new(key, message, "") });
-    }
-    let count = whole(share * len as f64);
-    if count == 0 {
-        let message = format!("a fraction of {share} of {len} training samples is less than one sample");
-        return Err(OptionError::new(key, message, "a larger fraction, or more data"));
-    }
-    let (held, kept) = held_out(len, count, Stream::new(seed, "validation", 0, 0));
-    data.validation = Some(data.train.select(&held));
-    data.train = data.train.select(&kept);
-    Ok(())
-}
-
-/// Splits `len` positions at random into `count` of them and the others, both ascending.
-fn held_out(len: usize, count: usize, mut stream: Stream) -> (Vec<u32>, Vec<u32>) {
-    let mut order: Vec<u32> = (0..len as u32).collect();
-    stream.shuffle(&mut order);
-    let mut held = order.split_off(len - count);
-    held.sort_unstable();
-    order.sort_unstable();
-    (held, order)
-}
-
-/// In order of their lengths, for batches of which each counts the same: they need little padding. Equal lengths keep
-/// their order.
-fn by_length(samples: &Samples) -> Vec<u32> {
-    let mut order: Vec<u32> = (0..samples.len() as u32).collect();
-    order.sort_by_key(|i| samples.steps(*i as usize));
-    order
-}
-
-fn sorted(samples: &Samples) -> Samples {
-    samples.select(&by_length(samples))
-}
-
-/// Indexes of samples, for each shard.
-type PerShard = Vec<Vec<u32>>;
-
-/// Deals the training samples to the shards of a plan. The second value says which test samples each has held out.
-fn deal(
-    plan: &LearningPlan,
-    data: &mut DataSet,
-    seed: u64,
-    tables: &dyn Tables,
-) -> Result<(PerShard, PerShard), OptionError> {
-    let (build, choice, options): (_, _, PartitionOptions) =
-        taken::<dyn Partitioner, _>(&plan.partition, tables)?;
-    let partitioner =
-        build(&choice, tables).map_err(|error| error.or_options(&common::<dyn Partitioner>()))?;
-    let mut shards = partitioner.split(data.train.overview(), plan.shards - plan.drawn.len(), seed)?;
-    let (len, limit) = (data.train.len(), plan.shard_limit.unwrap_or(usize::MAX));
-    // No more than are kept in the end: what is drawn is in order, so a limit would keep the first samples of all.
-    let count = len.div_ceil(shards.len()).min(limit).max(1);
-    for shard in &plan.drawn {
-        let stream = Stream::new(seed, "drawn samples", u64::from(*shard), 0);
-        shards.insert(*shard as usize, held_out(len, count, stream).0);
-    }
-    if let Some(empty) = shards.iter().position(Vec::is_empty) {
-        let message = format!("shard {empty} of {} holds no samples", shards.len());
-        let hint = "use fewer workers, more data or another partitioner".to_owned();
-        return Err(OptionError { hint, ..OptionError::new("", message, "") });
-    }
-    let mut held = Vec::new();
-    if let Some(share) = options.test_share {
-        let written = ["test", "test_rows", "limit_test"]
-            .into_iter()
-            .filter(|key| plan.data.options.contains_key(*key));
-        data.notes.extend(written.map(|key| match key {
-            "test_rows" => "the rows of `dataset.test_rows` are unused: `partition.test_share` tests on samples of the nodes".to_owned(),
-            _ => format!("`dataset.{key}` has no effect: `partition.test_share` tests on samples of the nodes"),
-        }));
-        if !plan.drawn.is_empty() {
-            let message = "attackers sample from the whole dataset (`samples: drawn`), so held-out samples would also be trained on";
-            let hint = "remove it, or include the attackers in the partition (`samples: dealt`)".to_owned();
-            return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
-        }
-        (data.test, held) = test_of(share_of("test_share", share)?, &mut shards, &data.train, seed)?;
-    }
-    if data.test.is_empty() {
-        let hint = "`partition.test_share` holds out a fraction of every shard".to_owned();
-        return Err(OptionError { hint, ..OptionError::new("", "there are no test samples", "") });
-    }
-    Ok((shards, held))
-}
-
-/// Takes a share of each shard away, at random: of n samples, the whole part of (1 - share) n stay to train on
-/// (FedProx). What stays keeps its order. Returns the test samples, and which of them are whose.
-fn test_of(
-    share: f64,
-    shards: &mut [Vec<u32>],
-    train: &Samples,
-    seed: u64,
-) -> Result<(Samples, PerShard), OptionError> {
-    let (mut test, mut whose) = (Vec::new(), Vec::new());
-    for (i, shard) in shards.iter_mut().enumerate() {
-        let kept = whole((1.0 - share) * shard.len() as f64);
-        if kept == 0 {
-            let message = format!("{share} leaves shard {i} none of its {} samples to train on", shard.len());
-            let hint = "use a smaller fraction, fewer workers or more data".to_owned();
-            return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
-        }
-        let stream = Stream::new(seed, "test share", i as u64, 0);
-        let (held, kept) = held_out(shard.len(), shard.len() - kept, stream);
-        whose.push((test.len() as u32..(test.len() + held.len()) as u32).collect());
-        test.extend(held.iter().map(|at| shard[*at as usize]));
-        *shard = kept.iter().map(|at| shard[*at as usize]).collect();
-    }
-    Ok((train.select(&test), whose))
 }
 
 #[cfg(test)]

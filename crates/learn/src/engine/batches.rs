@@ -1,13 +1,12 @@
-//! Which samples a batch has, and in which order an epoch goes through a shard.
+//! Which samples a batch has.
 
 use super::Engine;
 use crate::batch::Batch;
-use crate::data::Order;
 use crate::poison;
 use crate::privacy;
-use crate::shard::{Shard, bucketed, shuffled};
 use hcddl_core::domain::Stream;
 use hcddl_core::domain::noise::NoiseSource;
+use hcddl_data::DataSource;
 use hcddl_kernels::Isa;
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -17,7 +16,7 @@ impl Engine {
     pub(super) fn prepare(
         &self,
         isa: Isa,
-        (index, shard): (u32, &Shard),
+        (index, shard): (u32, &DataSource),
         (cursor, version): (u64, u64),
         source: &NoiseSource,
         batch: &mut Batch,
@@ -26,11 +25,10 @@ impl Engine {
         let mut seed = self.data_seed;
         if self.rule.privacy.is_some() {
             // The accountant counts on samples that are drawn each by itself, not on passes over all.
-            let rate = privacy::rate(self.batches[index as usize], shard.samples.len());
+            let rate = privacy::rate(self.batches[index as usize], shard.local_size());
             let mut generator = source.fresh(Stream::new(seed, "sample", u64::from(index), cursor));
-            let drawn: Vec<u32> =
-                shard.samples.iter().copied().filter(|_| generator.uniform() < rate).collect();
-            self.data.train.gather(isa, drawn.iter().map(|sample| *sample as usize), batch);
+            let drawn: Vec<usize> = (0..shard.local_size()).filter(|_| generator.uniform() < rate).collect();
+            shard.gather(isa, drawn.iter().copied(), batch);
             if source.is_secret() {
                 // Augmentation goes by position in the batch, so with a known seed one sample would affect all after it.
                 seed = generator.word();
@@ -42,24 +40,23 @@ impl Engine {
         for lie in self.poisoned.iter().filter(|lie| lie.versions.contains(&version)) {
             if lie.shards.contains(&index) {
                 let mut stream = Stream::new(self.data_seed, "poison", u64::from(index), cursor);
-                poison::spoil(lie.poison, &self.data.shape, batch, &mut stream);
+                poison::spoil(lie.poison, &shard.schema().shape, batch, &mut stream);
             }
         }
     }
 
     /// Makes batch `cursor` of a shard's endless sequence.
-    pub(super) fn load(&self, isa: Isa, index: u32, shard: &Shard, cursor: u64, to: &mut Batch) {
+    pub(super) fn load(&self, isa: Isa, index: u32, shard: &DataSource, cursor: u64, to: &mut Batch) {
         let (epoch, size) =
-            (cursor / self.epoch_batches(index, shard.samples.len()), self.batches[index as usize]);
-        let range = self.places(index, shard.samples.len(), cursor);
+            (cursor / self.epoch_batches(index, shard.local_size()), self.batches[index as usize]);
+        let range = self.places(index, shard.local_size(), cursor);
         let order = self.shuffle.then(|| {
-            let stream = Stream::new(self.data_seed, "shuffle", u64::from(index), epoch);
+            let stream = || Stream::new(self.data_seed, "shuffle", u64::from(index), epoch);
             let runs = self.runs.load(Ordering::Relaxed);
-            shard.order(epoch, runs, || self.epoch_order(shard, size, epoch, stream))
+            shard.epoch_order(epoch, size, runs, stream)
         });
         let at = |i: usize| order.as_ref().map_or(i, |order| order[i] as usize);
-        let picked = range.map(|i| shard.samples[at(i)] as usize);
-        self.data.train.gather(isa, picked, to);
+        shard.gather(isa, range.map(at), to);
     }
 
     /// Which places in the order of an epoch batch `cursor` has, of a shard with so many samples.
@@ -67,27 +64,5 @@ impl Engine {
         let size = self.batches[index as usize];
         let start = (cursor % self.epoch_batches(index, samples)) as usize * size;
         start..(start + size).min(self.epoch_len(samples))
-    }
-
-    /// Positions within a shard in the order of an epoch with batches of this size.
-    pub(super) fn epoch_order(
-        &self,
-        shard: &Shard,
-        batch: usize,
-        epoch: u64,
-        mut stream: Stream,
-    ) -> Vec<u32> {
-        let len = shard.samples.len();
-        let steps = |i: &u32| self.data.train.steps(shard.samples[*i as usize] as usize);
-        match self.data.order {
-            Order::Shuffled => shuffled(0..len as u32, &mut stream),
-            Order::Bucketed => bucketed(shuffled(0..len as u32, &mut stream), batch, steps, &mut stream),
-            Order::Windows { len: window, step } => {
-                let window = window.min(len);
-                let windows = (len - window) / step + 1;
-                let start = (epoch % windows as u64) as u32 * step as u32;
-                shuffled(start..start + window as u32, &mut stream)
-            }
-        }
     }
 }

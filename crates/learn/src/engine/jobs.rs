@@ -27,14 +27,14 @@ impl Engine {
         member: Option<&Member>,
         source: &NoiseSource,
     ) -> Result<Trained, String> {
-        let Some((index, shard)) = self.shard(node).filter(|(_, shard)| !shard.samples.is_empty()) else {
+        let Some((index, shard)) = self.shard(node).filter(|(_, shard)| shard.local_size() > 0) else {
             return Err(format!("{node} holds no training samples"));
         };
         let (mut work, mut sharing) = (WORK.take(), *self.sharing());
         let threads = sharing.threads();
         let Work { network, buffers, batch, image, alone, members } = &mut work;
         let isa = network.isa;
-        let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.samples.len()));
+        let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.local_size()));
         let site = Site { isa, params_len: self.params_len(), statistics, epoch, threads };
         let rule = self.own_rules.get(&index).unwrap_or(&self.rule);
         let trained = run(site, job, rule, buffers, go_on, |at, cursor, out| {
@@ -54,7 +54,7 @@ impl Engine {
             if let Some(privacy) = &self.rule.privacy {
                 let mut noise =
                     source.fresh(Stream::new(self.data_seed, "privacy", u64::from(index), cursor));
-                let expected = self.batches[index as usize].min(shard.samples.len());
+                let expected = self.batches[index as usize].min(shard.local_size());
                 // Each sample has draws of its own, as rows of a batch have.
                 let mut keys = (0..).map(|i| derived(key, i));
                 let of_one = |one: &Batch, out: &mut [f32]| {
@@ -100,7 +100,7 @@ impl Engine {
         batches.resize_with(asked.len().max(batches.len()), Batch::default);
         let batches = &mut batches[..asked.len()];
         for (Asked { node, cursor, version }, batch) in asked.iter().zip(&mut *batches) {
-            let shard = self.shard(*node).filter(|(_, shard)| !shard.samples.is_empty())?;
+            let shard = self.shard(*node).filter(|(_, shard)| shard.local_size() > 0)?;
             self.prepare(isa, shard, (*cursor, *version), &NoiseSource::default(), batch, image);
         }
         let is_plain = batches.iter().all(|batch| batch.steps == 1 && batch.samples > 0);

@@ -20,15 +20,14 @@ mod network;
 mod resnet18_gn;
 mod resnet56;
 mod sequential;
-mod shape;
 mod simple;
 mod softmax;
 
 pub use builder::NetworkBuilder;
 pub use fitted::Cell;
+pub use hcddl_data::shape::{DataShape, Input, Output};
 pub use init::Init;
 pub use network::{Network, Workspace};
-pub use shape::{DataShape, Input, Output};
 
 use hcddl_core::domain::{Choice, OptionError, Pluggable, Table, Tables};
 

@@ -20,12 +20,12 @@ use crate::local::{Buffers, LocalRule, Site, StepLoss, run};
 use crate::model::{DataShape, Input, Network, Output, Workspace};
 use crate::plan::LearningPlan;
 use crate::pretrained::Pretrained;
-use crate::split::taken;
 use crate::tables::LearnError;
 use crate::{Cost, EvalPart, GoOn, Learner, Look, Split};
 use hcddl_core::domain::rng::derived;
 use hcddl_core::domain::work::{Train, Trained, UpdateKind};
 use hcddl_core::domain::{Choice, NodeId, OptionError, Seeds, Stream, Tables};
+use hcddl_data::options::taken;
 use hcddl_kernels::elementwise;
 use hcddl_kernels::loss::BatchLoss;
 use play::{Credit, Experience, Players, Track};
@@ -161,7 +161,7 @@ fn world(
 ) -> Result<(Arc<dyn Environment>, EnvironmentOptions), OptionError> {
     let (build, choice, options): (_, _, EnvironmentOptions) = taken::<dyn Environment, _>(choice, tables)?;
     let environment = build(&choice, tables)
-        .map_err(|error| error.or_options(&crate::split::common::<dyn Environment>()))?;
+        .map_err(|error| error.or_options(&hcddl_data::options::common::<dyn Environment>()))?;
     let EnvironmentOptions { updates, gamma, lambda, clip, value_weight, variance, test_episodes } = options;
     let share = |x: f64| (0.0..=1.0).contains(&x);
     let positive = |x: f64| x.is_finite() && x > 0.0;

@@ -1,0 +1,208 @@
+//! Data sets, one file each.
+
+mod blobs;
+mod cifar;
+mod conllu;
+mod csv;
+mod digits;
+mod files;
+mod folders;
+mod idx;
+mod leaf;
+pub mod lidar;
+pub(crate) mod look;
+mod normalise;
+mod npz;
+mod overview;
+mod samples;
+mod sources;
+mod synthetic;
+mod text;
+
+pub(crate) use files::of_set;
+pub use normalise::{Normalise, Scale};
+pub use overview::{Overview, Places};
+pub use samples::{Features, Labels, Owners, Samples};
+pub use sources::{File, Source, source, sources};
+
+use crate::augment::Augment;
+use crate::shape::DataShape;
+use hcddl_core::domain::{Choice, OptionError, Options, Pick, Pluggable, Stream, Table, Tables, options};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+
+/// What a data set may depend on besides its options.
+#[derive(Clone, Debug, Default)]
+pub struct DataContext {
+    /// Where files are looked for.
+    pub data_dir: Option<PathBuf>,
+    /// The run's data seed, for generated data.
+    pub seed: u64,
+}
+
+/// Reads or makes a data set.
+pub type BuildData = fn(&Choice, &dyn Tables, &DataContext) -> Result<DataSet, OptionError>;
+
+impl Pluggable for DataSet {
+    type Build = BuildData;
+    const KIND: &'static str = "dataset";
+    const LIST: &'static str = "data";
+    const COMMON: Option<Options> = Some(options::<DataOptions>);
+}
+
+/// Options of every data set besides its own.
+#[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
+#[serde(default)]
+pub(crate) struct DataOptions {
+    /// Maximum number of training samples, taken from the start.
+    pub limit_train: Option<usize>,
+    /// Maximum number of test samples, taken from the start.
+    pub limit_test: Option<usize>,
+    /// Class imbalance: the size ratio of the first class to the last, in both the training and the test set. Sizes decay
+    /// exponentially in between. The first samples of each class are kept.
+    pub long_tail: Option<f64>,
+    /// Fraction of the training samples held out for validation, chosen with the data seed.
+    pub validation: Option<f64>,
+    /// Data augmentation of the training images.
+    pub augment: Vec<Pick<dyn Augment>>,
+}
+
+/// All data sets.
+#[must_use]
+pub fn table() -> Table<BuildData> {
+    Table::new::<DataSet>(vec![
+        digits::row(),
+        idx::mnist(),
+        idx::fashion_mnist(),
+        idx::emnist(),
+        cifar::cifar10(),
+        cifar::cifar100(),
+        conllu::ud_english_ewt(),
+        conllu::row(),
+        leaf::femnist(),
+        leaf::shakespeare(),
+        leaf::row(),
+        text::tinyshakespeare(),
+        text::row(),
+        csv::occupancy(),
+        csv::susy(),
+        csv::row(),
+        npz::row(),
+        folders::cinic10(),
+        folders::row(),
+        lidar::row(),
+        synthetic::row(),
+        blobs::row(),
+    ])
+}
+
+/// A data set in memory.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DataSet {
+    /// What its samples look like.
+    pub shape: DataShape,
+    /// Samples to train on.
+    pub train: Samples,
+    /// Samples to choose the best model by, if any.
+    pub validation: Option<Samples>,
+    /// Samples to evaluate on.
+    pub test: Samples,
+    /// How an epoch goes through a shard.
+    pub order: Order,
+    /// What the mean of an evaluation is taken over.
+    pub average: Average,
+    /// What the reader decided or doubts, each a sentence for the user.
+    pub notes: Vec<String>,
+    /// What its numbers stand for. Devices that are sent their samples need not know.
+    #[serde(skip)]
+    pub names: Names,
+}
+
+/// What the numbers of classes and tokens stand for, in their order; empty where they stand for themselves.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Names {
+    /// Of classes: a model's output for each.
+    pub classes: Vec<String>,
+    /// Of tokens: what an embedding has a row for.
+    pub tokens: Vec<String>,
+}
+
+impl Names {
+    /// Whether nothing has a name.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.classes.is_empty() && self.tokens.is_empty()
+    }
+
+    /// Padding, what is not known, and then these.
+    fn of_tokens<'a>(known: impl Iterator<Item = &'a str>) -> Vec<String> {
+        ["<padding>", "<unknown>"].into_iter().chain(known).map(str::to_owned).collect()
+    }
+}
+
+impl DataSet {
+    /// Samples to train and to evaluate on, shuffled each epoch, every sample counting alike.
+    #[must_use]
+    pub fn new(shape: DataShape, train: Samples, test: Samples) -> Self {
+        Self {
+            shape,
+            train,
+            validation: None,
+            test,
+            order: Order::Shuffled,
+            average: Average::Rows,
+            notes: Vec::new(),
+            names: Names::default(),
+        }
+    }
+
+    /// The same without any samples.
+    #[must_use]
+    pub fn clone_without_samples(&self) -> Self {
+        let none = self.train.select(&[]);
+        Self { order: self.order, average: self.average, ..Self::new(self.shape, none.clone(), none) }
+    }
+}
+
+/// How an epoch goes through a shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// In a new random order each time.
+    Shuffled,
+    /// The same, but within pools of 100 batches samples are sorted by length, so that a batch needs little
+    /// padding; batches come in random order (torchtext's BucketIterator).
+    Bucketed,
+    /// An epoch is a window of so many samples in their own order, shuffled within; each starts `step` samples
+    /// after the one before, and after the last whole one comes the first (DiNNO's online data).
+    Windows {
+        /// Samples of a window.
+        len: usize,
+        /// Samples from the start of a window to that of the next.
+        step: usize,
+    },
+}
+
+/// What the mean of an evaluation is taken over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Average {
+    /// All rows that count.
+    Rows,
+    /// Batches in order of length, of the size of the training batches: the mean of their means, as several
+    /// systems report it.
+    Batches,
+}
+
+/// Options of an image dataset.
+#[derive(Clone, Debug, Default, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct ImageOptions {
+    /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
+    pub normalise: Normalise,
+}
+
+/// A shuffled order of `len` samples, from a stream of this name.
+fn shuffled(len: usize, seed: u64, purpose: &str) -> Vec<u32> {
+    let mut order: Vec<u32> = (0..len as u32).collect();
+    Stream::new(seed, purpose, 0, 0).shuffle(&mut order);
+    order
+}

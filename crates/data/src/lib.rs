@@ -1,0 +1,19 @@
+//! Training data. The unit is a [`DataSource`]: the samples of one node, with their number and [`Schema`].
+//!
+//! Sources come from a [`central`] dataset that is partitioned, from the [`portion`] that was pushed to a device, or from a
+//! node's own [`dataset`].
+
+pub mod augment;
+pub mod batch;
+pub mod central;
+pub mod dataset;
+#[doc(hidden)]
+pub mod options;
+mod order;
+pub mod partition;
+pub mod portion;
+pub mod shape;
+mod source;
+
+pub use dataset::look::Look;
+pub use source::{DataSource, Partitioned, Schema};
