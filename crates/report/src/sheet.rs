@@ -66,12 +66,11 @@ impl Sheet {
     ///
     /// # Errors
     /// Those of the writer.
-    pub fn write_csv(&self, mut to: impl Write) -> io::Result<()> {
-        let names: Vec<String> = self.columns.iter().map(|(name, _)| quoted(name)).collect();
-        writeln!(to, "{}", names.join(","))?;
+    pub fn write_csv(&self, to: impl Write) -> io::Result<()> {
+        let mut to = csv::Writer::from_writer(to);
+        to.write_record(self.columns.iter().map(|(name, _)| name))?;
         for row in 0..self.rows() {
-            let fields: Vec<String> = self.columns.iter().map(|(_, values)| values.field(row)).collect();
-            writeln!(to, "{}", fields.join(","))?;
+            to.write_record(self.columns.iter().map(|(_, values)| values.field(row)))?;
         }
         to.flush()
     }
@@ -107,7 +106,7 @@ impl Values {
         match self {
             Self::Float(values) => values[row].map_or(String::new(), |value| value.to_string()),
             Self::Whole(values) => values[row].map_or(String::new(), |value| value.to_string()),
-            Self::Text(values) => values[row].as_deref().map_or(String::new(), quoted),
+            Self::Text(values) => values[row].clone().unwrap_or_default(),
         }
     }
 }
@@ -120,14 +119,6 @@ fn typed(fields: &[Option<&str>]) -> Values {
         Values::Float(fields.iter().map(|field| field.and_then(|text| text.parse().ok())).collect())
     } else {
         Values::Text(fields.iter().map(|field| field.map(str::to_owned)).collect())
-    }
-}
-
-fn quoted(field: &str) -> String {
-    if field.contains(['"', ',', '\n', '\r']) {
-        format!("\"{}\"", field.replace('"', "\"\""))
-    } else {
-        field.to_owned()
     }
 }
 

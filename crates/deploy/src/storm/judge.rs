@@ -4,6 +4,7 @@ use super::Report;
 use super::world::{Ready, World};
 use crate::replay::{Logs, replay};
 use hcddl_core::domain::NodeId;
+use hcddl_files::columns::Splitter;
 use hcddl_plan::plan::Role;
 use hcddl_sim::record::order::What;
 use std::collections::BTreeSet;
@@ -80,8 +81,9 @@ pub(super) fn judge(world: &World<'_>, ready: &Ready, dir: &Path) -> Result<Repo
 fn once(table: &str, server: &str, is_judged: &dyn Fn(&str) -> bool) -> Result<(), String> {
     let mut seen = BTreeSet::new();
     let mut last = 0;
+    let mut csv = Splitter::new(b',');
     for row in table.lines().skip(1) {
-        let fields: Vec<&str> = row.split(',').collect();
+        let fields: Vec<&str> = csv.fields(row).collect();
         let [_, version, _, contributors, bases, ..] = fields[..] else { continue };
         let version: u64 = version.parse().map_err(|_| format!("a row without a version: {row}"))?;
         if version <= last {

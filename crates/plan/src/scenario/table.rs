@@ -1,6 +1,7 @@
 //! Tables in text files: lines of fields, with or without a heading, parted by commas, semicolons or tabs.
 
 use hcddl_core::domain::text::{said_separator, separator};
+use hcddl_files::columns::Splitter;
 
 /// A line, from 1, and what is wrong with it.
 pub(super) type Problem = (usize, String);
@@ -48,7 +49,8 @@ impl<'a> Lines<'a> {
         let (separator, ends) = (self.separator, self.ends);
         let whole =
             move |line: &'a str| if ends { line.strip_suffix(separator).unwrap_or(line) } else { line };
-        self.written().map(move |(i, line)| (i, split(whole(line), separator)))
+        let mut csv = Splitter::new(separator as u8);
+        self.written().map(move |(i, line)| (i, csv.fields(whole(line)).map(unquoted).collect()))
     }
 
     /// The lines below the heading, empty ones aside.
@@ -58,14 +60,8 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// The fields of a line; a separator between quotes parts nothing.
-fn split(line: &str, separator: char) -> Vec<&str> {
-    let mut quoted = false;
-    let fields = line.split(move |c: char| {
-        quoted ^= c == '"';
-        !quoted && c == separator
-    });
-    fields.map(|field| field.trim().trim_matches('"').trim()).collect()
+fn unquoted(field: &str) -> &str {
+    field.trim().trim_matches('"').trim()
 }
 
 /// Whether a field begins as a number does.

@@ -5,6 +5,7 @@
 use super::RecordError;
 use super::sink::Sink;
 use hcddl_core::domain::{NodeId, Time};
+use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow};
 use hcddl_plan::plan::Plan;
 use std::collections::BTreeMap;
@@ -51,7 +52,8 @@ impl MetricsFile {
         let text = fs::read_to_string(&path).map_err(RecordError::io("read", &path))?;
         let lines: Vec<&str> =
             text.split_inclusive('\n').take(1 + rows as usize).filter(|line| line.ends_with('\n')).collect();
-        let fields = |line: &str| line.trim_end().split(',').map(str::to_owned).collect::<Vec<_>>();
+        let mut csv = Splitter::new(b',');
+        let mut fields = |line: &str| csv.fields(line).map(str::to_owned).collect::<Vec<_>>();
         let names = lines.first().map_or(Vec::new(), |line| fields(line));
         if lines.len() as u64 != 1 + rows || names.len() < FIXED.len() + columns {
             return Err(super::sink::damaged(&path, "is shorter than its checkpoint says"));

@@ -1,6 +1,7 @@
 //! Deployed peers each evaluate their own model; a run tells of them together, as a simulation does.
 
 use super::tables::Table;
+use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_sim::record::table::FIXED;
 use hcddl_sim::run::probe::{OF_EACH_NODE, spread};
@@ -34,10 +35,12 @@ pub(super) fn together(nodes: &BTreeMap<&str, Values>, per_node: bool) -> Values
 /// One row for each round, of the peers that finished it, at the time when the last of them did.
 pub(super) fn by_round<'a>(peers: impl Iterator<Item = (&'a str, Table)>, per_node: bool) -> Table {
     let mut rounds: BTreeMap<u64, (f64, BTreeMap<&str, Values>)> = BTreeMap::new();
+    let mut csv = Splitter::new(b',');
     for (peer, table) in peers {
+        let names: Vec<&str> = csv.fields(&table.header).collect();
         for (seconds, line) in &table.rows {
-            let Some(Ok(round)) = line.split(',').next().map(str::parse) else { continue };
-            let fields = table.header.trim_end().split(',').zip(line.trim_end().split(','));
+            let Some(Ok(round)) = csv.fields(line).next().map(str::parse) else { continue };
+            let fields = names.iter().copied().zip(csv.fields(line));
             let metrics = fields.skip(FIXED.len()).take(METRICS_MAX);
             let values = metrics.filter_map(|(name, field)| Some((name.to_owned(), field.parse().ok()?)));
             let (at, said) = rounds.entry(round).or_default();

@@ -6,6 +6,7 @@ use crate::deploy::trace::{clocks, merge as traces};
 use crate::deploy::undone;
 use anyhow::Context;
 use hcddl_core::domain::Time;
+use hcddl_files::columns::Splitter;
 use hcddl_plan::plan::Plan;
 use hcddl_sim::record::rundir::file;
 use hcddl_sim::record::table::{COMMIT_COLUMNS, FIXED};
@@ -31,14 +32,15 @@ impl Table {
 
     /// Puts the sum of the amounts so far into a column, in the rows up to `until` seconds.
     fn count(&mut self, name: &str, mut amounts: Vec<(Time, u64)>, until: f64) {
-        let Some(column) = self.header.split(',').position(|column| column == name) else { return };
+        let mut csv = Splitter::new(b',');
+        let Some(column) = csv.fields(&self.header).position(|column| column == name) else { return };
         amounts.sort_unstable();
         let (mut amounts, mut sum) = (amounts.into_iter().peekable(), 0u64);
         for (seconds, line) in self.rows.iter_mut().filter(|(seconds, _)| *seconds <= until) {
             while let Some((_, amount)) = amounts.next_if(|(at, _)| at.seconds() <= *seconds) {
                 sum = sum.saturating_add(amount);
             }
-            *line = with_field(line, column, &sum.to_string());
+            *line = with_field(&mut csv, line, column, &sum.to_string());
         }
     }
 
@@ -99,14 +101,13 @@ fn merge<'a>(
 ) -> Table {
     let (mut header, mut rows) = (String::new(), Vec::new());
     let mut evaluated = BTreeSet::new();
+    let mut csv = Splitter::new(b',');
     for (life, dir, last) in dirs {
         let Ok(text) = read_bounded(&dir.join(name)) else { continue };
         let mut lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
         let Some(first) = lines.next() else { continue };
-        let names = first.trim_end().split(',');
-        if !first.starts_with(expected)
-            || !names.clone().all(is_column)
-            || names.clone().count() > COLUMNS_MAX
+        let names: Vec<&str> = csv.fields(first).take(COLUMNS_MAX + 1).collect();
+        if !first.starts_with(expected) || !names.iter().copied().all(is_column) || names.len() > COLUMNS_MAX
         {
             warnings.push(format!("`{}` has different columns and is skipped", dir.join(name).display()));
             continue;
@@ -115,22 +116,22 @@ fn merge<'a>(
         if first.len() > header.len() {
             first.clone_into(&mut header);
         }
-        let fields = names.count();
-        let column = first.trim_end().split(',').position(|column| column == "virtual_time_s").unwrap_or(0);
-        let version = first.trim_end().split(',').position(|column| column == "version");
-        let counts = |line: &&str| {
-            let version =
-                version.and_then(|column| line.trim_end().split(',').nth(column)?.parse::<u64>().ok());
-            line.matches(',').count() + 1 == fields && version.is_none_or(|version| version <= last)
+        let column = names.iter().position(|name| *name == "virtual_time_s").unwrap_or(0);
+        let version = names.iter().position(|name| *name == "version");
+        for line in lines {
+            let fields: Vec<&str> = csv.fields(line).take(names.len() + 1).collect();
+            let version = version.and_then(|column| fields.get(column)?.parse::<u64>().ok());
+            let counts = fields.len() == names.len() && version.is_none_or(|version| version <= last)
                 // A resumed node evaluates the version of its checkpoint again.
-                && (name != file::METRICS || version.is_none_or(|version| evaluated.insert(version)))
-        };
-        for line in lines.filter(counts) {
-            let own: f64 = line.trim_end().split(',').nth(column).and_then(|t| t.parse().ok()).unwrap_or(0.0);
+                && (name != file::METRICS || version.is_none_or(|version| evaluated.insert(version)));
+            if !counts {
+                continue;
+            }
+            let own: f64 = fields[column].parse().unwrap_or(0.0);
             match traces::on_one_clock(observed, life, own) {
                 // Times of the root are the run's already, to the last digit.
                 Some(time) if life != (0, 0) => {
-                    rows.push((time, with_field(line, column, &time.to_string())))
+                    rows.push((time, with_field(&mut csv, line, column, &time.to_string())))
                 }
                 _ => rows.push((own, line.to_owned())),
             }
@@ -140,9 +141,9 @@ fn merge<'a>(
     Table { header, rows }
 }
 
-/// A line of CSV without quotes, with another value in a column.
-fn with_field(line: &str, column: usize, value: &str) -> String {
-    let fields = line.trim_end().split(',').enumerate();
+/// A line of CSV with another value in a column.
+fn with_field(csv: &mut Splitter, line: &str, column: usize, value: &str) -> String {
+    let fields = csv.fields(line).enumerate();
     fields.map(|(i, field)| if i == column { value } else { field }).collect::<Vec<_>>().join(",") + "\n"
 }
 

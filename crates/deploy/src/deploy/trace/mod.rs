@@ -21,6 +21,7 @@ pub mod observed;
 use anyhow::Context;
 use hcddl_core::domain::{NodeId, Span, Time};
 use hcddl_core::node::work::Work;
+use hcddl_files::columns::Splitter;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{BufWriter, Read, Write};
@@ -209,8 +210,9 @@ pub fn parse(text: &str, nodes: usize) -> (Vec<Row>, u64) {
         return (Vec::new(), u64::from(!text.is_empty()));
     }
     let (mut rows, mut strange) = (Vec::new(), 0);
+    let mut csv = Splitter::new(b',');
     for line in lines.take(ROWS_MAX as usize) {
-        match row(line.trim_end(), nodes) {
+        match row(&mut csv, line.trim_end(), nodes) {
             Some(row) => rows.push(row),
             None => strange += 1,
         }
@@ -218,8 +220,8 @@ pub fn parse(text: &str, nodes: usize) -> (Vec<Row>, u64) {
     (rows, strange)
 }
 
-fn row(line: &str, nodes: usize) -> Option<Row> {
-    let fields: Vec<&str> = line.split(',').collect();
+fn row(csv: &mut Splitter, line: &str, nodes: usize) -> Option<Row> {
+    let fields: Vec<&str> = csv.fields(line).collect();
     let [what, at, until, node, number, bytes, label] = fields[..] else { return None };
     let time = |field: &str| field.parse().ok().filter(|at| *at <= LATEST).map(Time);
     let other = || node.parse::<u32>().ok().filter(|node| (*node as usize) < nodes).map(NodeId);
