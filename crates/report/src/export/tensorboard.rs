@@ -1,14 +1,15 @@
 //! TensorBoard event files.
 //!
 //! A file is a sequence of TFRecords (length, its masked CRC, data, its masked CRC), each an `Event` message in
-//! Protocol Buffers' wire format. Only the few fields that scalars need are written, by hand: wall_time (1, double),
-//! step (2, int64), file_version (3, string) and summary (5), a list of values (1) with tag (1, string) and
-//! simple_value (2, float); tensorflow/core/util/event.proto and framework/summary.proto.
+//! Protocol Buffers' wire format. The messages here have the fields that scalars need, from
+//! tensorflow/core/util/event.proto and framework/summary.proto.
 //!
 //! `wall_time` is virtual time, so that TensorBoard's "relative" axis shows virtual time.
 
 use super::super::read::Run;
+use crc::{CRC_32_ISCSI, Crc};
 use hcddl_core::error::UserError;
+use prost::Message;
 
 /// A scalar of a run at a step.
 #[derive(Clone, Debug, PartialEq)]
@@ -67,25 +68,42 @@ pub fn scalars(run: &Run) -> Result<Vec<Scalar>, UserError> {
 #[must_use]
 pub fn file(scalars: &[Scalar]) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let mut version = Vec::new();
-    double(&mut version, 1, 0.0);
-    field(&mut version, 3, b"brain.Event:2");
-    record(&mut bytes, &version);
+    let file_version = "brain.Event:2".to_owned();
+    record(&mut bytes, &Event { file_version, ..Event::default() }.encode_to_vec());
     for scalar in scalars {
-        let mut value = Vec::new();
-        field(&mut value, 1, scalar.tag.as_bytes());
-        value.push(2 << 3 | 5);
-        value.extend((scalar.value as f32).to_le_bytes());
-        let mut summary = Vec::new();
-        field(&mut summary, 1, &value);
-        let mut event = Vec::new();
-        double(&mut event, 1, scalar.time);
-        event.push(2 << 3);
-        varint(&mut event, scalar.step);
-        field(&mut event, 5, &summary);
-        record(&mut bytes, &event);
+        let value = vec![Value { tag: scalar.tag.clone(), simple_value: scalar.value as f32 }];
+        let summary = Some(Summary { value });
+        let event = Event { wall_time: scalar.time, step: Some(scalar.step), summary, ..Event::default() };
+        record(&mut bytes, &event.encode_to_vec());
     }
     bytes
+}
+
+#[derive(Message)]
+struct Event {
+    #[prost(double, required, tag = "1")]
+    wall_time: f64,
+    #[prost(uint64, optional, tag = "2")]
+    step: Option<u64>,
+    #[prost(string, tag = "3")]
+    file_version: String,
+    #[prost(message, optional, tag = "5")]
+    summary: Option<Summary>,
+}
+
+#[derive(Message)]
+struct Summary {
+    #[prost(message, repeated, tag = "1")]
+    value: Vec<Value>,
+}
+
+#[derive(Message)]
+struct Value {
+    #[prost(string, tag = "1")]
+    tag: String,
+    /// Written even if it is 0: its presence marks the value as a scalar.
+    #[prost(float, required, tag = "2")]
+    simple_value: f32,
 }
 
 fn record(bytes: &mut Vec<u8>, data: &[u8]) {
@@ -96,51 +114,20 @@ fn record(bytes: &mut Vec<u8>, data: &[u8]) {
     bytes.extend(masked_crc(data).to_le_bytes());
 }
 
-fn double(bytes: &mut Vec<u8>, number: u8, value: f64) {
-    bytes.push(number << 3 | 1);
-    bytes.extend(value.to_le_bytes());
-}
-
-fn field(bytes: &mut Vec<u8>, number: u8, content: &[u8]) {
-    bytes.push(number << 3 | 2);
-    varint(bytes, content.len() as u64);
-    bytes.extend(content);
-}
-
-fn varint(bytes: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        bytes.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    bytes.push(value as u8);
-}
-
 /// CRC-32C (Castagnoli, reflected), rotated and shifted as TFRecord wants it.
 fn masked_crc(data: &[u8]) -> u32 {
-    crc32c(data).rotate_right(15).wrapping_add(0xa282_ead8)
-}
-
-fn crc32c(data: &[u8]) -> u32 {
-    let mut crc = !0u32;
-    for byte in data {
-        crc ^= u32::from(*byte);
-        for _ in 0..8 {
-            crc = if crc & 1 == 1 { crc >> 1 ^ 0x82f6_3b78 } else { crc >> 1 };
-        }
-    }
-    !crc
+    static CRC32C: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+    CRC32C.checksum(data).rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Test vectors of RFC 3720, B.4.
     #[test]
-    fn the_checksum_is_that_of_castagnoli() {
-        assert_eq!(crc32c(b"123456789"), 0xe306_9283);
-        assert_eq!(crc32c(&[0; 32]), 0x8a91_36aa);
-        assert_eq!(crc32c(&(0..32).collect::<Vec<u8>>()), 0x46dd_794e);
+    fn zeros_are_written() {
+        let len = |value| file(&[Scalar { tag: "a".to_owned(), step: 0, time: 0.0, value }]).len();
+        assert_eq!(len(0.0), len(1.0));
     }
 
     /// The bytes that TensorBoard's own reader took (`tensorboard.backend.event_processing`, 2.21.0).

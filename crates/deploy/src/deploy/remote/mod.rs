@@ -223,12 +223,7 @@ impl Process {
 /// A word for the shell that stands for this text.
 #[must_use]
 pub fn quote(text: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%,".contains(c);
-    if !text.is_empty() && text.chars().all(plain) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    shell_escape::unix::escape(text.into()).into_owned()
 }
 
 #[cfg(test)]
