@@ -1,12 +1,16 @@
 //! NumPy's .npy files: a head that is a dictionary of Python, then plain numbers (`numpy.lib.format`, versions 1 to 3).
-//! Crates for it bring a generator of parsers, for this one line.
+//! `npyz` trusts its input, so a head is bounded here before it is parsed.
 
+use npyz::{DType, NpyHeader, Order, WriteOptions, WriterBuilder};
 use std::io::{Error, ErrorKind, Read, Result};
 
 const MAGIC: &[u8; 6] = b"\x93NUMPY";
 
 /// Longer heads, of records with many fields, are not read: messages quote what stands in them.
 const HEAD_MAX: u32 = 1 << 10;
+
+/// Plain arrays have two opening brackets. The parser's time grows exponentially with their nesting.
+const BRACKETS_MAX: usize = 5;
 
 /// What a file says of its numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,9 +34,9 @@ pub fn read(from: &mut impl Read) -> Result<Head> {
     if start[..6] != *MAGIC {
         return Err(wrong("it does not start with the .npy signature"));
     }
-    let mut len = [0; 4];
-    from.read_exact(if start[6] == 1 { &mut len[..2] } else { &mut len })?;
-    let len = u32::from_le_bytes(len);
+    let (mut len_bytes, width) = ([0; 4], if start[6] == 1 { 2 } else { 4 });
+    from.read_exact(&mut len_bytes[..width])?;
+    let len = u32::from_le_bytes(len_bytes);
     if !(1..=3).contains(&start[6]) || len > HEAD_MAX {
         return Err(wrong("its format is unknown, or its header is too long"));
     }
@@ -42,45 +46,46 @@ pub fn read(from: &mut impl Read) -> Result<Head> {
     let text = std::str::from_utf8(&text)
         .ok()
         .filter(|text| text.trim_end().bytes().all(|byte| (b' '..=b'~').contains(&byte)));
-    text.and_then(parse).ok_or_else(|| wrong("its header is damaged"))
+    let damaged = || wrong("its header is damaged");
+    let text = text.ok_or_else(damaged)?;
+    if text.matches(['(', '[', '{']).count() > BRACKETS_MAX {
+        return Err(wrong("it holds records instead of plain numbers, or its header is damaged"));
+    }
+    // The parser multiplies the dimensions without a check for overflow.
+    let mut numbers =
+        text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse::<u64>().ok());
+    if numbers.try_fold(1_u64, |product, number| product.checked_mul(number.max(1))).is_none() {
+        return Err(wrong("its header claims an impossibly large shape"));
+    }
+    parse(&[&start[..], &len_bytes[..width], text.as_bytes()].concat()).ok_or_else(damaged)
 }
 
-fn parse(text: &str) -> Option<Head> {
-    let value = |key: &str| Some(text.split_once(&format!("'{key}':"))?.1.trim_start());
-    let kind = value("descr")?;
-    let kind = match kind.strip_prefix('\'') {
-        Some(word) => word.split_once('\'')?.0,
-        None => kind.split_once(", 'fortran_order'")?.0,
-    };
-    let fortran = value("fortran_order")?;
-    let sizes = value("shape")?.strip_prefix('(')?.split_once(')')?.0;
-    let sizes = sizes.split(',').map(str::trim).filter(|size| !size.is_empty());
+fn parse(bytes: &[u8]) -> Option<Head> {
+    let header = NpyHeader::from_reader(bytes).ok()?;
     Some(Head {
-        kind: kind.to_owned(),
-        fortran: fortran
-            .starts_with("True")
-            .then_some(true)
-            .or(fortran.starts_with("False").then_some(false))?,
-        shape: sizes.map(|size| size.parse().ok()).collect::<Option<_>>()?,
+        // Escapes in the names of fields have become characters by now.
+        kind: header.dtype().descr().trim_matches('\'').replace(char::is_control, "?"),
+        fortran: header.order() == Order::Fortran,
+        shape: header.shape().iter().map(|size| usize::try_from(*size).ok()).collect::<Option<_>>()?,
     })
 }
 
 /// A whole file: the head and the bytes of the numbers.
+///
+/// # Panics
+/// If the kind is not a type string of NumPy.
 #[must_use]
 pub fn write(head: &Head, numbers: &[u8]) -> Vec<u8> {
-    let fortran = if head.fortran { "True" } else { "False" };
-    let shape: String = head.shape.iter().map(|size| format!("{size}, ")).collect();
-    let mut text = format!(
-        "{{'descr': '{}', 'fortran_order': {fortran}, 'shape': ({}), }}",
-        head.kind,
-        shape.trim_end()
-    );
-    // Numbers begin at a multiple of 64 bytes.
-    let before = MAGIC.len() + 4;
-    text.extend(std::iter::repeat_n(' ', 63 - (before + text.len()) % 64));
-    text.push('\n');
-    let len = u16::try_from(text.len()).expect("a head of few dimensions");
-    [MAGIC, &[1, 0][..], &len.to_le_bytes(), text.as_bytes(), numbers].concat()
+    let shape: Vec<u64> = head.shape.iter().map(|size| *size as u64).collect();
+    let mut bytes = WriteOptions::new_header_only()
+        .dtype(DType::Plain(head.kind.parse().expect("a type string of NumPy")))
+        .order(if head.fortran { Order::Fortran } else { Order::C })
+        .shape(&shape)
+        .writer(Vec::<u8>::new())
+        .write_header_only()
+        .expect("writing to memory cannot fail");
+    bytes.extend_from_slice(numbers);
+    bytes
 }
 
 #[cfg(test)]
@@ -89,6 +94,10 @@ mod tests {
 
     fn head(kind: &str, fortran: bool, shape: &[usize]) -> Head {
         Head { kind: kind.to_owned(), fortran, shape: shape.to_vec() }
+    }
+
+    fn read_text(text: &str) -> Result<Head> {
+        read(&mut &[&MAGIC[..], &[1, 0], &(text.len() as u16).to_le_bytes(), text.as_bytes()].concat()[..])
     }
 
     #[test]
@@ -108,9 +117,9 @@ mod tests {
     #[test]
     fn heads_of_numpy_are_read() {
         let one = "{'descr': '<f4', 'fortran_order': False, 'shape': (3,), }   \n";
-        assert_eq!(parse(one), Some(head("<f4", false, &[3])));
+        assert_eq!(read_text(one).ok(), Some(head("<f4", false, &[3])));
         let records = "{'descr': [('a', '<i4'), ('b', '<f8')], 'fortran_order': True, 'shape': (2, 3), }\n";
-        assert_eq!(parse(records), Some(head("[('a', '<i4'), ('b', '<f8')]", true, &[2, 3])));
+        assert_eq!(read_text(records).ok(), Some(head("[('a', '<i4'), ('b', '<f8'), ]", true, &[2, 3])));
     }
 
     #[test]
@@ -121,14 +130,18 @@ mod tests {
             bad[at] = 0xff;
             assert!(read(&mut &bad[..]).is_err(), "byte {at}");
         }
-        let escape = write(&head("\x1b[2J", false, &[2]), &[]);
-        assert!(read(&mut &escape[..]).is_err());
-        let long = write(&head(&"f".repeat(2000), false, &[2]), &[]);
-        assert!(read(&mut &long[..]).unwrap_err().to_string().contains("too long"));
+        for (text, expected) in [
+            ("{'descr': '\x1b[2J', 'fortran_order': False, 'shape': (2,), }", "damaged"),
+            ("{'descr': '<f8', 'fortran_order': False, 'shape': (4294967296, 4294967296), }", "large shape"),
+            ("{".repeat(500).as_str(), "damaged"),
+            ("f".repeat(2000).as_str(), "too long"),
+        ] {
+            assert!(read_text(text).unwrap_err().to_string().contains(expected), "{text}");
+        }
         for end in 0..20 {
             assert!(read(&mut &good[..end]).is_err(), "{end} bytes");
         }
-        assert_eq!(parse("{'descr': '<f8', 'fortran_order': False, 'shape': (-1,), }"), None);
-        assert_eq!(parse("{'descr': '<f8', 'fortran_order': 2, 'shape': (1,), }"), None);
+        assert_eq!(read_text("{'descr': '<f8', 'fortran_order': False, 'shape': (-1,), }").ok(), None);
+        assert_eq!(read_text("{'descr': '<f8', 'fortran_order': 2, 'shape': (1,), }").ok(), None);
     }
 }

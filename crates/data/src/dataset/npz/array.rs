@@ -141,26 +141,12 @@ fn decoder(kind: &str) -> Option<(bool, char, usize, Decode)> {
         ('i', 2) => |b| f64::from(i16::from_le_bytes([b[0], b[1]])),
         ('i', 4) => |b| f64::from(i32::from_le_bytes([b[0], b[1], b[2], b[3]])),
         ('i', 8) => |b| i64::from_le_bytes(b) as f64,
-        ('f', 2) => |b| half(u16::from_le_bytes([b[0], b[1]])),
+        ('f', 2) => |b| half::f16::from_le_bytes([b[0], b[1]]).to_f64(),
         ('f', 4) => |b| f64::from(f32::from_le_bytes([b[0], b[1], b[2], b[3]])),
         ('f', 8) => f64::from_le_bytes,
         _ => return None,
     };
     matches!(order, '<' | '>' | '|' | '=').then_some((order == '>', letter, size, decode))
-}
-
-/// A number of IEEE 754's binary16.
-fn half(bits: u16) -> f64 {
-    let sign = if bits >> 15 == 1 { -1.0 } else { 1.0 };
-    let (exponent, fraction) = (i32::from(bits >> 10 & 0x1f), f64::from(bits & 0x3ff));
-    // Powers of two of this size are exact.
-    let power = |exponent: i32| f64::from_bits(((1023 + exponent) as u64) << 52);
-    sign * match exponent {
-        0 => fraction * power(-24),
-        31 if fraction == 0.0 => f64::INFINITY,
-        31 => f64::NAN,
-        _ => (1.0 + fraction / 1024.0) * power(exponent - 15),
-    }
 }
 
 /// Values of an array in Fortran order, in C order.
@@ -191,21 +177,6 @@ fn c_order<T: Copy>(values: &[T], shape: &[usize]) -> Vec<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn halves_are_exact() {
-        for (bits, value) in [
-            (0x3c00, 1.0),
-            (0xc000, -2.0),
-            (0x3555, 0.333_251_953_125),
-            (0x0001, 5.960_464_477_539_063e-8),
-            (0x7bff, 65504.0),
-            (0x8000, -0.0),
-        ] {
-            assert_eq!(half(bits), value, "{bits:x}");
-        }
-        assert!(half(0x7c00).is_infinite() && half(0x7e00).is_nan());
-    }
 
     #[test]
     fn fortran_order_is_turned() {
