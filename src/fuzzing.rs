@@ -84,7 +84,7 @@ fn rows<Build, T>(table: &Table<Build>, of: impl Fn(&hcddl_core::domain::Row<Bui
 
 /// Checkpoints of simulations and of deployed nodes, with and without their heads.
 pub fn checkpoint(bytes: &[u8]) {
-    use hcddl_sim::record::checkpoint::{Content, decode};
+    use hcddl_runtime::record::checkpoint::{Content, decode};
     use hcddl_sim::sim::checkpoint::Checkpoint;
     let Some((kind, rest)) = pick(bytes, 3) else { return };
     match kind {
@@ -96,9 +96,9 @@ pub fn checkpoint(bytes: &[u8]) {
 
 /// The log of a node's inputs.
 pub fn order(bytes: &[u8]) {
-    if let Ok((_, entries)) = hcddl_sim::record::order::parse(Path::new("order.log"), bytes) {
+    if let Ok((_, entries)) = hcddl_runtime::record::order::parse(Path::new("order.log"), bytes) {
         for entry in &entries {
-            assert_eq!(hcddl_sim::record::order::Entry::decode(&entry.encode()).as_ref(), Some(entry));
+            assert_eq!(hcddl_runtime::record::order::Entry::decode(&entry.encode()).as_ref(), Some(entry));
         }
     }
 }

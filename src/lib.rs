@@ -68,11 +68,12 @@ mod deprecated;
 #[doc(hidden)]
 pub mod fetch;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 
 pub use hcddl_core::{attack, compress, peer, policy, topology, trace};
-pub use hcddl_deploy::replay;
 pub use hcddl_plan::{Host, Registry, measure, plan};
+pub use hcddl_replay::replay;
 pub use hcddl_sim::{SimulateError, simulate, simulate_text, study};
 
 // Programs get these modules with their deprecated names added. The documentation shows the originals, because a
@@ -97,10 +98,11 @@ pub use deprecated::{actor, factory, record, sim, transport};
 #[doc(hidden)]
 pub use hcddl_core::{error, inject, stats, yaml};
 #[doc(hidden)]
-pub use hcddl_deploy::storm;
-#[doc(hidden)]
 pub use hcddl_files as files;
 #[doc(hidden)]
 pub use hcddl_plan::registry;
 #[doc(hidden)]
 pub use hcddl_sim::{explore, run};
+#[doc(hidden)]
+#[cfg(feature = "testing")]
+pub use hcddl_storm as storm;

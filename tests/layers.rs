@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 10] = [
+const LAYERS: [(&str, &[&str]); 18] = [
     ("crates/files", &["atomic", "bytes", "columns", "npy"]),
     (
         "crates/kernels",
@@ -37,17 +37,13 @@ const LAYERS: [(&str, &[&str]); 10] = [
             "fold",
         ],
     ),
-    (
-        "crates/core",
-        &[
-            // The vocabulary, and help with texts and numbers.
-            "domain", "error", "yaml", "stats", //
-            // What can be chosen by name, each a table.
-            "compress", "net", "topology", "device", "trace", "inject", "attack", "policy", //
-            // Nodes.
-            "node", "peer",
-        ],
-    ),
+    // A crate without a list has one job, and no order of modules.
+    ("crates/domain", &[]),
+    ("crates/yaml", &[]),
+    ("crates/stats", &[]),
+    ("crates/cluster", &["net", "device", "trace", "inject"]),
+    ("crates/protocol", &["compress", "topology", "attack", "policy", "node", "peer"]),
+    ("crates/core", &[]),
     (
         "crates/data",
         &[
@@ -106,7 +102,8 @@ const LAYERS: [(&str, &[&str]); 10] = [
         "crates/plan",
         &["release", "plan", "measure", "registry", "scheduled", "factory", "fixture", "scenario", "laws"],
     ),
-    ("crates/sim", &["run", "record", "sim", "simulate", "study", "explore", "eavesdrop"]),
+    ("crates/runtime", &["run", "record"]),
+    ("crates/sim", &["sim", "simulate", "study", "explore", "eavesdrop"]),
     (
         "crates/report",
         &[
@@ -114,7 +111,9 @@ const LAYERS: [(&str, &[&str]); 10] = [
             "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
         ],
     ),
-    ("crates/deploy", &["transport", "deploy", "profile", "replay", "storm"]),
+    ("crates/deploy", &["transport", "deploy"]),
+    ("crates/replay", &["profile", "replay"]),
+    ("crates/storm", &[]),
     (".", &["fetch", "app", "cli", "deprecated"]),
 ];
 
@@ -188,7 +187,7 @@ fn no_module_uses_one_above_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = Vec::new();
     let mut files = 0;
-    for (member, layers) in LAYERS {
+    for (member, layers) in LAYERS.into_iter().filter(|(_, layers)| !layers.is_empty()) {
         let folder = root.join(member).join("src");
         let mut all = Vec::new();
         sources(&folder, &mut all);
@@ -251,7 +250,8 @@ fn pages_name_files_that_are_there() {
     let all: Vec<String> =
         found.iter().map(|path| path.strip_prefix(root).unwrap().display().to_string()).collect();
     let mut wrong = Vec::new();
-    let of_crates = ["core", "learn", "plan", "sim", "deploy"].map(|name| format!("crates/{name}/README.md"));
+    let of_crates = ["protocol", "runtime", "replay", "learn", "plan", "sim", "deploy"]
+        .map(|name| format!("crates/{name}/README.md"));
     for page in of_crates.iter().map(String::as_str).chain(["ARCHITECTURE.md", "tests/README.md"]) {
         let text = fs::read_to_string(root.join(page)).unwrap();
         let named = files_named(&text);

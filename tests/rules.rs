@@ -1,4 +1,4 @@
-//! Every setting about delays and fates is consumed by a rule of the chain (`hcddl_sim::run::rules`): it changes the
+//! Every setting about delays and fates is consumed by a rule of the chain (`hcddl_runtime::run::rules`): it changes the
 //! order of events in a simulation, and it does so when durations of a real run stand in for modelled ones. The keys
 //! come from the schema, so a new one fails here until somebody says what it does.
 

@@ -3,13 +3,13 @@
 use crate::app::replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, parse_event};
 use crate::app::{Context, Ending, Overrides, Usage, session, simulate};
 use hcddl_deploy::deploy::remote::quote;
-use hcddl_deploy::replay::again::{Again, Keep, again};
-use hcddl_deploy::replay::{Logs, ReplayError};
 use hcddl_plan::measure::outcome::{Observer, RunnerKind, Silent, SimOptions};
 use hcddl_plan::plan::Plan;
-use hcddl_sim::record::repeat::Repeat;
-use hcddl_sim::record::rundir::file;
-use hcddl_sim::record::{Recorder, RecorderOptions, RunDir};
+use hcddl_replay::replay::again::{Again, Keep, again};
+use hcddl_replay::replay::{Logs, ReplayError};
+use hcddl_runtime::record::repeat::Repeat;
+use hcddl_runtime::record::rundir::file;
+use hcddl_runtime::record::{Recorder, RecorderOptions, RunDir};
 
 pub(super) fn execute(
     options: &ReplayOptions,
@@ -21,7 +21,7 @@ pub(super) fn execute(
     let changed =
         (!options.sets.is_empty()).then(|| session::of_run(&options.dir, &other, cx)).transpose()?;
     let plan = &session.plan;
-    hcddl_deploy::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
+    hcddl_replay::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
     let until = options.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
     let order = options.order.unwrap_or(ReplayOrder::Kept) == ReplayOrder::Kept;
     let clock = options.clock.unwrap_or(if order { ReplayClock::Modelled } else { ReplayClock::Recorded });

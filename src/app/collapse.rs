@@ -3,7 +3,7 @@
 //! The curve is read from the stored evaluations, so it includes those from before a resume.
 
 use hcddl_plan::measure::outcome::Summary;
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use hcddl_sim::study::{Study, StudyDir, StudyError};
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! The errors of calls.
 
 use hcddl_core::error::UserError;
-use hcddl_sim::record::RecordError;
-use hcddl_sim::record::checkpoint::CheckpointError;
+use hcddl_runtime::record::RecordError;
+use hcddl_runtime::record::checkpoint::CheckpointError;
 use hcddl_sim::study::StudyError;
 
 /// Why a call could not do its work. Its message includes the causes.

@@ -6,7 +6,7 @@ use hcddl_report::export::{jsonl, npz, parquet, tensorboard};
 use hcddl_report::read::csv::Csv;
 use hcddl_report::read::{Run, Source};
 use hcddl_report::sheet::Sheet;
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 

@@ -10,7 +10,7 @@ use hcddl_plan::plan::{LocalWork, Plan};
 use hcddl_plan::scenario::shape;
 use hcddl_report::read::Run;
 use hcddl_report::read::peers::{Graph, Maps};
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use std::f64::consts::PI;
 use std::path::Path;
 

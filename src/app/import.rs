@@ -3,7 +3,7 @@
 use crate::app::{Context, Usage};
 use hcddl_plan::scenario::compat::{self, Became, Given};
 use hcddl_plan::scenario::{self, data_files, load};
-use hcddl_sim::record::rundir::file_name;
+use hcddl_runtime::record::rundir::file_name;
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -5,11 +5,11 @@ use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Error, Overrides, Usage};
 use anyhow::Context as _;
 use hcddl_core::node::Reason;
-use hcddl_deploy::replay::{Difference, Divergence, Logs, Replayed, Until, replay_cancellable, state_text};
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
-use hcddl_sim::record::RunDir;
-use hcddl_sim::record::rundir::file;
+use hcddl_replay::replay::{Difference, Divergence, Logs, Replayed, Until, replay_cancellable, state_text};
+use hcddl_runtime::record::RunDir;
+use hcddl_runtime::record::rundir::file;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -161,7 +161,7 @@ fn execute(options: &ReplayOptions, cx: &Context<'_>) -> anyhow::Result<Replay> 
     }
     let session = session::of_run(&options.dir, &scenario, cx)?;
     let plan = &session.plan;
-    hcddl_deploy::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
+    hcddl_replay::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
     let until = options.until.as_deref().map(|text| parse_event("--until", text, plan)).transpose()?;
     let logs = Logs::read(&options.dir, plan)?;
     let learner = session.learner()?;

@@ -7,7 +7,7 @@ use hcddl_report::compose::Subject;
 use hcddl_report::page::{Report, files};
 use hcddl_report::read::Source;
 use hcddl_report::validity::{self, Calibrated};
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use std::path::{Path, PathBuf};
 
 /// Options of [`report()`].

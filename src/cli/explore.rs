@@ -5,8 +5,8 @@ use crate::cli::terminal::Terminal;
 use crate::cli::{Ending, ScenarioArgs, output};
 use clap::{Args, ValueEnum};
 use hcddl_plan::registry::Registry;
+use hcddl_runtime::record::rundir::file;
 use hcddl_sim::explore::{Reach, Strategy, report};
-use hcddl_sim::record::rundir::file;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]

@@ -198,8 +198,8 @@ pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Regist
 
 /// Whether something could not be written because a disk is full.
 fn lacks_room(error: &anyhow::Error) -> bool {
-    use hcddl_sim::record::RecordError;
-    use hcddl_sim::record::checkpoint::CheckpointError;
+    use hcddl_runtime::record::RecordError;
+    use hcddl_runtime::record::checkpoint::CheckpointError;
     let io = |cause: &(dyn std::error::Error + 'static)| match cause.downcast_ref() {
         Some(CheckpointError::Io { error, .. }) => Some(error.kind()),
         _ => match cause.downcast_ref() {

@@ -48,7 +48,7 @@ pub mod factory {
 }
 
 pub mod record {
-    pub use hcddl_sim::record::*;
+    pub use hcddl_runtime::record::*;
 
     #[deprecated(since = "0.2.0", note = "use `hcddl::yaml::block`")]
     pub mod yaml {

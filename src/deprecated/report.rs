@@ -2,7 +2,7 @@
 
 pub use hcddl_files::json;
 pub use hcddl_report::*;
-pub use hcddl_sim::record::pace;
+pub use hcddl_runtime::record::pace;
 
 #[deprecated(since = "0.2.0", note = "use `Reason::to_string`")]
 #[must_use]

@@ -1,7 +1,7 @@
 //! `hcddl::sim` with its deprecated names.
 
 pub use hcddl_plan::measure::{account, metrics};
-pub use hcddl_sim::run::RunError as SimError;
+pub use hcddl_runtime::run::RunError as SimError;
 pub use hcddl_sim::sim::*;
 
 #[deprecated(since = "0.2.0", note = "use `hcddl::measure::outcome`")]
@@ -14,17 +14,17 @@ pub mod outcome {
 
 #[deprecated(since = "0.2.0", note = "use `hcddl::run::rules::director`")]
 pub mod director {
-    pub use hcddl_sim::run::rules::director::Director;
-    pub use hcddl_sim::run::rules::{Beginning, Sending};
+    pub use hcddl_runtime::run::rules::director::Director;
+    pub use hcddl_runtime::run::rules::{Beginning, Sending};
 
     // `rules::Fate` is another type: a director answers with `Decided`.
-    pub type Fate = hcddl_sim::run::rules::director::Decided;
-    pub type Player = hcddl_sim::run::rules::director::ScheduleDirector;
+    pub type Fate = hcddl_runtime::run::rules::director::Decided;
+    pub type Player = hcddl_runtime::run::rules::director::ScheduleDirector;
 }
 
 #[deprecated(since = "0.2.0", note = "use `hcddl::sim::Imposed`")]
 pub mod guide {
-    pub use hcddl_sim::run::rules::recorded::Recorded;
+    pub use hcddl_runtime::run::rules::recorded::Recorded;
     pub use hcddl_sim::sim::order_gate::{Kept, Order};
 
     /// The event order and the durations that a simulation takes from a recorded run.

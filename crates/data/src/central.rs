@@ -8,7 +8,7 @@ use super::options::{common, taken};
 use super::partition::{PartitionOptions, Partitioner};
 use super::shape::{DataShape, Input, Output};
 use super::source::Partitioned;
-use hcddl_core::domain::{Choice, OptionError, Stream, Tables, math};
+use hcddl_domain::{Choice, OptionError, Stream, Tables, math};
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 

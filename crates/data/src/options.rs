@@ -1,6 +1,6 @@
 //! Separates a component's own options from those that all components of its kind share.
 
-use hcddl_core::domain::{Choice, OptionError, Pluggable, Tables, option_names};
+use hcddl_domain::{Choice, OptionError, Pluggable, Tables, option_names};
 use serde::de::DeserializeOwned;
 
 /// The builder of a choice, the choice with its own options, and those that all rows have.

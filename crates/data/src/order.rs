@@ -1,6 +1,6 @@
 //! The order in which an epoch goes through a node's samples.
 
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -4,7 +4,7 @@ use crate::batch::Batch;
 use crate::dataset::{DataSet, Names, Order, Samples};
 use crate::order::{OrderCache, bucketed, shuffled};
 use crate::shape::DataShape;
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 use hcddl_kernels::Isa;
 use std::sync::Arc;
 

@@ -8,10 +8,10 @@ pub use crate::frozen::FrozenWeights;
 use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::digest::Digest;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep};
+use hcddl_domain::NodeId;
+use hcddl_domain::digest::Digest;
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::work::{HalfStep, SliceMade, SliceStep};
 
 /// The capabilities of one learner. Start from `default()`, which has none, and set the fields that apply.
 #[derive(Clone, Copy, Default)]

@@ -10,8 +10,8 @@ use super::layer::{Chain, Layer, Linear};
 use super::local::LocalRule;
 use super::loss::Loss;
 use super::model::{DataShape, Network};
-use hcddl_core::domain::work::{Activations, Cost, Half, HalfMade};
-use hcddl_core::domain::{OptionError, Params};
+use hcddl_domain::work::{Activations, Cost, Half, HalfMade};
+use hcddl_domain::{OptionError, Params};
 use hcddl_kernels::{View, elementwise, gemm};
 use std::ops::Range;
 

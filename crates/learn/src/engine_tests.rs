@@ -4,9 +4,9 @@ use crate::layer::{Backward, Forward, Layer, Pass, Role, Tensor};
 use crate::model;
 use crate::plan::{LocalWork, OwnWork};
 use crate::tables::LearnTables;
-use hcddl_core::domain::digest::of_values;
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::domain::{Choice, NoOptions, Params, Stream, options};
+use hcddl_domain::digest::of_values;
+use hcddl_domain::work::UpdateKind;
+use hcddl_domain::{Choice, NoOptions, Params, Stream, options};
 use hcddl_kernels::Isa;
 use serde_json::json;
 
@@ -250,7 +250,7 @@ fn a_saved_model_is_the_start() {
 
 /// The choice that a row's example writes.
 fn example(text: &str) -> Choice {
-    choice(hcddl_core::yaml::parse(text).unwrap().value)
+    choice(hcddl_yaml::parse(text).unwrap().value)
 }
 
 #[test]
@@ -387,7 +387,7 @@ impl Layer for Watch {
 #[test]
 fn running_statistics_move_in_jobs_and_are_refused_in_gradients() {
     let mut tables = LearnTables::default();
-    tables.models.add(hcddl_core::domain::Row {
+    tables.models.add(hcddl_domain::Row {
         name: "watched",
         summary: "",
         example: "watched",

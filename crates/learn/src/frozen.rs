@@ -1,6 +1,6 @@
 //! Frozen weights: the part of a model that is outside the flat vector, held once and shared by all nodes of a process.
 
-use hcddl_core::domain::digest::{Digest, of_values};
+use hcddl_domain::digest::{Digest, of_values};
 use std::fmt;
 use std::sync::Arc;
 

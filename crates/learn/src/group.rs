@@ -8,8 +8,8 @@
 use crate::batch::Batch;
 use crate::layer::{Forward, Layer, Linear, Pass};
 use crate::loss::Loss;
-use hcddl_core::domain::work::Train;
-use hcddl_core::domain::{NodeId, Params};
+use hcddl_domain::work::Train;
+use hcddl_domain::{NodeId, Params};
 use hcddl_kernels::Isa;
 use hcddl_kernels::loss::BatchLoss;
 use std::ops::Range;

@@ -9,8 +9,8 @@ use super::local::LocalRule;
 use super::loss::Loss;
 use super::model::{DataShape, Network, Output};
 use super::optimizer::Step;
-use hcddl_core::domain::work::{Activations, Cost, Half, HalfMade};
-use hcddl_core::domain::{OptionError, Params, Strange};
+use hcddl_domain::work::{Activations, Cost, Half, HalfMade};
+use hcddl_domain::{OptionError, Params, Strange};
 use hcddl_kernels::Isa;
 
 /// See the module.

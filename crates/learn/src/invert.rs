@@ -10,8 +10,8 @@ use super::augment::ImageShape;
 use super::batch::{Batch, Targets};
 use super::layer::Role;
 use super::model::{Network, Workspace};
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::domain::{Params, Stream};
+use hcddl_domain::work::UpdateKind;
+use hcddl_domain::{Params, Stream};
 use serde::{Deserialize, Serialize};
 
 /// An update that somebody has read, and what else is known about it.

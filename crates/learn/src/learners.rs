@@ -4,7 +4,7 @@
 use super::Learner;
 use super::plan::LearningPlan;
 use super::quadratic::Quadratic;
-use hcddl_core::domain::{Choice, OptionError, Pluggable, Row, Seeds, Table, Tables, options};
+use hcddl_domain::{Choice, OptionError, Pluggable, Row, Seeds, Table, Tables, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

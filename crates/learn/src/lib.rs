@@ -44,11 +44,11 @@ pub mod team;
 
 use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};
-use hcddl_core::domain::NodeId;
-pub use hcddl_core::domain::operation::Operations;
-pub use hcddl_core::domain::work::{Cost, Train, Trained};
-use hcddl_core::domain::work::{HalfMade, HalfStep, SliceMade, SliceStep};
 pub use hcddl_data::{Look, augment, batch, dataset as data, partition};
+use hcddl_domain::NodeId;
+pub use hcddl_domain::operation::Operations;
+pub use hcddl_domain::work::{Cost, Train, Trained};
+use hcddl_domain::work::{HalfMade, HalfStep, SliceMade, SliceStep};
 /// What networks compute with: their functions take an `Isa`.
 pub use hcddl_kernels as kernels;
 use invert::{Effort, Inversion, Seen};

@@ -1,6 +1,6 @@
 use super::*;
-use hcddl_core::domain::Choice;
-use hcddl_core::domain::work::{LossTerms, OptState};
+use hcddl_domain::Choice;
+use hcddl_domain::work::{LossTerms, OptState};
 use serde_json::json;
 
 /// A rule by its options, with learning rate 0.5.

@@ -1,9 +1,9 @@
 use super::{Buffers, LocalRule, Site, StepLoss, run};
 use crate::optimizer::*;
-use hcddl_core::domain::Params;
-use hcddl_core::domain::digest::of_values;
-use hcddl_core::domain::work::{Train, UpdateKind};
-use hcddl_core::domain::{Choice, OptionError};
+use hcddl_domain::Params;
+use hcddl_domain::digest::of_values;
+use hcddl_domain::work::{Train, UpdateKind};
+use hcddl_domain::{Choice, OptionError};
 use hcddl_kernels::Isa;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -118,7 +118,7 @@ fn adamw_decays_apart_from_the_gradient() {
 #[test]
 fn every_row_builds_and_refuses_what_it_does_not_know() {
     for row in table().rows() {
-        let example: Value = hcddl_core::yaml::parse(row.example).unwrap().value;
+        let example: Value = hcddl_yaml::parse(row.example).unwrap().value;
         let choice = Choice::from_value(&example).unwrap();
         let optimizer = (row.build)(&choice, &()).unwrap();
         assert_eq!(optimizer.name(), row.name);

@@ -3,8 +3,8 @@
 use super::local::LocalRule;
 use super::optimizer::LocalOptimizer;
 use super::poison::Poisoned;
-use hcddl_core::domain::Choice;
-use hcddl_core::node::split::Split;
+use hcddl_domain::Choice;
+use hcddl_domain::split::Split;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,10 +1,10 @@
-//! Samples that a liar has changed before it trains on them (see [`hcddl_core::attack`]), and how often a backdoor opens.
+//! Samples that a liar has changed before it trains on them (see `hcddl_protocol::attack`), and how often a backdoor opens.
 
 use super::augment::ImageShape;
 use super::batch::{Batch, IGNORE, Targets};
 use super::model::{DataShape, Output};
-use hcddl_core::attack::{Poison, Trigger};
-use hcddl_core::domain::{OptionError, Stream};
+use hcddl_domain::poison::{Poison, Trigger};
+use hcddl_domain::{OptionError, Stream};
 use std::ops::Range;
 
 /// Who trains on changed samples.

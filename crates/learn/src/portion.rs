@@ -4,9 +4,9 @@ use super::columns;
 use super::plan::LearningPlan;
 use super::split::{Holdings, pipeline};
 use super::tables::LearnError;
-use hcddl_core::domain::{OptionError, Tables};
 use hcddl_data::Partitioned;
 use hcddl_data::portion::Portion as Stored;
+use hcddl_domain::{OptionError, Tables};
 use hcddl_files::bytes::BytesError;
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use crate::safetensors::Tensors;
 use crate::tables::LearnError;
 use hcddl_core::compress::codec;
-use hcddl_core::domain::{Choice, OptionError};
+use hcddl_domain::{Choice, OptionError};
 use safetensors::tensor::TensorView;
 use safetensors::{Dtype, SafeTensors};
 use std::collections::BTreeMap;

@@ -1,12 +1,12 @@
 //! Differential privacy for samples: DP-SGD (Abadi et al., Deep Learning with Differential Privacy, arXiv 1607.00133). Each step
 //! takes each sample of a shard with the same probability, shortens its gradient to `clip`, and adds Gaussian noise to the sum, so
-//! that a model tells little about whether any one sample was there. [`hcddl_core::stats::privacy`] says how little.
+//! that a model tells little about whether any one sample was there. [`hcddl_stats::privacy`] says how little.
 
 use super::batch::Batch;
-use hcddl_core::domain::noise::Generator;
-use hcddl_core::stats::privacy::Accountant;
+use hcddl_domain::noise::Generator;
 use hcddl_kernels::loss::BatchLoss;
 use hcddl_kernels::{Isa, elementwise};
+use hcddl_stats::privacy::Accountant;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -96,8 +96,8 @@ impl Privacy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Stream;
-    use hcddl_core::domain::noise::NoiseSource;
+    use hcddl_domain::Stream;
+    use hcddl_domain::noise::NoiseSource;
 
     /// Gradients (3, 4) and (0, .5) under a clip of 1 and four samples expected: (.6, .8 + .5) / 4, and no noise.
     #[test]

@@ -5,8 +5,8 @@
 
 use super::local::{Buffers, LocalRule, Site, StepLoss, run};
 use super::{Cost, EvalPart, GoOn, Learner, SliceSize, Split};
-use hcddl_core::domain::work::{Passed, SliceMade, SliceStep, SliceWay, Train, Trained};
-use hcddl_core::domain::{NodeId, Params, Stream};
+use hcddl_domain::work::{Passed, SliceMade, SliceStep, SliceWay, Train, Trained};
+use hcddl_domain::{NodeId, Params, Stream};
 use hcddl_kernels::Isa;
 use std::ops::Range;
 
@@ -207,7 +207,7 @@ impl Learner for Quadratic {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::work::UpdateKind;
+    use hcddl_domain::work::UpdateKind;
 
     fn job(model: &[f32], steps: u64, output: UpdateKind) -> Train {
         Train::new(Params::new(model.to_vec()), steps, output)

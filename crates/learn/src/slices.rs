@@ -5,8 +5,8 @@ use super::halves::{self, Moment, Run};
 use super::layer::{Chain, Layer, Pass};
 use super::loss::Loss;
 use super::model::Network;
-use hcddl_core::domain::Params;
-use hcddl_core::domain::work::{Passed, SliceMade, SliceStep, SliceWay};
+use hcddl_domain::Params;
+use hcddl_domain::work::{Passed, SliceMade, SliceStep, SliceWay};
 
 /// See the module.
 #[derive(Debug)]

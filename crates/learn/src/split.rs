@@ -4,10 +4,10 @@ use super::augment::Pipeline;
 use super::data::{DataContext, DataSet};
 use super::plan::LearningPlan;
 use super::tables::LearnError;
-use hcddl_core::domain::{OptionError, Tables};
 use hcddl_data::Partitioned;
 pub use hcddl_data::central::{DATA_OPTIONS, PARTITION_OPTIONS, data_set, pipeline};
 use hcddl_data::central::{Partitioning, partition};
+use hcddl_domain::{OptionError, Tables};
 use std::num::NonZeroUsize;
 
 /// A data set and who holds which of its training samples.

@@ -3,7 +3,7 @@ use crate::data::{Average, BuildData, Features, Labels, Samples};
 use crate::model::{DataShape, Input, Output};
 use crate::plan::{LearningPlan, LocalWork};
 use crate::tables::LearnTables;
-use hcddl_core::domain::{Choice, NoOptions, Row, options};
+use hcddl_domain::{Choice, NoOptions, Row, options};
 use serde_json::{Value, json};
 
 fn choice(value: Value) -> Choice {

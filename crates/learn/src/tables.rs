@@ -8,7 +8,7 @@ use super::model::init::BuildInit;
 use super::model::layers::BuildLayer;
 use super::model::{self, BuildModel};
 use super::partition::{self, BuildPartition};
-use hcddl_core::domain::{AnyTable, OptionError, Table, Tables};
+use hcddl_domain::{AnyTable, OptionError, Table, Tables};
 use std::any::{Any, TypeId};
 
 /// What a learning section can name.

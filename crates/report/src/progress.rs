@@ -4,7 +4,7 @@ use hcddl_core::domain::{NodeId, Params, Time, Version};
 use hcddl_core::node::{Effect, Event};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_plan::plan::{Plan, StopPlan};
-use hcddl_sim::record::pace::Pace;
+use hcddl_runtime::record::pace::Pace;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

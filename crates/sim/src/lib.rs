@@ -1,5 +1,5 @@
-//! The simulator: nodes under a virtual clock. [`run`] is what every carrier of nodes shares, deployed ones too;
-//! [`sim`] the conductor with its heap and network; [`record`] the run directory; [`study`] many runs of one scenario;
+//! The simulator: nodes under a virtual clock.
+//! [`sim`] is the conductor with its heap and network; [`study`] many runs of one scenario;
 //! [`explore`] the search of other orders of events; [`eavesdrop`] listens to a run.
 //!
 //! **Invariant:** the same plan and seeds give the same order of events and the same weights, to the bit, whatever the
@@ -10,10 +10,9 @@
 
 pub mod eavesdrop;
 pub mod explore;
-pub mod record;
-pub mod run;
 pub mod sim;
 pub mod simulate;
 pub mod study;
 
+pub use hcddl_runtime::{record, run};
 pub use simulate::{SimulateError, simulate, simulate_text};

@@ -1,12 +1,12 @@
 //! A scenario in, a result out: the simulator as one call, for programs that have tables or observers of their
 //! own. The command line does the same and writes a run directory beside it.
 
-use crate::run::RunError;
 use crate::sim::{self, RunResult};
 use hcddl_core::error::UserError;
 use hcddl_plan::measure::outcome::{Observer, SimOptions};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::{self, Written};
+use hcddl_runtime::run::RunError;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -5,7 +5,7 @@ use super::target::{Target, address};
 use crate::app::Usage;
 use hcddl_deploy::deploy::controller::{Parcel, Probe, random_hex};
 use hcddl_deploy::deploy::placement;
-use hcddl_sim::record::rundir::file_name;
+use hcddl_runtime::record::rundir::file_name;
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::Write as _;

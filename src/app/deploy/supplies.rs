@@ -30,7 +30,7 @@ pub fn parcel(
 
 /// The defaults of the run, for nodes that a later release restarts. Each node keeps the fingerprint of its own data.
 pub fn provenance(session: &Session<'_>) -> BundleFile {
-    let path = hcddl_sim::record::provenance::FILE.to_owned();
+    let path = hcddl_runtime::record::provenance::FILE.to_owned();
     BundleFile { path, bytes: session.provenance_json().into_bytes(), secret: false }
 }
 

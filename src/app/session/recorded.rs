@@ -7,9 +7,9 @@ use hcddl_learn::Learner;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults;
 use hcddl_plan::scenario::load::Base;
-use hcddl_sim::record::provenance::{self, Inputs, Provenance, fingerprints};
-use hcddl_sim::record::rundir::file;
-use hcddl_sim::record::{RecordError, RunDir};
+use hcddl_runtime::record::provenance::{self, Inputs, Provenance, fingerprints};
+use hcddl_runtime::record::rundir::file;
+use hcddl_runtime::record::{RecordError, RunDir};
 use std::path::Path;
 
 /// The scenario of a run directory, resolved with the run's own defaults.

@@ -1,7 +1,7 @@
 //! Random crop: the image is padded with zeros on every side and cut to its size again at a random place.
 
 use super::{Augment, BuildAugment, Image, ImageShape};
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

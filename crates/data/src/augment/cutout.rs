@@ -2,7 +2,7 @@
 //! square around a random pixel is set to 0 in every channel; what lies beyond the border is cut off.
 
 use super::{Augment, BuildAugment, Image, ImageShape};
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

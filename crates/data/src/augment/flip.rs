@@ -1,7 +1,7 @@
 //! Random horizontal flip.
 
 use super::{Augment, BuildAugment, Image};
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

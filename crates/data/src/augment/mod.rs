@@ -8,8 +8,8 @@ mod noise;
 
 use super::batch::Batch;
 use super::shape::{DataShape, Input};
-use hcddl_core::domain::rng::{Streams, derived};
-use hcddl_core::domain::{Choice, OptionError, Pick, Pluggable, Stream, Table, Tables};
+use hcddl_domain::rng::{Streams, derived};
+use hcddl_domain::{Choice, OptionError, Pick, Pluggable, Stream, Table, Tables};
 
 /// Size of an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //! distribution skew (Li et al., Federated Learning on Non-IID Data Silos, 2022, section 4.2): node i of N has sigma i / N.
 
 use super::{Augment, BuildAugment, Image};
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

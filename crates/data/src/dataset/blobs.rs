@@ -2,7 +2,7 @@
 
 use super::{BuildData, DataContext, DataSet, Samples};
 use crate::shape::DataShape;
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]
@@ -76,7 +76,7 @@ fn make(options: &Options, context: &DataContext) -> Result<DataSet, OptionError
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Choice;
+    use hcddl_domain::Choice;
     use serde_json::json;
 
     fn choice(options: serde_json::Value) -> Choice {

@@ -4,7 +4,7 @@
 use super::files::{find, open, wrong};
 use super::{BuildData, DataContext, DataSet, ImageOptions, Normalise, Samples};
 use crate::shape::DataShape;
-use hcddl_core::domain::{Choice, OptionError, Row, Tables, options};
+use hcddl_domain::{Choice, OptionError, Row, Tables, options};
 use serde::Deserialize;
 use std::io::Read;
 use std::path::Path;

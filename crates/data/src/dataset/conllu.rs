@@ -3,7 +3,7 @@
 use super::files::{find, given, read_text, wrong};
 use super::{Average, BuildData, DataSet, Features, Labels, Names, Order, Samples};
 use crate::shape::{DataShape, Input, Output};
-use hcddl_core::domain::{OptionError, Row, both, options};
+use hcddl_domain::{OptionError, Row, both, options};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 use super::*;
 use crate::batch::{Batch, IGNORE, Targets};
 use crate::dataset::DataContext;
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use hcddl_kernels::Isa;
 use serde_json::{Value, json};
 

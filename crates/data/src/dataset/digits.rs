@@ -3,7 +3,7 @@
 
 use super::{BuildData, DataSet, ImageOptions, Samples, shuffled};
 use crate::shape::DataShape;
-use hcddl_core::domain::{OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 
 static BYTES: &[u8; COUNT * (PIXELS + 1)] = include_bytes!("../../assets/digits.bin");
 const COUNT: usize = 1797;
@@ -41,7 +41,7 @@ fn load(options: &ImageOptions) -> Result<DataSet, OptionError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::digest::of_bytes;
+    use hcddl_domain::digest::of_bytes;
 
     #[test]
     fn the_file_is_whole_and_the_split_is_fixed() {

@@ -1,7 +1,7 @@
 //! Finding and opening the files of a data set, and the errors that this can end in.
 
 use super::{DataContext, source};
-use hcddl_core::domain::{OptionError, text};
+use hcddl_domain::{OptionError, text};
 use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};

@@ -3,7 +3,7 @@
 use super::files::{entries, file_error, find_folder, given, wrong};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
 use crate::shape::DataShape;
-use hcddl_core::domain::{OptionError, Row, both, options};
+use hcddl_domain::{OptionError, Row, both, options};
 use image::imageops::FilterType;
 use image::{DynamicImage, ImageReader};
 use serde::Deserialize;
@@ -191,7 +191,7 @@ mod tests {
     use super::super::DataContext;
     use super::*;
     use crate::batch::Batch;
-    use hcddl_core::domain::Choice;
+    use hcddl_domain::Choice;
     use hcddl_kernels::Isa;
     use serde_json::{Value, json};
 

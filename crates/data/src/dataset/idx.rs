@@ -3,7 +3,7 @@
 use super::files::{directory, file_error, find_in, open, wrong};
 use super::{BuildData, DataContext, DataSet, Normalise, Samples};
 use crate::shape::DataShape;
-use hcddl_core::domain::{OptionError, Row, both, options};
+use hcddl_domain::{OptionError, Row, both, options};
 use serde::{Deserialize, Serialize};
 use std::io::Read;
 use std::path::Path;

@@ -1,6 +1,6 @@
 use super::*;
 use crate::batch::Batch;
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use hcddl_kernels::Isa;
 use proptest::prelude::*;
 use serde_json::json;

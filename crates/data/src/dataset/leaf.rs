@@ -4,7 +4,7 @@
 use super::files::{directory, entries, first_of, given, read_text, wrong};
 use super::{BuildData, DataContext, DataSet, Features, Labels, Owners, Samples};
 use crate::shape::{DataShape, Input, Output};
-use hcddl_core::domain::{NoOptions, OptionError, Row, options};
+use hcddl_domain::{NoOptions, OptionError, Row, options};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

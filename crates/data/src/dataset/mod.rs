@@ -27,7 +27,7 @@ pub use sources::{File, Source, source, sources};
 
 use crate::augment::Augment;
 use crate::shape::DataShape;
-use hcddl_core::domain::{Choice, OptionError, Options, Pick, Pluggable, Stream, Table, Tables, options};
+use hcddl_domain::{Choice, OptionError, Options, Pick, Pluggable, Stream, Table, Tables, options};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

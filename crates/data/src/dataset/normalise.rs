@@ -1,6 +1,6 @@
 //! How pixels become numbers.
 
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;

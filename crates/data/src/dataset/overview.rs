@@ -1,7 +1,7 @@
 //! What those who deal samples out may know of them.
 
 use super::{Owners, Samples};
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 
 /// Where samples stood when they were read.
 #[derive(Clone, Debug, PartialEq, Eq)]

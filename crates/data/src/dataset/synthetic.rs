@@ -3,7 +3,7 @@
 
 use super::{BuildData, DataContext, DataSet, Owners, Samples};
 use crate::shape::DataShape;
-use hcddl_core::domain::{OptionError, Row, Stream, math, options};
+use hcddl_domain::{OptionError, Row, Stream, math, options};
 use serde::Deserialize;
 
 const FEATURES: usize = 60;
@@ -121,7 +121,7 @@ fn size(stream: &mut Stream) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Choice;
+    use hcddl_domain::Choice;
     use serde_json::{Value, json};
 
     fn build(options: Value, seed: u64) -> Result<DataSet, OptionError> {

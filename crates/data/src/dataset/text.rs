@@ -3,7 +3,7 @@
 use super::files::{file_error, find, given, read_text, wrong};
 use super::{BuildData, DataSet, Features, Labels, Names, Owners, Samples};
 use crate::shape::{DataShape, Input, Output};
-use hcddl_core::domain::{OptionError, Row, both, options};
+use hcddl_domain::{OptionError, Row, both, options};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -162,7 +162,7 @@ mod tests {
     use super::super::DataContext;
     use super::*;
     use crate::batch::Batch;
-    use hcddl_core::domain::Choice;
+    use hcddl_domain::Choice;
     use hcddl_kernels::Isa;
     use serde_json::{Value, json};
 

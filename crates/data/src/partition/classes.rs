@@ -5,7 +5,7 @@
 
 use super::{BuildPartition, Partitioner, by_class, contiguous, enough};
 use crate::dataset::Overview;
-use hcddl_core::domain::{OptionError, Row, Stream, options};
+use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

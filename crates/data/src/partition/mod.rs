@@ -12,7 +12,7 @@ mod shards;
 mod slices;
 
 use crate::dataset::Overview;
-use hcddl_core::domain::{Build, OptionError, Options, Pluggable, Stream, Table, options};
+use hcddl_domain::{Build, OptionError, Options, Pluggable, Stream, Table, options};
 use serde::Deserialize;
 use std::ops::Range;
 
@@ -156,7 +156,7 @@ fn permutation(samples: usize, seed: u64) -> Vec<u32> {
 mod tests {
     use super::*;
     use crate::dataset::Owners;
-    use hcddl_core::domain::Choice;
+    use hcddl_domain::Choice;
     use proptest::prelude::*;
     use serde_json::json;
 

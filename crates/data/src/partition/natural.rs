@@ -3,7 +3,7 @@
 
 use super::{BuildPartition, Partitioner, enough};
 use crate::dataset::Overview;
-use hcddl_core::domain::{OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]

@@ -9,7 +9,7 @@
 
 use super::{BuildPartition, Partitioner, by_class, enough};
 use crate::dataset::Overview;
-use hcddl_core::domain::{OptionError, Row, Stream, math, options};
+use hcddl_domain::{OptionError, Row, Stream, math, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

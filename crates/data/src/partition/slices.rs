@@ -2,7 +2,7 @@
 
 use super::{BuildPartition, Partitioner, contiguous, enough};
 use crate::dataset::Overview;
-use hcddl_core::domain::{OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

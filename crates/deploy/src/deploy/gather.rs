@@ -20,7 +20,7 @@ use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::{Summary, TimeSplit};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::Plan;
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;

@@ -6,7 +6,7 @@ use hcddl_core::node::Reason;
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::outcome::{Best, Staleness};
 use hcddl_plan::plan::{Plan, Role};
-use hcddl_sim::run::probe::Probe;
+use hcddl_runtime::run::probe::Probe;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

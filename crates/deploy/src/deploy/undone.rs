@@ -3,7 +3,7 @@
 
 use super::node_file;
 use hcddl_plan::plan::{Plan, Role};
-use hcddl_sim::record::order::{self, What};
+use hcddl_runtime::record::order::{self, What};
 use std::collections::BTreeMap;
 use std::path::Path;
 

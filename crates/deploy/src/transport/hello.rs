@@ -4,7 +4,7 @@ use super::wire::WIRE_VERSION;
 use bytes::{Bytes, BytesMut};
 use futures_util::{SinkExt, StreamExt};
 use hcddl_core::domain::NodeId;
-pub(crate) use hcddl_core::node::bond::Standing;
+pub use hcddl_core::node::bond::Standing;
 use hcddl_plan::release;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub(super) const HELLO_BYTES_MAX: usize = 1024;
 
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// ractor_cluster: small messages and signs of life. Comes first.
     Control,
     /// Messages with tensors; joins the control connection of the same number.
@@ -29,7 +29,7 @@ pub(crate) enum Purpose {
 
 /// What the dialling end says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Hello {
+pub struct Hello {
     /// [`WIRE_VERSION`] of the caller.
     pub wire: u16,
     /// Name of the run.
@@ -56,7 +56,7 @@ fn release_or_first<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String,
 
 /// What the accepting end says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub enum Answer {
     /// Come in.
     Welcome(Standing),
     /// Go away, and why.

@@ -8,10 +8,12 @@ mod datagrams;
 pub mod door;
 mod edge;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 pub(crate) mod gate;
 mod heads;
-pub(crate) mod hello;
+#[doc(hidden)]
+pub mod hello;
 pub mod identity;
 #[cfg(test)]
 mod lab;
@@ -19,7 +21,8 @@ pub mod links;
 mod listen;
 mod meet;
 mod ports;
-pub(crate) mod rules;
+#[doc(hidden)]
+pub mod rules;
 mod scavenger;
 #[cfg(test)]
 mod security_tests;

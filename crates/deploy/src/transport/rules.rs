@@ -1,6 +1,6 @@
 //! What one end of an edge decides: when it dials, whom it lets in, when it takes silence for a loss, what it keeps until
 //! the two have met. What happens goes in, with the time and a random number; what is to be done comes out. Nothing here
-//! waits or touches a socket: [`super::edge`] does what comes out with real connections, the storm (`crate::storm`) with
+//! waits or touches a socket: [`super::edge`] does what comes out with real connections, the storm (`hcddl_storm`) with
 //! modelled ones.
 
 use super::hello::Purpose;
@@ -21,7 +21,7 @@ const WARNED: u32 = 3;
 
 /// When an edge does things.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Timing {
+pub struct Timing {
     /// Between two signs of life.
     pub heartbeat: Span,
     /// Silence after which the other end is lost.
@@ -32,7 +32,7 @@ pub(crate) struct Timing {
 
 /// A moment.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment {
+pub struct Moment {
     /// The time, by the clock of this process.
     pub now: Time,
     /// When the connection that there is brought bytes last.
@@ -43,7 +43,7 @@ pub(crate) struct Moment {
 
 /// What an end is told. `O` is what its node sends, `F` what the other end says.
 #[derive(Debug)]
-pub(crate) enum Told<O, F> {
+pub enum Told<O, F> {
     /// It is as late as it is.
     Time,
     /// The node sends something.
@@ -62,7 +62,7 @@ pub(crate) enum Told<O, F> {
 
 /// What is to be done.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Act<O, F> {
+pub enum Act<O, F> {
     /// Dial both connections, and say where this end stands.
     Dial { connection: u64, ours: Standing },
     /// Answer the caller, await its second connection, and say where this end stands.
@@ -87,7 +87,7 @@ pub(crate) enum Act<O, F> {
 
 /// Why a caller is sent away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// This end dials, it is not called.
     Dials,
     /// A second connection without a first one.
@@ -98,7 +98,7 @@ pub(crate) enum Refusal {
 
 /// Why a connection is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Why {
+pub enum Why {
     /// It is gone.
     Lost,
     /// Nothing came of the attempt; whether to warn of it.
@@ -131,7 +131,7 @@ enum Phase<F> {
 
 /// See the module.
 #[derive(Debug)]
-pub(crate) struct Rules<O, F> {
+pub struct Rules<O, F> {
     timing: Timing,
     dials: bool,
     life: u32,

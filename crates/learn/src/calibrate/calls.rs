@@ -9,7 +9,7 @@ use crate::layer::{
 };
 use crate::loss::Loss;
 use crate::optimizer::{self, LocalOptimizer, Step};
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::dropout::drop_out;
 use hcddl_kernels::fold::fold;
 use hcddl_kernels::unfold::{Strips, unfold, unfold_strips};

@@ -5,8 +5,8 @@ use crate::batch::{Batch, Targets};
 use crate::model::{self, DataShape, Input, Network, Output, Workspace};
 use crate::optimizer::{self, Step};
 use crate::tables::LearnTables;
-use hcddl_core::domain::operation::Operations;
-use hcddl_core::domain::{Choice, Stream};
+use hcddl_domain::operation::Operations;
+use hcddl_domain::{Choice, Stream};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ pub fn cases() -> Vec<Case> {
             _ => (mnist, 1, json!({})),
         }
     };
-    let case = |row: &hcddl_core::domain::Row<model::BuildModel>| {
+    let case = |row: &hcddl_domain::Row<model::BuildModel>| {
         let (shape, steps, options) = of(row.name);
         Case::of(row.name, options, shape, steps)
     };

@@ -4,7 +4,7 @@
 use super::values::{Call, values, zeros};
 use crate::layer::Conv2d;
 use crate::layer::conv2d::direct::PANEL;
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::Isa;
 use hcddl_kernels::gemm::{K_BLOCK, Term, gemm_indirect};
 use std::hint::black_box;

@@ -1,6 +1,6 @@
 //! Sizes at which each kind of kernel is measured.
 
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::gemm::K_BLOCK;
 
 /// Lengths of vectors: close together where they leave a cache.

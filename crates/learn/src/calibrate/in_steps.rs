@@ -1,8 +1,8 @@
 //! From kernels that are called alone to kernels in a step: four factors, fitted to whole steps by least squares in logarithms.
 
 use super::{Found, grids, rounded};
-use hcddl_core::domain::math;
-use hcddl_core::domain::operation::{Kind, Operations};
+use hcddl_domain::math;
+use hcddl_domain::operation::{Kind, Operations};
 
 /// Logarithms of how many times as long take: steps that lie in caches; those that do not; the kernels of convolutions that do not
 /// unfold, whose terms lie further apart in a layer than where they are measured; and the shortest calls, which overlap only when one
@@ -79,7 +79,7 @@ fn is_direct(kind: Kind) -> bool {
 mod tests {
     use super::super::{check, context, unmeasured};
     use super::*;
-    use hcddl_core::device::Efficiency;
+    use hcddl_cluster::device::Efficiency;
 
     #[test]
     fn factors_found_with_the_networks_predict_the_models() {

@@ -12,9 +12,9 @@ mod in_steps;
 mod timer;
 mod values;
 
-use hcddl_core::device::Efficiency;
-pub use hcddl_core::device::efficiency::Grid;
-use hcddl_core::domain::operation::{Kind, Operations};
+use hcddl_cluster::device::Efficiency;
+pub use hcddl_cluster::device::efficiency::Grid;
+use hcddl_domain::operation::{Kind, Operations};
 use hcddl_kernels::Isa;
 use hcddl_kernels::gemm::panel_width;
 use std::collections::BTreeMap;

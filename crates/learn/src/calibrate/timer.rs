@@ -1,7 +1,7 @@
 //! Time of calls on a machine that others use too.
 
 use super::calls;
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::Isa;
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! What kernels work on while they are measured.
 
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 use std::ops::{Deref, DerefMut};
 use std::sync::LazyLock;
 

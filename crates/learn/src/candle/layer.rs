@@ -2,7 +2,7 @@
 
 use crate::layer::{Backward, Forward, Layer, Pass, Tensor};
 use candle_core::{Device, Result, Shape, Tensor as Candle, Var};
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use std::fmt;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@ use crate::batch::Batch;
 use crate::layer::{Activation, Layer, Linear, Role, Tensor};
 use crate::loss::Loss;
 use crate::model::{DataShape, Init, Network, Workspace};
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 
 fn linear(inputs: usize, outputs: usize, activation: Activation) -> Linear {
     Linear { inputs, outputs, activation }

@@ -8,10 +8,10 @@ use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
 use crate::slices::Slices;
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::digest::Digest;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::work::{HalfStep, SliceMade, SliceStep};
+use hcddl_domain::NodeId;
+use hcddl_domain::digest::Digest;
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::work::{HalfStep, SliceMade, SliceStep};
 
 impl Grouping for Engine {
     fn join(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {

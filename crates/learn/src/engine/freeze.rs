@@ -5,7 +5,7 @@ use crate::layer::{Role, Tensor};
 use crate::model::Network;
 use crate::plan::LearningPlan;
 use crate::pretrained::{Pretrained, listed};
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 
 /// Freezes tensors at their loaded values, which leave `start`, or else at those of the init seed. `steps` is the mean
 /// length of a sample.

@@ -4,9 +4,9 @@ use super::tests::{choice, engine, job, plan};
 use crate::group::{Groups, Member};
 use crate::plan::LearningPlan;
 use crate::{Learner, Train, Trained};
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::digest::of_values;
-use hcddl_core::domain::work::UpdateKind;
+use hcddl_domain::NodeId;
+use hcddl_domain::digest::of_values;
+use hcddl_domain::work::UpdateKind;
 use serde_json::json;
 
 fn bits(trained: &Trained) -> impl PartialEq + std::fmt::Debug + use<> {

@@ -9,9 +9,9 @@ use crate::model::{DataShape, Network};
 use crate::plan::LearningPlan;
 use crate::tables::LearnError;
 use crate::{Learner, Made};
-use hcddl_core::domain::work::{HalfMade, HalfStep, Trained};
-use hcddl_core::domain::{NodeId, OptionError, Stream, Tables};
-use hcddl_core::node::split::Split;
+use hcddl_domain::split::Split;
+use hcddl_domain::work::{HalfMade, HalfStep, Trained};
+use hcddl_domain::{NodeId, OptionError, Stream, Tables};
 
 /// A network that is split.
 #[derive(Debug)]

@@ -5,9 +5,9 @@ use crate::Learner;
 use crate::batch::{Batch, Targets};
 use crate::invert::{Effort, Inversion, Known, Seen, classes, invert, pairs};
 use crate::model::{Input, Output};
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::work::UpdateKind;
+use hcddl_domain::NodeId;
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::work::UpdateKind;
 
 /// More samples than these are not looked for: each adds its values to what one gradient must explain.
 const SAMPLES_MAX: u64 = 64;
@@ -96,8 +96,8 @@ mod tests {
     use super::*;
     use crate::plan::LearningPlan;
     use crate::tables::LearnTables;
-    use hcddl_core::domain::work::Train;
-    use hcddl_core::domain::{Choice, Params, Seeds};
+    use hcddl_domain::work::Train;
+    use hcddl_domain::{Choice, Params, Seeds};
 
     /// One sample and four together, from the update alone.
     #[test]

@@ -6,10 +6,10 @@ use crate::group::{Asked, Groups, Joint, Member};
 use crate::local::{Site, StepLoss, run};
 use crate::team::{self, Sharing};
 use crate::{GoOn, Learner};
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::rng::derived;
-use hcddl_core::domain::work::{Train, Trained};
-use hcddl_core::domain::{NodeId, Stream};
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::rng::derived;
+use hcddl_domain::work::{Train, Trained};
+use hcddl_domain::{NodeId, Stream};
 use hcddl_kernels::Isa;
 use std::sync::{MutexGuard, PoisonError};
 

@@ -6,7 +6,7 @@ use crate::batch::{Batch, IGNORE, Targets};
 use crate::data::Average;
 use crate::poison;
 use crate::{EvalPart, Learner, Split};
-use hcddl_core::attack::Poison;
+use hcddl_domain::poison::Poison;
 
 impl Engine {
     /// See [`Learner::evaluate`].

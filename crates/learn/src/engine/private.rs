@@ -6,8 +6,8 @@ use crate::model::Network;
 use crate::plan::LearningPlan;
 use crate::poison;
 use crate::tables::LearnError;
-use hcddl_core::domain::OptionError;
-use hcddl_core::domain::operation::{Kind, Operation, Operations};
+use hcddl_domain::OptionError;
+use hcddl_domain::operation::{Kind, Operation, Operations};
 
 /// What a step costs that takes the gradient of each sample alone, its length, and adds it up.
 pub(super) fn alone(mut one: Operations, batch: usize, params: usize) -> Operations {

@@ -6,8 +6,8 @@ use crate::model::{DataShape, Network};
 use crate::plan::LearningPlan;
 use crate::slices::Slices;
 use crate::tables::LearnError;
-use hcddl_core::domain::work::{SliceMade, SliceStep};
-use hcddl_core::domain::{NodeId, Stream, Tables};
+use hcddl_domain::work::{SliceMade, SliceStep};
+use hcddl_domain::{NodeId, Stream, Tables};
 
 /// The network of a plan in slices.
 pub(super) fn of(plan: &LearningPlan, tables: &dyn Tables, shape: &DataShape) -> Result<Slices, LearnError> {

@@ -2,7 +2,7 @@
 //! Learning Control Problems, IEEE SMC 13(5), 1983, with the numbers of Gymnasium's `CartPole-v1`.
 
 use super::{Actions, Body, BuildEnvironment, Environment, Episode, Space};
-use hcddl_core::domain::{OptionError, Row, Stream, math, options};
+use hcddl_domain::{OptionError, Row, Stream, math, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

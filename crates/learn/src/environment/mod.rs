@@ -4,7 +4,7 @@
 mod cart_pole;
 mod simple_tag;
 
-use hcddl_core::domain::{Build, Options, Pluggable, Stream, Table, options};
+use hcddl_domain::{Build, Options, Pluggable, Stream, Table, options};
 use serde::Deserialize;
 use std::fmt::Debug;
 use std::sync::Arc;

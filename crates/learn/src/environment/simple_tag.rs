@@ -4,7 +4,7 @@
 //! fixed places and are not seen, rewards shaped by distance, and a prey that flees from the nearest predator.
 
 use super::{Actions, Body, BuildEnvironment, Environment, Episode, Space};
-use hcddl_core::domain::{OptionError, Row, Stream, math, options};
+use hcddl_domain::{OptionError, Row, Stream, math, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

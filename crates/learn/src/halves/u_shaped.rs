@@ -4,8 +4,8 @@ use super::{Halves, Moment, back, forward, judge_outputs, judge_rows, step, valu
 use crate::batch::Batch;
 use crate::layer::Layer;
 use crate::local::LocalRule;
-use hcddl_core::domain::work::{Activations, Half, HalfMade};
-use hcddl_core::domain::{OptionError, Params};
+use hcddl_domain::work::{Activations, Half, HalfMade};
+use hcddl_domain::{OptionError, Params};
 
 impl Halves {
     /// The same with so many of the server's last layers, one or more, at the clients.

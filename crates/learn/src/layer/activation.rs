@@ -2,7 +2,7 @@
 
 use super::count;
 use super::{Backward, Forward, Layer, Pass, TRANSCENDENTAL_FLOPS};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::{Isa, elementwise};
 
 /// An element-wise function whose derivative is a function of its output.

@@ -3,7 +3,7 @@
 use super::count;
 use super::share::{self, cut};
 use super::{Activation, Backward, Forward, Layer, Pass, Role, Tensor};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::Isa;
 use hcddl_kernels::norm::{self, Moments};
 use std::ops::Range;

@@ -2,8 +2,8 @@
 
 use super::{Backward, Composite, Forward, Infer, Layer, Pass, Tensor, frozen, infer, share};
 use crate::frozen::Layout;
-use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::rng::derived;
+use hcddl_domain::operation::{Kind, Operation};
+use hcddl_domain::rng::derived;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;

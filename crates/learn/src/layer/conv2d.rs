@@ -9,7 +9,7 @@ use super::depthwise::Depthwise;
 use super::share::{self, cut};
 
 use super::{Activation, Backward, Forward, Layer, Pass, Role, Tensor};
-use hcddl_core::domain::operation::Operation;
+use hcddl_domain::operation::Operation;
 use hcddl_kernels::fold::fold;
 use hcddl_kernels::gemm::K_BLOCK;
 use hcddl_kernels::unfold::{Strips, unfold, unfold_strips};

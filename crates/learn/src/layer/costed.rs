@@ -1,7 +1,7 @@
 //! A layer that is known only by what it costs, for models too large to train here.
 
 use super::{Backward, Forward, Layer, Pass, Role, Tensor, count};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 
 /// What no other layer is called.
 pub const KIND: &str = "costed";

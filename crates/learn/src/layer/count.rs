@@ -1,7 +1,7 @@
 //! What layers count of a gradient step: small makers of [`Operation`]s that several of them need.
 
 use super::Activation;
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 
 /// Floating-point operations from which on a team makes a call faster. Smaller ones are shared out to keep rows in their caches.
 const GAINS: f64 = if cfg!(test) { 0.0 } else { 1e6 };

@@ -1,7 +1,7 @@
 //! Dropout (Srivastava et al., 2014), inverted: what stays is scaled up while training.
 
 use super::{Backward, Forward, Layer, Pass};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::dropout::{drop_out, drop_out_in_place};
 
 /// While training, each value is 0 with probability p, else x / (1 - p); when evaluating, it is x.

@@ -1,7 +1,7 @@
 //! Embedding: a row of weights for each token.
 
 use super::{Backward, Forward, Layer, Pass, Role, Tensor, share};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 
 /// `y = W[x]`. x is a token's id as a number (exact below 2^24). Parameter: W `[vocabulary, width]`. The padding
 /// token's row has no gradient.

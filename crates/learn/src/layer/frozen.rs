@@ -4,7 +4,7 @@ use super::infer::whole_lines;
 use super::share::{self, cut};
 use super::{Backward, BatchNorm, Chain, Forward, Layer, Linear, Pass, Residual, Tensor};
 use crate::frozen::Layout;
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::elementwise;
 use std::any::Any;
 

@@ -2,7 +2,7 @@
 
 use super::count;
 use super::{Backward, Forward, Layer, Pass};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::elementwise;
 
 /// `[channels, pixels]` to the mean of each channel.

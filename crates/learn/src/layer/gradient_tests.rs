@@ -3,7 +3,7 @@
 
 use super::harness::{forward, params_len, run};
 use super::*;
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 
 /// A layer with the pass it is tried in.
 struct Case {

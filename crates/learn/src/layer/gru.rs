@@ -1,7 +1,7 @@
 //! Gated recurrent units (Cho et al., 2014), in PyTorch's form.
 
 use super::recurrent::{Recurrent, Run, Sizes, Steps};
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::{View, elementwise, gates};
 
 /// Layers of gated recurrent units over time-major rows, one direction, from a state of 0; with W for the input and

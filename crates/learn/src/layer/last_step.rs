@@ -1,7 +1,7 @@
 //! The last time step of sequences.
 
 use super::{Backward, Forward, Layer, Pass};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 
 /// Keeps the rows of the last time step (of a padded sequence, that of the padding).
 #[derive(Clone, Debug)]

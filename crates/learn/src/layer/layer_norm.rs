@@ -2,7 +2,7 @@
 
 use super::count;
 use super::{Backward, Forward, Layer, Pass, Role, Tensor};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::norm;
 
 /// y = (x - mean) / sqrt(variance + 1e-5) weight + bias, with the mean and biased variance of each row.

@@ -2,7 +2,7 @@
 
 use super::share::{activation_backward, product};
 use super::{Activation, Backward, Forward, Layer, Pass, Role, Tensor, count};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::{View, elementwise, gemm};
 
 /// y = activation(x W + b). Parameters: W `[inputs, outputs]` (Keras' order, the transpose of PyTorch's),

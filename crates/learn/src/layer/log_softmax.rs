@@ -1,7 +1,7 @@
 //! Logarithms of probabilities.
 
 use super::{Backward, Forward, Layer, Pass, TRANSCENDENTAL_FLOPS};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::softmax;
 
 /// y = x - ln(sum of exp(x)) over each row, for [`Loss::Nll`](crate::loss::Loss::Nll).

@@ -2,7 +2,7 @@
 //! PyTorch's form.
 
 use super::recurrent::{Recurrent, Run, Sizes, Steps};
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::operation::Kind;
 use hcddl_kernels::{View, gates};
 
 /// Layers of long short-term memory over time-major rows, one direction, from states of 0; with W for the input and

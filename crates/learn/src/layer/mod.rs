@@ -45,7 +45,7 @@ pub use pool::{AvgPool2d, MaxPool2d, PoolShape};
 pub use residual::Residual;
 pub use sine::Sine;
 
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::Isa;
 use std::any::Any;
 use std::borrow::Cow;

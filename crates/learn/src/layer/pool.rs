@@ -3,7 +3,7 @@
 use super::count;
 
 use super::{Backward, Forward, Layer, Pass};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::{Window, pool};
 
 /// Images [channels, height, width] and square windows; rows and columns that fill no window are ignored.

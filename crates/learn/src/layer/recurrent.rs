@@ -4,8 +4,8 @@
 use super::count;
 use super::share::{self, product};
 use super::{Backward, Forward, Layer, Pass, Role, TRANSCENDENTAL_FLOPS, Tensor};
-use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::rng::derived;
+use hcddl_domain::operation::{Kind, Operation};
+use hcddl_domain::rng::derived;
 use hcddl_kernels::dropout::{drop_out, drop_out_in_place};
 use hcddl_kernels::{View, elementwise, gemm, transpose};
 use std::any::Any;

@@ -4,8 +4,8 @@ use super::{
     Activation, Backward, Chain, Composite, Forward, Infer, Layer, Pass, Role, Tensor, count, share,
 };
 use crate::frozen::Layout;
-use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::rng::derived;
+use hcddl_domain::operation::{Kind, Operation};
+use hcddl_domain::rng::derived;
 use hcddl_kernels::elementwise;
 use std::borrow::Cow;
 

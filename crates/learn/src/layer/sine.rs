@@ -2,7 +2,7 @@
 
 use super::count;
 use super::{Backward, Forward, Layer, Pass, TRANSCENDENTAL_FLOPS};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::elementwise;
 
 /// y = sin(scale x) (Sitzmann et al., Implicit Neural Representations with Periodic Activation Functions, 2020).

@@ -2,8 +2,8 @@
 
 use super::{Buffers, Fault, LocalRule, Site, Statistic, Steps, rate};
 use crate::optimizer::Step;
-use hcddl_core::domain::Params;
-use hcddl_core::domain::work::{LossTerms, OptState, Train, UpdateKind};
+use hcddl_domain::Params;
+use hcddl_domain::work::{LossTerms, OptState, Train, UpdateKind};
 use hcddl_kernels::{Isa, elementwise};
 use std::ops::Range;
 

@@ -2,7 +2,7 @@
 
 use super::NetworkBuilder;
 use crate::layer::{Activation, Conv2d, Statistics};
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 
 /// A normalisation.
 #[derive(Clone, Copy)]

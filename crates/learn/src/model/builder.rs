@@ -5,7 +5,7 @@ use crate::layer::{
     Activate, Activation, BatchNorm, Chain, Conv2d, GroupNorm, Layer, Linear, LogSoftmax, Pass, Residual,
 };
 use crate::loss::Loss;
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use hcddl_kernels::Isa;
 use std::any::Any;
 

@@ -5,7 +5,7 @@ use super::init::scheme;
 use super::{BuildModel, Cell, Init, Network, NetworkBuilder};
 use crate::layer::LastStep;
 use crate::model::DataShape;
-use hcddl_core::domain::{OptionError, Pick, Row, Tables, options};
+use hcddl_domain::{OptionError, Pick, Row, Tables, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

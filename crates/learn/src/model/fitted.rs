@@ -5,7 +5,7 @@ use crate::layer::{
     Activation, AvgPool2d, BatchNorm, Conv2d, Embedding, GlobalAvgPool, GroupNorm, Gru, LayerNorm, Linear,
     Lstm, MaxPool2d, PoolShape, Statistics,
 };
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use serde::Deserialize;
 
 /// A kind of recurrent layer.

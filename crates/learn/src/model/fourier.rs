@@ -5,7 +5,7 @@ use super::init::scheme;
 use super::{BuildModel, Init, NetworkBuilder};
 use crate::layer::Activation::{Identity, Relu};
 use crate::layer::Sine;
-use hcddl_core::domain::{OptionError, Pick, Row, options};
+use hcddl_domain::{OptionError, Pick, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

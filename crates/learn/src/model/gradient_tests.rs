@@ -4,8 +4,8 @@
 use super::*;
 use crate::batch::{Batch, IGNORE, Targets};
 use crate::layer::{Activation, Conv2d, PoolShape, Role, Tensor};
-use hcddl_core::domain::Stream;
-use hcddl_core::domain::digest::of_values;
+use hcddl_domain::Stream;
+use hcddl_domain::digest::of_values;
 use hcddl_kernels::Isa;
 use rayon::prelude::*;
 use serde_json::json;

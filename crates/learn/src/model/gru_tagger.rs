@@ -6,7 +6,7 @@ use super::init::scheme;
 use super::{BuildModel, Cell, Init, Network, NetworkBuilder};
 use crate::layer::Dropout;
 use crate::model::DataShape;
-use hcddl_core::domain::{OptionError, Pick, Row, Tables, options};
+use hcddl_domain::{OptionError, Pick, Row, Tables, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -4,7 +4,7 @@ use crate::layer::harness::{forward, inferred};
 use crate::layer::infer::scratch_len;
 use crate::layer::{Chain, Layer, Pass};
 use crate::model::{self, DataShape};
-use hcddl_core::domain::{Choice, Stream};
+use hcddl_domain::{Choice, Stream};
 use hcddl_kernels::Isa;
 use serde_json::{Value, json};
 

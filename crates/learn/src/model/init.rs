@@ -1,7 +1,7 @@
 //! How parameters start. Element by element in flat order, from the stream "init" of each tensor.
 
 use crate::layer::{Role, Tensor};
-use hcddl_core::domain::{
+use hcddl_domain::{
     Build, Choice, NoOptions, OptionError, Options, Pick, Pluggable, Row, Stream, Table, Tables, options,
 };
 use serde::Deserialize;

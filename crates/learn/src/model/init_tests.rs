@@ -11,7 +11,7 @@ fn reads_every_form() {
         assert_eq!(read(normal), Init::Normal(0.1));
     }
     for row in table().rows() {
-        let example = hcddl_core::yaml::parse(row.example).unwrap().value;
+        let example = hcddl_yaml::parse(row.example).unwrap().value;
         let init = read(example);
         assert_eq!(init == Init::Normal(0.1), row.name == "normal");
     }

@@ -5,7 +5,7 @@
 use super::init::{OnlyInit, scheme};
 use super::{BuildModel, NetworkBuilder};
 use crate::layer::Activation::{Relu, Tanh};
-use hcddl_core::domain::{Row, options};
+use hcddl_domain::{Row, options};
 
 /// Its row.
 pub fn row() -> Row<BuildModel> {

@@ -3,7 +3,7 @@
 
 use super::init::scheme;
 use super::{BuildModel, Init, NetworkBuilder};
-use hcddl_core::domain::{Pick, Row, options};
+use hcddl_domain::{Pick, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -5,7 +5,7 @@
 use super::{BuildModel, Init, Network, Output};
 use crate::layer::{Costed, costed};
 use crate::loss::Loss;
-use hcddl_core::domain::{OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -7,7 +7,7 @@ use super::{BuildModel, Init, Network, NetworkBuilder};
 use crate::layer::Activation::{Identity, Relu};
 use crate::layer::{Conv2d, Statistics};
 use crate::model::DataShape;
-use hcddl_core::domain::{OptionError, Pick, Row, Tables, options};
+use hcddl_domain::{OptionError, Pick, Row, Tables, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -29,7 +29,7 @@ pub use hcddl_data::shape::{DataShape, Input, Output};
 pub use init::Init;
 pub use network::{Network, Workspace};
 
-use hcddl_core::domain::{Choice, OptionError, Pluggable, Table, Tables};
+use hcddl_domain::{Choice, OptionError, Pluggable, Table, Tables};
 
 /// Makes a model for samples of a shape.
 pub type BuildModel = fn(&Choice, &dyn Tables, &DataShape) -> Result<Network, OptionError>;
@@ -66,7 +66,7 @@ pub fn table() -> Table<BuildModel> {
 
 /// What models name, for tests.
 #[cfg(test)]
-pub(crate) fn parts() -> impl hcddl_core::domain::Tables {
+pub(crate) fn parts() -> impl hcddl_domain::Tables {
     (layers::table(), init::table())
 }
 

@@ -6,8 +6,8 @@ use crate::frozen::Layout;
 use crate::layer::{Backward, Chain, Forward, Infer, Layer, Linear, Pass, Role, Tensor, infer};
 use crate::local::Statistic;
 use crate::loss::Loss;
-use hcddl_core::domain::operation::{Kind, Operation, Operations};
-use hcddl_core::domain::work::Cost;
+use hcddl_domain::operation::{Kind, Operation, Operations};
+use hcddl_domain::work::Cost;
 use hcddl_kernels::Isa;
 use hcddl_kernels::loss::BatchLoss;
 

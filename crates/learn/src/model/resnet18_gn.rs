@@ -12,7 +12,7 @@ use super::{BuildModel, Init, Network, NetworkBuilder};
 use crate::layer::Activation::Relu;
 use crate::layer::PoolShape;
 use crate::model::DataShape;
-use hcddl_core::domain::{OptionError, Pick, Row, Tables, options};
+use hcddl_domain::{OptionError, Pick, Row, Tables, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -3,7 +3,7 @@
 use super::init::scheme;
 use super::{BuildModel, Init, NetworkBuilder, layers};
 use crate::loss::Loss;
-use hcddl_core::domain::{OptionError, Pick, Row, options};
+use hcddl_domain::{OptionError, Pick, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

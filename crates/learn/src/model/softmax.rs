@@ -4,7 +4,7 @@ use super::init::scheme;
 use super::{BuildModel, Init, NetworkBuilder};
 use crate::layer::Activation;
 use crate::model::Output;
-use hcddl_core::domain::{OptionError, Pick, Row, options};
+use hcddl_domain::{OptionError, Pick, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

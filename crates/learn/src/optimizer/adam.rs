@@ -4,7 +4,7 @@
 //! The factors of a step are computed in f64 and rounded once.
 
 use super::{LocalOptimizer, OptimizerRow, Step, check_lr, check_not_negative, check_share, direction};
-use hcddl_core::domain::{OptionError, math, options};
+use hcddl_domain::{OptionError, math, options};
 use hcddl_kernels::multiversion;
 use serde::Deserialize;
 use std::sync::Arc;

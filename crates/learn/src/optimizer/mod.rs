@@ -4,8 +4,8 @@ mod adam;
 mod sgd;
 
 use crate::team;
-use hcddl_core::domain::operation::{Kind, Operation};
-use hcddl_core::domain::{Build, OptionError, Pluggable, Row, Table};
+use hcddl_domain::operation::{Kind, Operation};
+use hcddl_domain::{Build, OptionError, Pluggable, Row, Table};
 use hcddl_kernels::Isa;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //! dampening: d = g + weight_decay x; v = momentum v + d; x -= lr (nesterov ? d + momentum v : v).
 
 use super::{LocalOptimizer, OptimizerRow, Step, check_lr, check_not_negative, check_share, direction};
-use hcddl_core::domain::{Choice, OptionError, Tables, math, options};
+use hcddl_domain::{Choice, OptionError, Tables, math, options};
 use hcddl_kernels::{elementwise, multiversion};
 use serde::Deserialize;
 use std::sync::Arc;

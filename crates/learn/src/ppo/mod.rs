@@ -22,10 +22,10 @@ use crate::plan::LearningPlan;
 use crate::pretrained::Pretrained;
 use crate::tables::LearnError;
 use crate::{Cost, EvalPart, GoOn, Learner, Look, Split};
-use hcddl_core::domain::rng::derived;
-use hcddl_core::domain::work::{Train, Trained, UpdateKind};
-use hcddl_core::domain::{Choice, NodeId, OptionError, Seeds, Stream, Tables};
 use hcddl_data::options::taken;
+use hcddl_domain::rng::derived;
+use hcddl_domain::work::{Train, Trained, UpdateKind};
+use hcddl_domain::{Choice, NodeId, OptionError, Seeds, Stream, Tables};
 use hcddl_kernels::elementwise;
 use hcddl_kernels::loss::BatchLoss;
 use play::{Credit, Experience, Players, Track};
@@ -143,7 +143,7 @@ impl Ppo {
         let before = from.log_probabilities.iter().zip(&from.advantages);
         for (((outputs, delta), action), (before, advantage)) in rows.zip(samples).zip(before) {
             let now = self.policy.log_probability(outputs, action, delta);
-            let ratio = hcddl_core::domain::math::exp(now - before);
+            let ratio = hcddl_domain::math::exp(now - before);
             let (free, cut) = (ratio * advantage, ratio.clamp(1.0 - clip, 1.0 + clip) * advantage);
             loss.sum -= if cut < free { cut } else { free };
             // The cut term is constant; d ratio = ratio d(log probability).

@@ -4,7 +4,7 @@ use super::policy::Policy;
 use crate::batch::{Batch, Targets};
 use crate::environment::{Body, Environment, Episode, Space};
 use crate::model::{Network, Workspace};
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 
 /// What an agent went through in an episode, step after step.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -1,7 +1,7 @@
 //! How an actor's outputs become actions, and how likely these are.
 
 use crate::environment::Actions;
-use hcddl_core::domain::{Stream, math};
+use hcddl_domain::{Stream, math};
 
 /// A distribution of actions around an actor's outputs.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,11 +1,11 @@
 use super::*;
 use crate::optimizer::LocalOptimizer;
 use crate::tables::LearnTables;
-use hcddl_core::domain::Params;
+use hcddl_domain::Params;
 
 /// The learner of one node in an environment, with two small hidden layers.
 fn learner(environment: &str, change: impl FnOnce(&mut LearningPlan)) -> Ppo {
-    let choice = |text: &str| Choice::from_value(&hcddl_core::yaml::parse(text).unwrap().value).unwrap();
+    let choice = |text: &str| Choice::from_value(&hcddl_yaml::parse(text).unwrap().value).unwrap();
     let model = choice("{name: mlp, hidden: [16, 16], activation: tanh}");
     let mut plan = LearningPlan {
         environment: Some(choice(environment)),
@@ -65,7 +65,7 @@ fn the_clipped_loss_by_hand() {
     for (advantage, loss, slope) in [(1.0, -1.2, 0.0), (-1.0, 1.5, 0.5)] {
         let from = Experience {
             actions: vec![0.0],
-            log_probabilities: vec![hcddl_core::domain::math::ln(4.0 / 9.0)],
+            log_probabilities: vec![hcddl_domain::math::ln(4.0 / 9.0)],
             advantages: vec![advantage],
             ..Experience::default()
         };
@@ -118,7 +118,7 @@ fn an_episode_can_be_watched() {
 fn a_pole_learns_to_stay_up() {
     let learner = learner("{name: cart_pole, steps: 200, updates: 20, test_episodes: 20}", |plan| {
         plan.batch = 500;
-        plan.rule.optimizer = hcddl_core::domain::Pick::<dyn LocalOptimizer>::text("adam(0.01)")
+        plan.rule.optimizer = hcddl_domain::Pick::<dyn LocalOptimizer>::text("adam(0.01)")
             .build(&crate::optimizer::table())
             .unwrap();
     });

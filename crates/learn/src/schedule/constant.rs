@@ -1,7 +1,7 @@
 //! Always 1.
 
 use super::{RateSchedule, ScheduleRow};
-use hcddl_core::domain::{Choice, OptionError, Tables, options};
+use hcddl_domain::{Choice, OptionError, Tables, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

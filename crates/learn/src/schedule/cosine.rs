@@ -2,7 +2,7 @@
 //! 1608.03983). PyTorch's CosineAnnealingLR with T_max = N, which goes up again afterwards.
 
 use super::{Descent, RateSchedule, ScheduleRow};
-use hcddl_core::domain::{Choice, OptionError, Tables, math, options};
+use hcddl_domain::{Choice, OptionError, Tables, math, options};
 use std::f64::consts::PI;
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! 1 + (to - 1) p / (N - 1) for N steps, then `to`: numpy's linspace(1, to, N), as DiNNO has it.
 
 use super::{Descent, RateSchedule, ScheduleRow, spaced};
-use hcddl_core::domain::{Choice, OptionError, Tables, options};
+use hcddl_domain::{Choice, OptionError, Tables, options};
 use std::sync::Arc;
 
 pub(super) const ROW: ScheduleRow = ScheduleRow {

@@ -1,7 +1,7 @@
 //! to^(p / (N - 1)) for N steps, then `to`: torch's logspace from 1 to `to`, as DiNNO has it.
 
 use super::{Descent, RateSchedule, ScheduleRow, check_length, spaced};
-use hcddl_core::domain::{Choice, OptionError, Tables, math, options};
+use hcddl_domain::{Choice, OptionError, Tables, math, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

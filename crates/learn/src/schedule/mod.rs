@@ -7,7 +7,7 @@ mod linear;
 mod log;
 mod step;
 
-use hcddl_core::domain::{Build, Choice, OptionError, Pluggable, Row, Table};
+use hcddl_domain::{Build, Choice, OptionError, Pluggable, Row, Table};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! factor^floor(p / every), as PyTorch's StepLR.
 
 use super::{RateSchedule, ScheduleRow, check_length, length};
-use hcddl_core::domain::{Choice, OptionError, Tables, math, options};
+use hcddl_domain::{Choice, OptionError, Tables, math, options};
 use serde::Deserialize;
 use std::sync::Arc;
 

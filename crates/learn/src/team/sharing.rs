@@ -2,8 +2,8 @@
 //! (LeNet takes .6 of its time on two cores of one die and 1.1 across dies, and a host moves the cores of a virtual machine), so both
 //! ways are timed now and then. No bits depend on the answer.
 
-use hcddl_core::device::efficiency::LARGE_STEP;
-use hcddl_core::domain::work::Cost;
+use hcddl_cluster::device::efficiency::LARGE_STEP;
+use hcddl_domain::work::Cost;
 use std::time::Instant;
 
 /// Values that the caches of a core keep to themselves: 1 MiB.

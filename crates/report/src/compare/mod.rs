@@ -50,7 +50,7 @@ pub fn runs(a: &Run, b: &Run) -> Result<String, UserError> {
 /// Keys of the plans and seeds that differ.
 fn settings(a: &Run, b: &Run) -> Result<Vec<Vec<String>>, UserError> {
     let keys = |run: &Run| -> Result<BTreeMap<String, String>, UserError> {
-        let file = run.dir.join(hcddl_sim::record::rundir::file::PLAN).display().to_string();
+        let file = run.dir.join(hcddl_runtime::record::rundir::file::PLAN).display().to_string();
         let (_, plan) = Source::read(&file, &run.plan)?;
         let mut keys = BTreeMap::new();
         flatten("", &plan, &mut keys);

@@ -12,7 +12,7 @@ pub use run::Run;
 pub use study::Study;
 
 use hcddl_core::error::UserError;
-use hcddl_sim::record::provenance::Provenance;
+use hcddl_runtime::record::provenance::Provenance;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::dir::read_json;
 use std::path::Path;
@@ -41,7 +41,7 @@ impl Source {
         if dir.join(study::HEAD).is_file() {
             return Ok(Self::Study(Box::new(Study::read(dir)?)));
         }
-        if dir.join(hcddl_sim::record::rundir::file::PLAN).is_file() {
+        if dir.join(hcddl_runtime::record::rundir::file::PLAN).is_file() {
             return Ok(Self::Run(Box::new(Run::read(dir)?)));
         }
         let message = "it holds neither plan.yml (a run) nor study.json (a study)";

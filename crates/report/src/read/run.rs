@@ -8,7 +8,7 @@ use super::timeline::Timeline;
 use hcddl_core::error::UserError;
 use hcddl_learn::invert::Inversion;
 use hcddl_plan::measure::outcome::Summary;
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 

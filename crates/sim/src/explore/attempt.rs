@@ -2,9 +2,6 @@
 
 use super::judge::Judge;
 use super::laws::{Breach, World};
-use crate::run::RunError;
-use crate::run::rules::director::{Decided, Director, ScheduleDirector};
-use crate::run::rules::{Beginning, Sending};
 use crate::sim::run_directed;
 use hcddl_core::domain::{Span, Time};
 use hcddl_core::node::Reason;
@@ -13,6 +10,9 @@ use hcddl_plan::measure::outcome::{RunnerKind, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::plan::schedule::{Decision, Schedule};
 use hcddl_plan::registry::Registry;
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::rules::director::{Decided, Director, ScheduleDirector};
+use hcddl_runtime::run::rules::{Beginning, Sending};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -1,10 +1,10 @@
 //! What delays are physically possible: from the least to a high quantile of what the scenario's own distributions
 //! give, or to a factor of their mean.
 
-use crate::run::rules::Beginning;
 use hcddl_core::device::{JobCost, Profile};
 use hcddl_core::domain::{OptionError, Span, Stream};
 use hcddl_plan::plan::Plan;
+use hcddl_runtime::run::rules::Beginning;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -5,8 +5,8 @@
 
 use super::attempt::Setup;
 use super::laws::Breach;
-use crate::run::RunError;
 use hcddl_plan::plan::schedule::{Decision, Schedule};
+use hcddl_runtime::run::RunError;
 use std::sync::atomic::Ordering;
 
 /// A schedule that breaks a law, and what it took to make it small.

@@ -4,11 +4,11 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::{prefetch, prefetch_behind};
 use hcddl_core::net::Wanted;
 use hcddl_core::node::{Effect, Work};
+use hcddl_runtime::run::carrier::Runner;
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.
 const LARGE: usize = 4096;

@@ -5,11 +5,11 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use crate::run::RunError;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::{NodeId, Span};
 use hcddl_core::node::Event;
 use hcddl_core::node::bond::{Bond, Change};
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -7,12 +7,6 @@ use super::heap::Heap;
 use super::jobs::{Job, Promise};
 use super::network::NetworkState;
 use super::traces::TracesState;
-use crate::run::RunError;
-use crate::run::carrier::Runner;
-use crate::run::compute::ComputeState;
-use crate::run::jobs::Jobs;
-use crate::run::probe::ProbeState;
-use crate::run::rules::ChainState;
 use hcddl_core::domain::digest::Chain;
 use hcddl_core::domain::{JobId, NodeId, Params, Span, Time, Token};
 use hcddl_core::inject::InjectState;
@@ -20,6 +14,12 @@ use hcddl_core::node::NodeState;
 use hcddl_core::node::work::Outcome;
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::account::Account;
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
+use hcddl_runtime::run::compute::ComputeState;
+use hcddl_runtime::run::jobs::Jobs;
+use hcddl_runtime::run::probe::ProbeState;
+use hcddl_runtime::run::rules::ChainState;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,7 +75,8 @@ impl<R: Runner> Conductor<'_, R> {
         if self.core.tools.problem().is_some() {
             return Ok(());
         }
-        crate::record::checkpoint::write(&dir, &checkpoint).map_err(|e| RunError::Checkpoint(e.to_string()))
+        hcddl_runtime::record::checkpoint::write(&dir, &checkpoint)
+            .map_err(|e| RunError::Checkpoint(e.to_string()))
     }
 
     /// Everything between two events.

@@ -4,12 +4,12 @@ use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
 use super::network::{Arrival, Sent};
-use crate::run::RunError;
-use crate::run::carrier::{Carrier, Core, Runner};
 use hcddl_core::domain::{JobId, Message, NodeId, Params, Span, Time, Token, Version};
 use hcddl_core::node::work::{Train, Work};
 use hcddl_core::node::{Commit, Effect, Reason};
 use hcddl_plan::measure::outcome::{CommitRow, SpanKind, TimelineSpan};
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

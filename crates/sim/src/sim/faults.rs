@@ -4,13 +4,13 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::network::Cut;
-use crate::run::RunError;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::{NodeId, Time};
 use hcddl_core::node::Reason;
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::outcome::{SpanKind, TimelineSpan};
 use hcddl_plan::plan::Fault;
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
 
 impl<R: Runner> Conductor<'_, R> {
     /// A fault of the plan happens.

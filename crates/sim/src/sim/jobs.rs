@@ -1,9 +1,9 @@
 //! Jobs of a simulation: modelled durations, and results that come from the pool.
 
-use crate::run::jobs::Begun;
-use crate::run::pool::Handle;
 use hcddl_core::domain::{JobId, NodeId, Span, Time};
 use hcddl_core::node::work::Outcome;
+use hcddl_runtime::run::jobs::Begun;
+use hcddl_runtime::run::pool::Handle;
 use std::borrow::Cow;
 
 /// A job that has begun and whose end its node has not seen.

@@ -4,8 +4,8 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::network::NetworkState;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::NodeId;
+use hcddl_runtime::run::carrier::Runner;
 use std::collections::BTreeSet;
 
 impl<R: Runner> Conductor<'_, R> {

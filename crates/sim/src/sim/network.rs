@@ -1,5 +1,5 @@
 //! The simulated transport, the only thing that moves a message between nodes: links and their contention. What becomes
-//! of a message, and how long it is on its way beside the transfer, the chain of rules decides ([`crate::run::rules`]).
+//! of a message, and how long it is on its way beside the transfer, the chain of rules decides ([`hcddl_runtime::run::rules`]).
 
 mod ahead;
 mod cuts;
@@ -7,7 +7,6 @@ mod cuts;
 use super::behind::Queue;
 use super::heap::{Heap, Pending};
 use super::traces::Stopped;
-use crate::run::rules::{Chain, ChainState, Sending, pair};
 use hcddl_core::domain::{Kind, Lane, Message, NodeId, Span, Stream, Time};
 use hcddl_core::inject::InjectState;
 use hcddl_core::net::tcp::SEGMENT_BYTES;
@@ -16,6 +15,7 @@ use hcddl_core::net::{
     Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, PortLoads, Ports, Way,
 };
 use hcddl_plan::plan::{Changing, Contention, HostPlan, LinkPlan, NodePlan, Plan};
+use hcddl_runtime::run::rules::{Chain, ChainState, Sending, pair};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::BuildHasherDefault;

@@ -1,5 +1,5 @@
 //! An order of events that is imposed until a point: that of a real run, under modelled time or with the run's own
-//! durations ([`crate::run::rules::recorded`]). From that point on the order follows from the times, and the plan may be
+//! durations ([`hcddl_runtime::run::rules::recorded`]). From that point on the order follows from the times, and the plan may be
 //! another one.
 //!
 //! The gate stands between the heap and the nodes: what happens to a node waits there until the log of the node says
@@ -7,12 +7,12 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use crate::record::order::What;
-use crate::run::RunError;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::digest::of_values;
 use hcddl_core::domain::{Digest, JobId, NodeId, Version};
 use hcddl_core::node::{Commit, Event, Reason};
+use hcddl_runtime::record::order::What;
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
 use std::collections::{BTreeMap, VecDeque};
 
 /// An order of events.

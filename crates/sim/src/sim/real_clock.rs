@@ -2,10 +2,10 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::Time;
 use hcddl_core::node::Reason;
 use hcddl_plan::measure::outcome::Clock;
+use hcddl_runtime::run::carrier::Runner;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};

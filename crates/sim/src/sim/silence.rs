@@ -5,10 +5,10 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use crate::run::RunError;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::{NodeId, Span, Stream, Time};
 use hcddl_plan::factory::Delivery;
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
 
 /// Signs of life within `faults.detection`: as many as in a deployment with default settings.
 const BEATS: u64 = 10;

@@ -2,10 +2,10 @@
 
 use super::conductor::Conductor;
 use super::order_gate::OrderGate;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::NodeId;
 use hcddl_core::node::Reason;
 use hcddl_plan::plan::Plan;
+use hcddl_runtime::run::carrier::Runner;
 
 impl<R: Runner> Conductor<'_, R> {
     /// Why nothing happens any more. An order that was kept to its end ends as the run did that it is from.

@@ -5,14 +5,14 @@
 use super::conductor::Conductor;
 use super::heap::{Heap, Pending};
 use super::network::{Arrival, ModelledNetwork, Packet, Route};
-use crate::run::RunError;
-use crate::run::carrier::Runner;
 use hcddl_core::domain::{Span, Time};
 use hcddl_core::net::PortId;
 use hcddl_core::net::transfer::wire_bytes;
 use hcddl_core::node::Reason;
 use hcddl_plan::factory::Begin;
 use hcddl_plan::plan::{Held, Plan};
+use hcddl_runtime::run::RunError;
+use hcddl_runtime::run::carrier::Runner;
 use serde::{Deserialize, Serialize};
 
 /// A run in which nodes come and go so often without a commit goes nowhere.

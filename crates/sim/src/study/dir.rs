@@ -6,9 +6,9 @@
 use super::design::Study;
 use super::outcome::{Finished, Status};
 use super::{StudyError, tables};
-use crate::record::provenance::Provenance;
-use crate::record::rundir::file_name;
 use hcddl_plan::release;
+use hcddl_runtime::record::provenance::Provenance;
+use hcddl_runtime::record::rundir::file_name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 use super::StudyError;
 use super::dir::{StudyDir, StudyJson, file, read_json, replace};
 use super::outcome::{Finished, Status};
-use crate::record::provenance::{self, Provenance};
+use hcddl_runtime::record::provenance::{self, Provenance};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -3,10 +3,10 @@
 use super::StudyError;
 use super::dir::{StudyDir, StudyJson, file};
 use super::outcome::{Finished, Point};
-use crate::record::table::seconds;
 use csv::Writer;
 use hcddl_files::atomic::Replacement;
 use hcddl_plan::measure::outcome::TimeSplit;
+use hcddl_runtime::record::table::seconds;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

@@ -9,7 +9,7 @@ use hcddl_deploy::deploy::remote::Program;
 use hcddl_deploy::deploy::{Deployment, bundle, node_file};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::release;
-use hcddl_sim::record::RunDir;
+use hcddl_runtime::record::RunDir;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};

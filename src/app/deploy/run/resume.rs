@@ -9,8 +9,8 @@ use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
 use hcddl_plan::release;
-use hcddl_sim::record::rundir::file;
-use hcddl_sim::record::{RunDir, provenance};
+use hcddl_runtime::record::RunDir;
+use hcddl_runtime::record::rundir::file;
 use std::path::Path;
 
 /// Whether every supervisor has ended by itself, and the nodes that count have done well.
@@ -105,8 +105,7 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
         let ended = status.as_ref().and_then(|status| status.ended);
         !has_lost_one(status) && ended.is_none_or(|ended| ended == Ended::Finished)
     };
-    let is_of_other_release =
-        deployment.version != release::VERSION || !run.dir.join(provenance::FILE).exists();
+    let is_of_other_release = deployment.version != release::VERSION;
     check_inputs(&session, &run.dir)?;
     if is_of_other_release && !told.iter().all(|status| status.as_ref().is_some_and(is_at_work)) {
         check_peers(&session, cx)?;

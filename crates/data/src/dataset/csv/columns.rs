@@ -1,7 +1,7 @@
 //! What the columns of a table mean: by the names in its header, else by their place.
 
 use super::super::files::wrong;
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use serde::Deserialize;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;

@@ -6,7 +6,7 @@ mod table;
 use super::files::{find, given};
 use super::{BuildData, DataContext, DataSet};
 use columns::{Column, Wanted};
-use hcddl_core::domain::{Choice, OptionError, Row, Tables, options};
+use hcddl_domain::{Choice, OptionError, Row, Tables, options};
 use serde::Deserialize;
 use std::path::PathBuf;
 use table::{Form, Test};

@@ -4,7 +4,7 @@ use super::columns::{Column, Columns, Wanted};
 use crate::dataset::files::{file_error, open, wrong};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples};
 use crate::shape::{DataShape, Output};
-use hcddl_core::domain::{OptionError, text};
+use hcddl_domain::{OptionError, text};
 use std::collections::HashMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};

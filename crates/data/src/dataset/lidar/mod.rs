@@ -9,7 +9,7 @@ mod spline;
 use super::files::{directory, entries, first_of, open, wrong};
 use super::{BuildData, DataContext, DataSet, Features, Labels, Order, Owners, Samples};
 use crate::shape::{DataShape, Input, Output};
-use hcddl_core::domain::{Choice, OptionError, Row, Stream, options};
+use hcddl_domain::{Choice, OptionError, Row, Stream, options};
 use hcddl_files::npy;
 use route::Ground;
 pub use scan::Place;

@@ -3,7 +3,7 @@
 
 use super::scan::{Lidar, Place, WALL};
 use super::spline::{POINTS_MIN, interpolate};
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 

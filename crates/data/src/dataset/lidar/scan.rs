@@ -1,7 +1,7 @@
 //! A lidar that looks around in a floor plan (DiNNO's Lidar2D).
 
 use super::spline::Surface;
-use hcddl_core::domain::math;
+use hcddl_domain::math;
 use std::f64::consts::PI;
 
 /// A density from here on is a wall.

@@ -2,7 +2,7 @@
 
 use super::super::files::{Unpacked, wrong};
 use super::Archive;
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use hcddl_files::npy;
 use std::io::Read;
 use std::path::Path;

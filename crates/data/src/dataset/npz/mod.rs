@@ -7,7 +7,7 @@ use super::samples::Owners;
 use super::{BuildData, DataContext, DataSet, Features, Labels, Normalise, Samples};
 use crate::shape::DataShape;
 use array::{Array, NoClasses, Numbers};
-use hcddl_core::domain::{Choice, OptionError, Row, Tables, options};
+use hcddl_domain::{Choice, OptionError, Row, Tables, options};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

@@ -4,7 +4,7 @@
 
 use super::{Features, Labels, Samples};
 use crate::dataset::DataSet;
-use hcddl_core::domain::digest::{Digest, of_bytes, of_values};
+use hcddl_domain::digest::{Digest, of_bytes, of_values};
 
 impl DataSet {
     /// A digest of the samples of all splits.

@@ -7,7 +7,8 @@ pub mod power;
 pub mod sample;
 pub mod socket;
 pub mod status;
-pub(crate) mod watching;
+#[doc(hidden)]
+pub mod watching;
 
 pub use nodes::{FULL, FULL_CODE, kill_left, kill_supervisor};
 pub use socket::Order;

@@ -1,5 +1,5 @@
 //! What a supervisor decides: which nodes are started when, and when all of them are stopped. What happens goes in, with
-//! the time; what is to be done comes out. [`super::Agent`] does it with real processes, the storm (`crate::storm`) with
+//! the time; what is to be done comes out. [`super::Agent`] does it with real processes, the storm (`hcddl_storm`) with
 //! modelled ones.
 
 use super::socket::Order;
@@ -14,7 +14,7 @@ const HELD: Span = Span::from_millis(2000);
 
 /// What a supervisor is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
+pub enum Told {
     /// It begins.
     Begin,
     /// It is as late as it is.
@@ -27,7 +27,7 @@ pub(crate) enum Told {
 
 /// What is to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Deed {
+pub enum Deed {
     /// Start this node's process.
     Start(usize),
     /// Ask all that run to end.
@@ -40,7 +40,7 @@ pub(crate) enum Deed {
 
 /// See the module.
 #[derive(Debug)]
-pub(crate) struct Watch {
+pub struct Watch {
     lease: Span,
     /// Whether the run stops here when its controller has been silent for as long as the lease.
     attached: bool,

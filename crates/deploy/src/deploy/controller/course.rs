@@ -1,6 +1,6 @@
 //! What a controller decides while it follows a run: what it knows of each host, when the run is over, when it dials a
 //! host again. What hosts say goes in, with the time; [`super::follow`] asks real supervisors, the storm
-//! (`crate::storm`) modelled ones.
+//! (`hcddl_storm`) modelled ones.
 
 use super::record::{HostRecord, Record};
 use crate::deploy::agent::{AgentStatus, Ended, FULL, NodeStatus};
@@ -37,7 +37,7 @@ pub enum End {
 
 /// What a connection to a host brings.
 #[derive(Debug)]
-pub(crate) enum Update {
+pub enum Update {
     Status(Box<AgentStatus>),
     /// It cannot be heard; more may come.
     Lost(String),
@@ -47,7 +47,7 @@ pub(crate) enum Update {
 
 /// When a host is dialled again.
 #[derive(Debug)]
-pub(crate) struct Redial(Span);
+pub struct Redial(Span);
 
 impl Default for Redial {
     fn default() -> Self {
@@ -64,7 +64,7 @@ impl Redial {
 }
 
 /// A line of a supervisor; none if it means nothing. A host speaks for its own nodes and no others.
-pub(crate) fn heard(host: &HostRecord, line: &str) -> Option<AgentStatus> {
+pub fn heard(host: &HostRecord, line: &str) -> Option<AgentStatus> {
     let mut status = serde_json::from_str::<AgentStatus>(line).ok()?;
     status.nodes.retain(|node| host.nodes.contains(&node.name));
     Some(status)
@@ -72,7 +72,7 @@ pub(crate) fn heard(host: &HostRecord, line: &str) -> Option<AgentStatus> {
 
 /// A run that is followed.
 #[derive(Debug)]
-pub(crate) struct Course {
+pub struct Course {
     /// What is known of each host.
     pub states: Vec<HostState>,
     root: Option<String>,

@@ -1,5 +1,5 @@
 //! What the hosts wrote, into the local run directory: archive after archive, each unpacked when it is whole. The order of
-//! things is in [`Fetching`], which asks nobody; the storm (`crate::storm`) goes through it as well.
+//! things is in [`Fetching`], which asks nobody; the storm (`hcddl_storm`) goes through it as well.
 
 use super::record::HostRecord;
 use super::unpack::{BYTES_MAX, Expected, unpack};
@@ -37,7 +37,7 @@ enum Part {
 /// The files of one host, on their way. Whoever does this holds the run directory (`super::Hold`): two of them would
 /// write into one archive.
 #[derive(Debug)]
-pub(crate) struct Fetching {
+pub struct Fetching {
     nodes: Vec<String>,
     into: PathBuf,
     own: PathBuf,

@@ -2,7 +2,7 @@
 //! it says who that is.
 
 use hcddl_core::domain::planted::Planted;
-use hcddl_sim::record::utc;
+use hcddl_runtime::record::utc;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};

@@ -5,8 +5,10 @@ pub mod binary;
 pub mod check;
 pub mod checkout;
 mod closing;
-pub(crate) mod course;
-pub(crate) mod fetch;
+#[doc(hidden)]
+pub mod course;
+#[doc(hidden)]
+pub mod fetch;
 mod fleet;
 mod follow;
 mod hold;

@@ -6,7 +6,7 @@ use crate::deploy::node_file;
 use crate::deploy::result::NodeResult;
 use crate::deploy::trace;
 use hcddl_core::domain::name::is_name;
-use hcddl_sim::record::rundir::file;
+use hcddl_runtime::record::rundir::file;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -3,8 +3,8 @@
 use super::tables::Table;
 use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::metrics::Values;
-use hcddl_sim::record::table::FIXED;
-use hcddl_sim::run::probe::{OF_EACH_NODE, spread};
+use hcddl_runtime::record::table::FIXED;
+use hcddl_runtime::run::probe::{OF_EACH_NODE, spread};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Metrics that are read of one peer: each name that a device makes up would be a field in every row.

@@ -8,8 +8,8 @@ use anyhow::Context;
 use hcddl_core::domain::Time;
 use hcddl_files::columns::Splitter;
 use hcddl_plan::plan::Plan;
-use hcddl_sim::record::rundir::file;
-use hcddl_sim::record::table::{COMMIT_COLUMNS, FIXED};
+use hcddl_runtime::record::rundir::file;
+use hcddl_runtime::record::table::{COMMIT_COLUMNS, FIXED};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

@@ -8,6 +8,7 @@ mod desk;
 mod device;
 mod frame;
 #[doc(hidden)]
+#[cfg(feature = "testing")]
 pub mod fuzzing;
 mod token;
 

@@ -4,14 +4,14 @@ use super::Place;
 use hcddl_core::domain::{Params, Time, Version};
 use hcddl_core::node::NodeState;
 use hcddl_plan::measure::account::Account;
-use hcddl_sim::record::checkpoint::{CheckpointError, Content};
-use hcddl_sim::run::probe::ProbeState;
+use hcddl_runtime::record::checkpoint::{CheckpointError, Content};
+use hcddl_runtime::run::probe::ProbeState;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
 /// What is kept.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Saved {
+pub struct Saved {
     /// Counts the checkpoints of a run.
     pub number: u64,
     /// The node's clock.
@@ -26,7 +26,7 @@ pub(crate) struct Saved {
 }
 
 /// The last checkpoint of a node that was started before; none before the first.
-pub(crate) fn load(place: &Place) -> anyhow::Result<Option<Saved>> {
+pub fn load(place: &Place) -> anyhow::Result<Option<Saved>> {
     match Content::Node.read::<Saved>(&place.own) {
         Ok(saved) if place.life > 0 => Ok(Some(saved)),
         Ok(_) | Err(CheckpointError::Missing(_)) => Ok(None),
@@ -43,6 +43,6 @@ pub fn read_bytes(bytes: &[u8]) {
 ///
 /// # Errors
 /// A full disk; the old one is kept.
-pub(crate) fn write(own: &Path, saved: &Saved) -> Result<(), CheckpointError> {
+pub fn write(own: &Path, saved: &Saved) -> Result<(), CheckpointError> {
     Content::Node.write(own, saved)
 }

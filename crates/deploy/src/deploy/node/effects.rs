@@ -7,8 +7,8 @@ use crate::transport::links::Stamp;
 use hcddl_core::domain::{JobId, Message, NodeId, Span, Time, Token, digest};
 use hcddl_core::node::work::{Train, Work};
 use hcddl_core::node::{Commit, Event, Reason};
-use hcddl_sim::record::order::{Entry, What};
-use hcddl_sim::run::carrier::{Carrier, Core, Runner};
+use hcddl_runtime::record::order::{Entry, What};
+use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
 
 impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
     type Runner = W::Runner;

@@ -49,7 +49,7 @@ impl Notice {
 
 /// How a run is over for a node.
 #[derive(Clone, Debug)]
-pub(crate) struct End {
+pub struct End {
     pub reason: Reason,
     /// Whether this node did its part: also when others failed.
     pub is_good: bool,
@@ -65,7 +65,7 @@ impl End {
 
 /// Who still has to understand that the run is over.
 #[derive(Debug)]
-pub(crate) struct Farewell {
+pub struct Farewell {
     waiting: BTreeSet<NodeId>,
     notice: Vec<u8>,
     /// When it is said again, and when nobody is waited for any more.
@@ -225,13 +225,13 @@ impl<W: World> Stage<'_, W> {
 
     /// Whether everybody below knows, or was waited for long enough: nothing is left to do but to tell the parent
     /// ([`Stage::leave`]).
-    pub(crate) fn is_done(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         let now = self.now();
         self.farewell.as_ref().is_some_and(|farewell| farewell.waiting.is_empty() || now >= farewell.deadline)
     }
 
     /// The last word, to the parent; returns whether the node did its part.
-    pub(crate) fn leave(&mut self) -> bool {
+    pub fn leave(&mut self) -> bool {
         if let Some(parent) = self.plan.nodes[self.me.index()].parent {
             self.world.notice(parent, Notice::Understood.encode());
         }

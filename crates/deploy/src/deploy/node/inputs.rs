@@ -9,7 +9,7 @@ use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::{Written, load};
-use hcddl_sim::record::provenance::{Provenance, fingerprints};
+use hcddl_runtime::record::provenance::{Provenance, fingerprints};
 use std::io::ErrorKind;
 use std::path::Path;
 

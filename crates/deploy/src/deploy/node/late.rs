@@ -7,7 +7,7 @@
 use crate::transport::links::Input;
 use hcddl_core::domain::{Lane, Message, NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
-use hcddl_sim::run::rules::Chain;
+use hcddl_runtime::run::rules::Chain;
 use std::collections::BTreeMap;
 
 /// See the module.

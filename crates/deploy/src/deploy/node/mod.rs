@@ -5,7 +5,8 @@
 //! written to the order log before, so that the run can be executed again.
 
 mod books;
-pub(crate) mod checkpoint;
+#[doc(hidden)]
+pub mod checkpoint;
 mod effects;
 mod ending;
 mod inputs;
@@ -15,9 +16,11 @@ mod limits;
 mod metrics;
 mod privacy;
 mod process;
-pub(crate) mod stage;
+#[doc(hidden)]
+pub mod stage;
 mod timers;
-pub(crate) mod world;
+#[doc(hidden)]
+pub mod world;
 
 use super::deployment::{Deployment, NodeProgress, NodeState};
 use super::node_file;
@@ -47,7 +50,8 @@ use std::time::Duration;
 
 /// Where a node's process finds what it is told, and where it writes.
 #[derive(Clone)]
-pub(crate) struct Place {
+#[doc(hidden)]
+pub struct Place {
     /// The run's directory on this host.
     pub run: PathBuf,
     /// `nodes/<name>` in it.
@@ -59,7 +63,8 @@ pub(crate) struct Place {
 }
 
 /// Time that a client gets to prove who it is.
-pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
+#[doc(hidden)]
+pub const HANDSHAKE: Duration = Duration::from_secs(5);
 
 /// How long a node waits for its neighbours before its clock starts: a run begins with open connections, as a simulated one does.
 /// Who comes later joins a run that is under way.
@@ -190,7 +195,8 @@ fn read_count<T: std::str::FromStr + Default>(path: &Path) -> anyhow::Result<T> 
 }
 
 /// Counts the lives of a node, across crashes.
-pub(crate) fn next_life(own: &Path) -> anyhow::Result<u32> {
+#[doc(hidden)]
+pub fn next_life(own: &Path) -> anyhow::Result<u32> {
     let path = own.join(node_file::LIVES);
     let life: u32 = read_count(&path)?;
     atomic::replace(&path, (life + 1).to_string().as_bytes())

@@ -4,8 +4,8 @@ use super::{Place, read_count};
 use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
 use hcddl_core::node::Work;
-use hcddl_sim::record::order::{self, What};
-use hcddl_sim::run::carrier::{Core, Runner};
+use hcddl_runtime::record::order::{self, What};
+use hcddl_runtime::run::carrier::{Core, Runner};
 
 /// Takes over what earlier incarnations have spent, in place of what the checkpoint says.
 pub(super) fn restore<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Result<()> {

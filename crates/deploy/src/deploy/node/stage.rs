@@ -22,16 +22,16 @@ use hcddl_learn::Learner;
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::plan::{NoiseMode, Plan, Settings};
 use hcddl_plan::registry::Registry;
-use hcddl_sim::record::order::{Entry, What};
-use hcddl_sim::run::carrier::{Carrier, Core};
-use hcddl_sim::run::compute::Compute;
-use hcddl_sim::run::execute::Tools;
-use hcddl_sim::run::rules::Chain;
+use hcddl_runtime::record::order::{Entry, What};
+use hcddl_runtime::run::carrier::{Carrier, Core};
+use hcddl_runtime::run::compute::Compute;
+use hcddl_runtime::run::execute::Tools;
+use hcddl_runtime::run::rules::Chain;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// What a stage is made of.
-pub(crate) struct StageParts<'a> {
+pub struct StageParts<'a> {
     pub place: Place,
     pub plan: &'a Plan,
     pub registry: &'a Registry,
@@ -42,13 +42,13 @@ pub(crate) struct StageParts<'a> {
 }
 
 /// See the module.
-pub(crate) struct Stage<'a, W: World> {
-    pub(crate) world: W,
+pub struct Stage<'a, W: World> {
+    pub world: W,
     pub(super) place: Place,
     pub(super) plan: &'a Plan,
     pub(super) me: NodeId,
     pub(super) settings: &'a Settings,
-    pub(crate) core: Core<'a, W::Runner>,
+    pub core: Core<'a, W::Runner>,
     /// What neighbours take.
     pub(super) limits: Limits,
     pub(super) timers: Timers,
@@ -70,7 +70,7 @@ pub(crate) struct Stage<'a, W: World> {
     /// Events that follow from effects, before anything from outside.
     pub(super) next: VecDeque<(What, Event)>,
     /// How the run is over.
-    pub(crate) over: Option<End>,
+    pub over: Option<End>,
     /// Another job, here or below, would cost more privacy than is left.
     pub(super) is_spent: bool,
     /// Checkpoints so far.
@@ -78,7 +78,7 @@ pub(crate) struct Stage<'a, W: World> {
     /// Who has understood before this node did.
     pub(super) understood: BTreeSet<NodeId>,
     /// Who still has to understand that the run is over.
-    pub(crate) farewell: Option<Farewell>,
+    pub farewell: Option<Farewell>,
     /// What the clock showed at the start: a later life goes on from its checkpoint.
     offset: Time,
     next_look: Time,

@@ -1,19 +1,19 @@
 //! What lies around the stage of a node: its clock, its links, its threads, its disk. A process has real ones
-//! ([`super::process`]); the storm (`crate::storm`) has modelled ones, and may break any of them.
+//! ([`super::process`]); the storm (`hcddl_storm`) has modelled ones, and may break any of them.
 
 use super::checkpoint::Saved;
 use crate::deploy::deployment::NodeProgress;
 use crate::transport::links::{Input, Stamp, Traffic};
 use hcddl_core::domain::{JobId, Message, NodeId, Span};
 use hcddl_core::node::work::{Outcome, Work};
-use hcddl_sim::record::order::Entry;
-use hcddl_sim::run::carrier::Runner;
-use hcddl_sim::run::execute::Tools;
+use hcddl_runtime::record::order::Entry;
+use hcddl_runtime::run::carrier::Runner;
+use hcddl_runtime::run::execute::Tools;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 /// See the module.
-pub(crate) trait World {
+pub trait World {
     /// Who carries the node.
     type Runner: Runner;
 
@@ -53,7 +53,7 @@ pub(crate) trait World {
 }
 
 /// A job that is to be done.
-pub(crate) struct Asked {
+pub struct Asked {
     pub node: NodeId,
     pub job: JobId,
     /// Tells it from another one to which the node gives the same name later.
@@ -62,14 +62,14 @@ pub(crate) struct Asked {
 }
 
 /// A result, on its way to the node.
-pub(crate) struct Done {
+pub struct Done {
     pub job: JobId,
     pub key: u64,
     pub outcome: Outcome,
 }
 
 /// What a stage is told.
-pub(crate) enum Happening {
+pub enum Happening {
     /// By the links.
     Input(Input),
     /// A job has a result.

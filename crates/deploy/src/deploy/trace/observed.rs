@@ -6,7 +6,7 @@ use super::{ROWS_MAX, Row, lives, read};
 use crate::deploy::node_file;
 use hcddl_core::domain::{NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
-use hcddl_sim::record::order::{self, What};
+use hcddl_runtime::record::order::{self, What};
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -3,7 +3,7 @@
 use super::direct::{PANEL, SAMPLES};
 use super::{Conv2d, K_BLOCK, Strips};
 use crate::layer::{Layer, count};
-use hcddl_core::domain::operation::{Kind, Operation};
+use hcddl_domain::operation::{Kind, Operation};
 
 fn transposes(rows: usize, columns: usize, times: usize) -> Operation {
     Operation::new(Kind::Transpose, [rows, columns], times)

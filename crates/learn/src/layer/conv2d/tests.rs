@@ -1,7 +1,7 @@
 use super::*;
 use crate::layer::harness::{self, Outcome};
-use hcddl_core::domain::Stream;
-use hcddl_core::domain::operation::Kind;
+use hcddl_domain::Stream;
+use hcddl_domain::operation::Kind;
 
 /// Both passes by unfolding, which the golden tests hold against PyTorch.
 fn unfolded(conv: &Conv2d, pass: Pass, params: &[f32], x: &[f32], dy: &[f32]) -> Outcome {

@@ -3,7 +3,7 @@
 use super::dense::identity;
 use super::{BuildLayer, NumberOr, size};
 use crate::layer::{self, Activation};
-use hcddl_core::domain::{OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::borrow::Cow;

@@ -2,7 +2,7 @@
 
 use super::{BuildLayer, NumberOr, size};
 use crate::layer::Activation;
-use hcddl_core::domain::{NoOptions, Row, options};
+use hcddl_domain::{NoOptions, Row, options};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer};
 use std::borrow::Cow;

@@ -3,7 +3,7 @@
 use super::BuildLayer;
 use crate::layer::{Activation, Dropout, LogSoftmax, Sine};
 use crate::model::NetworkBuilder;
-use hcddl_core::domain::{Choice, NoOptions, OptionError, Row, options};
+use hcddl_domain::{Choice, NoOptions, OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

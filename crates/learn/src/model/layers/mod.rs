@@ -9,7 +9,7 @@ mod recurrent;
 mod residual;
 
 use super::NetworkBuilder;
-use hcddl_core::domain::{Choice, OptionError, Pick, Pluggable, Row, Table, Tables};
+use hcddl_domain::{Choice, OptionError, Pick, Pluggable, Row, Table, Tables};
 use schemars::{Schema, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;

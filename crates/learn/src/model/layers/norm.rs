@@ -2,7 +2,7 @@
 
 use super::BuildLayer;
 use crate::layer::Statistics;
-use hcddl_core::domain::{NoOptions, Row, options};
+use hcddl_domain::{NoOptions, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -2,7 +2,7 @@
 
 use super::{BuildLayer, size};
 use crate::layer::PoolShape;
-use hcddl_core::domain::{Choice, NoOptions, OptionError, Row, options};
+use hcddl_domain::{Choice, NoOptions, OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -3,7 +3,7 @@
 use super::{BuildLayer, size};
 use crate::layer::LastStep;
 use crate::model::{Cell, NetworkBuilder};
-use hcddl_core::domain::{Choice, NoOptions, OptionError, Row, options};
+use hcddl_domain::{Choice, NoOptions, OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]

@@ -1,10 +1,10 @@
 //! The network's part of [looking ahead](crate::sim::ahead).
 
 use super::ModelledNetwork;
-use crate::run::rules::pair;
 use hcddl_core::domain::NodeId;
 use hcddl_core::domain::cache::{prefetch, prefetch_behind};
 use hcddl_core::net::Wanted;
+use hcddl_runtime::run::rules::pair;
 
 impl ModelledNetwork<'_> {
     /// Asks for what is known of the way between a node and its parent.

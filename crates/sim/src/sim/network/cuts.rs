@@ -1,9 +1,9 @@
 //! Links that are down, networks in parts, and connections that are gone with all that was on its way.
 
 use super::{Flow, Heap, ModelledNetwork, Packet};
-use crate::run::rules::pair;
 use hcddl_core::domain::{NodeId, Time};
 use hcddl_core::net::{FlowId, FlowSpec};
+use hcddl_runtime::run::rules::pair;
 
 /// A change of who can talk to whom.
 pub(crate) enum Cut<'a> {

@@ -1,7 +1,6 @@
 //! Continues a study with the defaults and data that it began with.
 
 use super::{Cell, Study};
-use crate::record::provenance::{self, Provenance};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::identity_in_first_release;
@@ -9,6 +8,7 @@ use hcddl_core::error::UserError;
 use hcddl_core::yaml;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
+use hcddl_runtime::record::provenance::{self, Provenance};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;

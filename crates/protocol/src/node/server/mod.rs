@@ -1,0 +1,428 @@
+//! The server, of any tier: collects its children's updates, folds them when its policy says so, and hands out
+//! models. A local server is the same node with an `uplink` to its parent.
+//!
+//! A server does one thing at a time: while a fold runs, arrivals queue, so a policy never sees a half-made
+//! commit.
+
+mod claims;
+mod inbox;
+mod state;
+#[cfg(test)]
+mod tests;
+mod time;
+mod update;
+
+pub use state::ServerState;
+
+use super::kinds::{CANCEL, GO_ON, SEND};
+use super::uplink::{self, Below, Uplink, UplinkConfig};
+use super::work::{OptState, Outcome, UpdateKind};
+use super::{Cx, Effects, Event, Jobs, Node, NodeState};
+use crate::attack::Lie;
+use crate::policy::fold::{Counting, FoldRule};
+use crate::policy::optimizer::ServerOptimizer;
+use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Token, Version};
+use serde::{Deserialize, Serialize};
+use state::Input;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use time::PolicyTime;
+
+/// How a new model reaches the clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Traffic {
+    /// The server sends it when its policy says so.
+    #[default]
+    Broadcast,
+    /// The server announces it, and each client pulls it.
+    Pull,
+    /// Nodes that have it forward it over the links that were fastest so far (TSEngine).
+    Relay,
+    /// Like `relay`; clients also sum their updates on the way to the server.
+    Overlay,
+}
+
+impl Traffic {
+    /// Whether children talk to each other.
+    #[must_use]
+    pub fn is_between_children(self) -> bool {
+        matches!(self, Self::Relay | Self::Overlay)
+    }
+}
+
+/// What a server is told once.
+#[derive(Clone)]
+pub struct ServerConfig {
+    /// Its children, ascending.
+    pub children: Vec<NodeId>,
+    /// Children that are not there at the start.
+    pub absent: BTreeSet<NodeId>,
+    /// How it combines updates.
+    pub rule: Arc<dyn FoldRule>,
+    /// What each of them counts.
+    pub counting: Counting,
+    /// How it applies the aggregate; `None` for a server that only forwards aggregates.
+    pub apply: Option<Arc<dyn ServerOptimizer>>,
+    /// What its children send.
+    pub update: UpdateKind,
+    /// What they do around their training jobs.
+    pub method: Option<Arc<dyn LocalMethod>>,
+    /// What it pushes to its parent; `None` at the root.
+    pub uplink: Option<UplinkConfig>,
+    /// How children get the new model.
+    pub traffic: Traffic,
+    /// Codec of updates from its children: index into the plan's codecs.
+    pub codec_up: Option<u16>,
+    /// Codec of models to its children.
+    pub codec_down: Option<u16>,
+    /// Largest Euclidean norm of an update; a longer one is shortened.
+    pub max_norm: Option<f64>,
+    /// Who of its children lies, and how; usually nobody.
+    pub lies: Arc<[Lie]>,
+    /// Commits after which the root ends the run.
+    pub rounds: Option<u64>,
+    /// Which of its lives this is: how often the server was started before.
+    pub life: u32,
+}
+
+/// See the module.
+pub struct Server {
+    config: ServerConfig,
+    state: ServerState,
+    policy: Box<dyn Policy>,
+    /// Beside the state, not in it: an uplink is its plan and what it knows, together or not at all.
+    uplink: Option<Uplink>,
+    /// At hand, so that a child's place can be guessed without waiting for memory.
+    first_child: NodeId,
+}
+
+/// The policy's one timer.
+const POLICY_TIMER: Token = Token(1);
+
+impl Server {
+    /// A new server with this model, or one that continues.
+    #[must_use]
+    pub fn new(
+        mut config: ServerConfig,
+        mut policy: Box<dyn Policy>,
+        init: &Params,
+        state: Option<ServerState>,
+    ) -> Self {
+        let mut state = state.unwrap_or_else(|| ServerState {
+            model: init.clone(),
+            version: Version(0),
+            commits: 0,
+            opt: OptState::default(),
+            beside: vec![init.zeros(); config.method.as_ref().map_or(0, |m| m.vectors().served)],
+            children: config.children.iter().map(|id| (*id, newcomer(&config, *id))).collect(),
+            grants: config.children.iter().map(|id| (*id, None)).collect(),
+            pending: ByUpdate::default(),
+            held: ByUpdate::default(),
+            inbox: inbox::Inbox::default(),
+            folding: None,
+            decoding: BTreeMap::new(),
+            encoded: None,
+            encoding: None,
+            asked: BTreeMap::new(),
+            contributors: Vec::new(),
+            next_update: 0,
+            jobs: Jobs::default(),
+            finished: false,
+            time: PolicyTime::default(),
+            uplink: None,
+            policy: String::new(),
+        });
+        if !state.policy.is_empty() {
+            policy.load(&state.policy).expect("a state that this policy saved");
+        }
+        let saved = state.uplink.take();
+        let uplink = config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved));
+        let first_child = config.children.first().copied().unwrap_or(NodeId(0));
+        Self { config, state, policy, uplink, first_child }
+    }
+
+    /// A server that starts again from a durable state: its model and version survive, and what its policy has learned; its
+    /// connections and running work do not.
+    #[must_use]
+    pub fn restarted(
+        config: ServerConfig,
+        policy: Box<dyn Policy>,
+        init: &Params,
+        saved: ServerState,
+    ) -> Self {
+        let mut server = Self::new(config, policy, init, None);
+        // Where a run goes on under another policy, that one has nothing to recall.
+        let _ = server.policy.recall(&saved.policy);
+        server.state.model = saved.model;
+        server.state.version = saved.version;
+        server.state.commits = saved.commits;
+        server.state.opt = saved.opt;
+        server.state.beside = saved.beside;
+        server.state.jobs = saved.jobs;
+        server.state.next_update = saved.next_update;
+        server
+    }
+
+    /// Sets whether updates report the size of their sender's dataset. A push then reports the total size of its
+    /// contributors, however often each has contributed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_reported_sizes(mut self, reported: bool) -> Self {
+        if let Some(uplink) = &mut self.uplink {
+            uplink.reported_sizes = reported;
+        }
+        self
+    }
+
+    /// Tells the uplink something, if there is one, and does what it answers.
+    fn tell_uplink(&mut self, input: uplink::Input<'_>, out: &mut Effects) {
+        let Some(uplink) = &mut self.uplink else { return };
+        let state = &mut self.state;
+        let children = &state.children;
+        let below = Below {
+            model: &state.model,
+            is_untouched: state.version == Version(0),
+            is_folding: state.folding.is_some(),
+            clock: &|| children.slowest_clock(),
+            jobs: &mut state.jobs,
+        };
+        match uplink.on(input, below, out) {
+            uplink::Answer::Nothing => {}
+            uplink::Answer::Fail(reason) => self.finish(reason, out),
+            uplink::Answer::Adopt { model, waiting } => {
+                self.state.model = model;
+                // A version like any other, so that what children compute on the one before counts as stale; and no round, so
+                // that no part of the model misses its turn.
+                let turns =
+                    self.config.method.as_ref().map_or(1, |method| method.period(self.state.model.len()));
+                self.state.version = Version(self.state.version.0 + turns);
+                for (child, assignment) in waiting {
+                    self.grant(child, assignment, out);
+                }
+                self.tell_uplink(uplink::Input::Adopted, out);
+            }
+        }
+    }
+
+    /// The part of the model that is exchanged in the round of a version.
+    fn fragment(&self, version: Version) -> Range<usize> {
+        let len = self.state.model.len();
+        self.config.method.as_ref().map_or(0..len, |method| method.fragment(version.0, len))
+    }
+
+    fn prefetch_child(&self, child: NodeId) {
+        let place = child.0.wrapping_sub(self.first_child.0) as usize;
+        self.state.children.prefetch(place);
+        self.state.grants.prefetch(place);
+    }
+
+    fn ask(&mut self, cx: &Cx, event: PolicyEvent) -> Verdict {
+        self.consult(cx, |policy, view| policy.on(event, view))
+    }
+
+    fn consult(
+        &mut self,
+        cx: &Cx,
+        question: impl FnOnce(&mut dyn Policy, &ServerView<'_>) -> Verdict,
+    ) -> Verdict {
+        let state = &self.state;
+        let view = ServerView {
+            now: state.time.at(cx.now),
+            version: state.version,
+            commits: state.commits,
+            children: &state.children,
+            pending: &state.pending,
+            contributors: &state.contributors,
+            seeds: cx.seeds,
+            me: cx.me,
+        };
+        question(self.policy.as_mut(), &view)
+    }
+
+    /// Hands queued inputs to the policy until a fold runs.
+    ///
+    /// Losses and returns queue with the updates, though they could be told at once: the policy hears everything in the
+    /// order in which it happened, so an update of before a loss is not one of a child that is not there.
+    fn pump(&mut self, cx: &Cx, out: &mut Effects) {
+        let is_mixing = |uplink: &Option<Uplink>| uplink.as_ref().is_some_and(Uplink::is_mixing);
+        while self.state.folding.is_none() && !self.state.finished && !is_mixing(&self.uplink) {
+            let Some(input) = self.state.inbox.pop_front() else { return };
+            // A server that cannot keep up has heard of this child long ago.
+            self.state.inbox.next_sender().into_iter().for_each(|next| self.prefetch_child(next));
+            let event = match input {
+                Input::Update { from, head, tensor, beside } => self.admit(cx, from, &head, (tensor, beside)),
+                Input::Event(event) => event,
+                Input::Asked(child, version) => {
+                    let known = &self.state.children[&child];
+                    // Not one that was cancelled or lost since.
+                    if known.busy && known.holds == version {
+                        let verdict = self.consult(cx, |policy, view| policy.asked(child, view));
+                        self.obey(cx, verdict, out);
+                    }
+                    continue;
+                }
+            };
+            if let PolicyEvent::Joined(child) = event {
+                if self.state.children[&child].alive {
+                    // The news of its return is older than this server's own start, which counted it in.
+                    continue;
+                }
+                let least = self.state.children.slowest_clock();
+                self.state.children.change(child, |known| {
+                    (known.alive, known.busy) = (true, false);
+                    known.clock = known.clock.max(least);
+                });
+            }
+            let verdict = self.ask(cx, event);
+            self.obey(cx, verdict, out);
+        }
+    }
+
+    fn obey(&mut self, cx: &Cx, verdict: Verdict, out: &mut Effects) {
+        for (id, why) in verdict.dropped {
+            self.drop_update(id, why, out);
+        }
+        // Before the replies, so that a child which is cancelled and gets new work is not cancelled in that. Few verdicts have any, and to
+        // walk an empty tree is not free.
+        if !(verdict.cancel.is_empty() && verdict.orders.is_empty()) {
+            self.command(&verdict.cancel, &verdict.orders, out);
+        }
+        if let Some(request) = verdict.timer {
+            self.state.time.request(cx.now, request, out);
+        }
+        for (child, assignment) in verdict.replies {
+            self.reply(child, assignment, out);
+        }
+        if !verdict.fold.is_empty() {
+            self.start_fold(verdict.fold, out);
+        }
+    }
+
+    /// Tells children to stop, to go on, or to send.
+    fn command(&mut self, cancel: &BTreeSet<NodeId>, orders: &BTreeMap<NodeId, Order>, out: &mut Effects) {
+        for &child in cancel {
+            self.state.children.change(child, |known| known.busy = false);
+            let known = &self.state.children[&child];
+            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
+                grant.offered = false;
+            }
+            // Control messages may overtake models and be overtaken: say which work is meant.
+            let head = Head { version: known.holds, ..Head::default() };
+            out.send(child, Message::control(CANCEL, head));
+        }
+        for (&child, &order) in orders {
+            let known = &self.state.children[&child];
+            let head = Head { version: known.holds, ..Head::default() };
+            let kind = if order == Order::GoOn { GO_ON } else { SEND };
+            out.send(child, Message::control(kind, head));
+        }
+    }
+
+    /// A job ended: one of the server's own, or of its uplink.
+    fn done(&mut self, cx: &Cx, job: JobId, outcome: Outcome, out: &mut Effects) {
+        let state = &mut self.state;
+        let outcome = match outcome {
+            Outcome::Folded(folded) => match state.folding.take_if(|folding| folding.job == job) {
+                Some(folding) => return self.folded(cx, folding, *folded, out),
+                None => Outcome::Folded(folded),
+            },
+            Outcome::Decoded(tensor) => match state.decoding.remove(&job) {
+                Some((from, head, beside)) => return self.got(cx, from, head, (tensor, beside), out),
+                None => Outcome::Decoded(tensor),
+            },
+            Outcome::Encoded { data, residual } => match state.encoding.take_if(|(mine, _)| *mine == job) {
+                Some((_, version)) => return self.encoded(data, version, out),
+                None => Outcome::Encoded { data, residual },
+            },
+            other => other,
+        };
+        self.tell_uplink(uplink::Input::Done(job, outcome), out);
+        self.pump(cx, out);
+    }
+
+    /// A neighbour is lost or back. A child gets nothing more from the moment of its loss, and something again only
+    /// once the policy has heard of both.
+    fn neighbour_changed(&mut self, cx: &Cx, child: NodeId, alive: bool, out: &mut Effects) {
+        if !self.state.children.contains_key(&child) {
+            if !alive {
+                self.tell_uplink(uplink::Input::Lost, out);
+                self.pump(cx, out);
+            }
+            return;
+        }
+        let event = if alive { PolicyEvent::Joined(child) } else { PolicyEvent::Lost(child) };
+        let mut is_news = true;
+        if !alive {
+            // A child that is lost once more before the policy has heard of its return never came back to that.
+            self.state.inbox.forget_return(child);
+            is_news = self.state.children.change(child, |known| {
+                (known.busy, known.era) = (false, known.era.next());
+                std::mem::take(&mut known.alive)
+            });
+            if let Some(uplink) = &mut self.uplink {
+                uplink.forget(child);
+            }
+            self.state.asked.remove(&child);
+            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
+                grant.offered = false;
+            }
+        }
+        if is_news {
+            self.state.inbox.push_back(Input::Event(event));
+        }
+        self.pump(cx, out);
+    }
+}
+
+fn newcomer(config: &ServerConfig, child: NodeId) -> Child {
+    let (alive, era) = (!config.absent.contains(&child), Era::new(config.life, 0));
+    let said = (config.life == 0).then_some((era, 0));
+    Child { alive, busy: false, clock: 0, said, holds: Version(0), era }
+}
+
+impl Node for Server {
+    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+        if self.state.finished {
+            return;
+        }
+        match event {
+            Event::Start => {
+                self.state.inbox.push_back(Input::Event(PolicyEvent::Start));
+                self.pump(cx, out);
+            }
+            Event::Received { from, message } if self.state.children.contains_key(&from) => {
+                self.heard_child(cx, from, message, out);
+            }
+            Event::Received { message, .. } => self.tell_uplink(uplink::Input::Heard(message), out),
+            Event::Done { job, outcome } => self.done(cx, job, outcome, out),
+            Event::Timer(_) if !self.state.time.is_due() => {}
+            Event::Timer(_) => {
+                self.state.inbox.push_back(Input::Event(PolicyEvent::Timer));
+                self.pump(cx, out);
+            }
+            Event::Up(node) => self.neighbour_changed(cx, node, true, out),
+            Event::Down(node) => self.neighbour_changed(cx, node, false, out),
+            Event::Stop(reason) => self.finish(reason, out),
+            Event::Reconnected(_) => {}
+        }
+        let children_wait = self.uplink.as_ref().is_some_and(Uplink::children_wait);
+        self.state.time.follow(cx.now, children_wait, out);
+    }
+
+    fn prefetch(&self, from: NodeId) {
+        self.prefetch_child(from);
+        self.state.pending.prefetch();
+        self.state.held.prefetch();
+        self.state.inbox.prefetch();
+        prefetch(self.policy.as_ref());
+    }
+
+    fn save(&self) -> NodeState {
+        let (policy, uplink) = (self.policy.save(), self.uplink.as_ref().map(Uplink::save));
+        NodeState::Server(Box::new(ServerState { policy, uplink, ..self.state.clone() }))
+    }
+}

@@ -1,0 +1,114 @@
+//! Everything a server knows.
+
+use super::inbox::Inbox;
+use super::time::PolicyTime;
+use crate::node::uplink::UplinkState;
+use crate::node::work::OptState;
+use crate::node::{Contribution, Jobs};
+use crate::policy::{Assignment, Children, PolicyEvent, UpdateMeta};
+use hcddl_domain::{ByNode, ByUpdate, Data, Era, Head, JobId, NodeId, Params, Version};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use thin_vec::ThinVec;
+
+/// Everything a server knows.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ServerState {
+    pub(super) model: Params,
+    pub(super) version: Version,
+    /// Its own commits; a version is also a model that it has adopted.
+    pub(super) commits: u64,
+    pub(super) opt: OptState,
+    /// What the children's algorithm has it keep beside the model.
+    pub(super) beside: Vec<Params>,
+    pub(super) children: Children,
+    /// A place for every child from the start: to make one in the middle would move all behind it.
+    pub(super) grants: ByNode<Option<Grant>>,
+    pub(super) pending: ByUpdate<UpdateMeta>,
+    pub(super) held: ByUpdate<Held>,
+    pub(super) inbox: Inbox,
+    pub(super) folding: Option<Folding>,
+    pub(super) decoding: BTreeMap<JobId, (NodeId, Head, ThinVec<Params>)>,
+    pub(super) encoded: Option<(Version, Data)>,
+    pub(super) encoding: Option<(JobId, Version)>,
+    pub(super) asked: BTreeMap<NodeId, Assignment>,
+    pub(super) contributors: Vec<NodeId>,
+    pub(super) next_update: u64,
+    pub(super) jobs: Jobs,
+    pub(super) finished: bool,
+    pub(super) time: PolicyTime,
+    /// Filled in when it is saved: a running server has its uplink beside.
+    pub(super) uplink: Option<UplinkState>,
+    /// Filled in when it is saved, as the policy keeps its own.
+    pub(super) policy: String,
+}
+
+impl ServerState {
+    /// Updates that wait at this server: neither folded nor dropped.
+    #[must_use]
+    pub fn waiting(&self) -> u64 {
+        let queued = self.inbox.updates();
+        let folding = self.folding.as_ref().map_or(0, |f| f.contributions.len());
+        (self.pending.len() + queued + folding + self.decoding.len()) as u64
+    }
+
+    pub(in crate::node) fn model(&self) -> Params {
+        self.model.clone()
+    }
+
+    /// The saved state of its policy.
+    pub fn policy_state(&self) -> &str {
+        &self.policy
+    }
+}
+
+/// What the server remembers of a model it handed out.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Grant {
+    /// Version of the parent's model (at the root: its own) that it descends from.
+    pub(super) origin: Version,
+    /// The parameters, if the fold needs them; boxed, since few do.
+    pub(super) snapshot: Option<Box<Params>>,
+    /// What a child that pulls shall do.
+    pub(super) assignment: Assignment,
+    /// Era and version of the last model that it was really sent.
+    pub(super) sent: Option<(Era, Version)>,
+    /// It was told that a model is ready, and has not pulled it yet.
+    pub(super) offered: bool,
+}
+
+/// The tensor of a pending update and what only the server needs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Held {
+    pub(super) tensor: Params,
+    pub(super) beside: ThinVec<Params>,
+    pub(super) snapshot: Option<Box<Params>>,
+    pub(super) origin: Version,
+    pub(super) loss: f32,
+    /// What the servers of other parts of the model call it.
+    pub(super) name: (u32, u64),
+}
+
+/// What waits for the policy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Input {
+    Update {
+        from: NodeId,
+        head: Head,
+        tensor: Params,
+        beside: ThinVec<Params>,
+    },
+    Event(PolicyEvent),
+    /// A child asks what to do next on this version.
+    Asked(NodeId, Version),
+}
+
+/// A running fold.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Folding {
+    pub(super) job: JobId,
+    pub(super) contributions: Vec<Contribution>,
+    /// Gradient steps behind them.
+    pub(super) steps: u64,
+    pub(super) origin: Version,
+}

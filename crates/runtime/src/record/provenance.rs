@@ -1,0 +1,217 @@
+//! provenance.json: the format of a run directory, and everything besides the scenario that decided a run or a study.
+
+use super::rundir::file;
+use hcddl_core::domain::digest::of_bytes;
+use hcddl_core::error::UserError;
+use hcddl_learn::Learner;
+use hcddl_plan::release;
+use hcddl_plan::scenario::Written;
+use hcddl_plan::scenario::defaults::{Defaults, Revision, Values};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
+/// Name of the file in the directory of a run or a study.
+pub const FILE: &str = "provenance.json";
+
+/// Format of a run directory. The two releases of version 0.1.0 wrote none.
+const FORMAT: u64 = 1;
+
+/// Fingerprints of what a scenario reads, by the key that names it.
+pub type Fingerprints = BTreeMap<String, String>;
+
+/// The contents of the file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Provenance {
+    format: u64,
+    /// Version and commit of the program that began the run.
+    hcddl_version: String,
+    commit: Option<String>,
+    revision: Revision,
+    /// Other programs that have continued it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    continued_by: Vec<String>,
+    /// One for a run; one per combination of levels for a study.
+    scenarios: Vec<Inputs>,
+}
+
+/// What a scenario leaves unsaid.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Inputs {
+    /// Of the samples and of other files.
+    pub fingerprints: Fingerprints,
+    /// The defaults that were used.
+    pub defaults: Values,
+}
+
+/// The fingerprints of a scenario's files, and of its samples if a learner has read them.
+#[must_use]
+pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerprints {
+    let of_file = |path: Option<&Path>| Some(of_bytes(&fs::read(path?).ok()?));
+    let capabilities = learner.map(|learner| learner.capabilities()).unwrap_or_default();
+    let all = [
+        ("data", capabilities.data.map(|data| data.fingerprint())),
+        ("training.init_from", of_file(written.file.training.init_from.as_deref())),
+        ("training.freeze", capabilities.frozen.map(|frozen| frozen.digest())),
+        ("schedule", of_file(written.file.schedule.as_deref())),
+    ];
+    all.into_iter().filter_map(|(key, digest)| Some((key.to_owned(), digest?.to_string()))).collect()
+}
+
+impl Provenance {
+    /// Of a run that this program begins.
+    #[must_use]
+    pub fn current() -> Self {
+        Self::begun_by(release::VERSION, release::commit(), Revision::CURRENT)
+    }
+
+    /// Of a run by one of the two releases that wrote no such file.
+    #[doc(hidden)]
+    pub fn unrecorded(revision: Revision) -> Self {
+        let commit = if revision == Revision::FIRST { "ee39709" } else { "8a7e745" };
+        Self::begun_by("0.1.0", Some(commit), revision)
+    }
+
+    fn begun_by(version: &str, commit: Option<&str>, revision: Revision) -> Self {
+        Self {
+            format: FORMAT,
+            hcddl_version: version.to_owned(),
+            commit: commit.map(str::to_owned),
+            revision,
+            continued_by: Vec::new(),
+            scenarios: Vec::new(),
+        }
+    }
+
+    /// Reads the file of a directory, if it has one.
+    ///
+    /// # Errors
+    /// When it is damaged or from a newer release.
+    pub fn read(dir: &Path) -> Result<Option<Self>, UserError> {
+        let path = dir.join(FILE);
+        let fail = |message: String| {
+            let next = "restore it from a copy, or run the scenario again in another directory";
+            UserError::in_file(&path.display().to_string(), message, next)
+        };
+        let text = match fs::read(&path) {
+            Ok(bytes) => hcddl_core::domain::text::decode(bytes).map_err(fail)?,
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                return Ok(None);
+            }
+            Err(error) => return Err(fail(format!("cannot be read: {error}"))),
+        };
+        let damaged = |error: serde_json::Error| fail(format!("is damaged: {error}"));
+        // The format comes first: the other fields of a newer one may not parse.
+        let value: Value = serde_json::from_str(&text).map_err(damaged)?;
+        let format = value["format"].as_u64().unwrap_or_default();
+        release::check_format(&path, format, FORMAT, value["hcddl_version"].as_str())?;
+        serde_json::from_value(value).map(Some).map_err(damaged)
+    }
+
+    /// Of a run directory of any release.
+    ///
+    /// # Errors
+    /// As [`Provenance::read`].
+    pub fn of_run(dir: &Path) -> Result<Self, UserError> {
+        let revision = || if is_of_first_release(dir) { Revision::FIRST } else { Revision::SECOND };
+        Ok(Self::read(dir)?.unwrap_or_else(|| Self::unrecorded(revision())))
+    }
+
+    /// Version and commit of the program that began the run.
+    #[must_use]
+    pub fn origin(&self) -> String {
+        release::label(&self.hcddl_version, self.commit.as_deref()).escape_debug().to_string()
+    }
+
+    /// Other programs that have continued the run.
+    #[must_use]
+    pub fn continued_by(&self) -> &[String] {
+        &self.continued_by
+    }
+
+    /// The revision that the run began under.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        self.revision
+    }
+
+    /// The defaults of a scenario; `index` is 0 for a run.
+    ///
+    /// # Errors
+    /// When a newer release, whose results this one cannot reproduce, began the run in `dir`.
+    pub fn defaults(&self, dir: &Path, index: usize) -> Result<Defaults, UserError> {
+        if self.revision > Revision::CURRENT {
+            let (origin, own) = (self.origin(), release::describe());
+            let message = format!(
+                "was written by a newer release, hcddl {origin}, whose results differ from those of {own}"
+            );
+            return Err(UserError::in_file(&dir.join(FILE).display().to_string(), message, "upgrade hcddl"));
+        }
+        let values = self.scenarios.get(index).map(|inputs| inputs.defaults.clone());
+        Ok(Defaults::new(self.revision, values.unwrap_or_default()))
+    }
+
+    /// Compares the recorded fingerprints of a scenario with today's; `file` names the scenario.
+    ///
+    /// # Errors
+    /// When one differs.
+    pub fn check(&self, file: &str, index: usize, today: &Fingerprints) -> Result<(), UserError> {
+        for (key, was) in self.scenarios.get(index).into_iter().flat_map(|inputs| &inputs.fingerprints) {
+            if let Some(is) = today.get(key).filter(|is| *is != was) {
+                let was = was.escape_debug();
+                let message = format!(
+                    "the contents have changed since the run began: fingerprint {is}, recorded {was}"
+                );
+                let next = "restore the original files, or start again in another directory";
+                return Err(UserError { path: key.clone(), ..UserError::in_file(file, message, next) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether both ran with the same defaults and data.
+    #[doc(hidden)]
+    pub fn agrees_with(&self, other: &Self) -> bool {
+        self.revision == other.revision && self.scenarios == other.scenarios
+    }
+
+    /// Notes that this program runs these scenarios. What was recorded at the start stays.
+    #[must_use]
+    pub fn running(mut self, scenarios: Vec<Inputs>) -> Self {
+        let own = release::describe();
+        if own != self.origin() && !self.continued_by.contains(&own) {
+            self.continued_by.push(own);
+        }
+        if self.scenarios.is_empty() {
+            self.scenarios = scenarios;
+        }
+        self
+    }
+
+    /// Of a new run that this program derives from this one, with the same revision of defaults.
+    #[must_use]
+    pub fn derived(&self) -> Self {
+        Self { revision: self.revision, ..Self::current() }
+    }
+}
+
+/// Both releases without a provenance call themselves 0.1.0; the second added fields and dropped the timelines of nodes.
+fn is_of_first_release(dir: &Path) -> bool {
+    let lacks = |name: &str, parent: &str, key: &str| {
+        let json =
+            fs::read(dir.join(name)).ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+        json.is_some_and(|json| json.pointer(parent).is_some_and(|parent| parent.get(key).is_none()))
+    };
+    let mut nodes = fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();
+    lacks(file::REPEAT, "", "plan_digest")
+        || lacks("deploy.json", "/hosts/0/host", "program")
+        || nodes.any(|node| {
+            // Later releases do not fetch the timeline, but all their nodes write a trace.
+            let has = |name: &str| node.path().join("life0").join(name).is_file();
+            has(file::TIMELINE)
+                || has(file::COMMITS) && !has("trace.csv") && dir.join("deploy.json").is_file()
+        })
+}

@@ -1,0 +1,404 @@
+//! The probe: evaluates models beside the run. It takes no virtual time and no node knows of it.
+
+use super::execute::Tools;
+use super::pool::{Handle, Pool};
+use hcddl_core::domain::{NodeId, Params, Table, Time, Version};
+use hcddl_core::node::Commit;
+use hcddl_core::node::work::{Train, Trained, UpdateKind};
+use hcddl_learn::local::NotFinite;
+use hcddl_learn::{EvalPart, Learner, Split};
+use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::fairness::{self, CLIENT};
+use hcddl_plan::measure::metrics::{MOVING_DECAY, Metric, MetricView};
+use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
+use hcddl_plan::measure::privacy::Budget;
+use hcddl_plan::plan::{BestBy, Plan};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use thin_vec::ThinVec;
+
+/// What the probe remembers from one evaluation to the next.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ProbeState {
+    /// Values of the last finished evaluation.
+    pub last: BTreeMap<String, f64>,
+    /// Version of the last evaluation that was started.
+    pub evaluated: Option<Version>,
+    /// When the last commit of the root or of a peer was.
+    pub committed: Time,
+    /// When the target was reached.
+    pub target_reached: Option<Time>,
+    /// Models of the peers at rounds that not all of them have finished.
+    pub rounds: BTreeMap<u64, BTreeMap<NodeId, Params>>,
+    /// Last round of each peer.
+    pub peer_rounds: BTreeMap<NodeId, u64>,
+    /// Weighted training loss of the commits since the last evaluation.
+    loss_sum: f64,
+    loss_samples: u64,
+    /// Moving mean of each node's training loss.
+    moving_loss: BTreeMap<NodeId, f64>,
+    /// Sum of the training losses of all jobs, and their number.
+    lost: (f64, u64),
+    /// What clients keep who have models of their own, if somebody asks for these.
+    kept: BTreeMap<NodeId, ThinVec<Params>>,
+    /// The best model so far by the validation split, where there is one.
+    pub best: Option<(Best, Params)>,
+    /// The first version whose evaluation had a loss that is not finite, and when that was.
+    not_finite: Option<(Version, Time)>,
+}
+
+/// See the module.
+pub struct Probe<'a> {
+    plan: &'a Plan,
+    tools: Tools,
+    metrics: Vec<Metric>,
+    evaluates: bool,
+    /// Whether clients are evaluated, each by itself.
+    asks_clients: bool,
+    /// Whether somebody asks for the moving training loss.
+    moves: bool,
+    /// Whether the books it is shown are those of all nodes.
+    sees_all: bool,
+    budget: Budget,
+    running: VecDeque<Evaluation>,
+    pub state: ProbeState,
+}
+
+/// An evaluation that is being computed.
+struct Evaluation {
+    version: Version,
+    at: Time,
+    /// Training jobs, bytes and joules so far, where they are known.
+    spent: Option<(u64, u64, f64)>,
+    values: BTreeMap<String, f64>,
+    parts: Vec<Measured>,
+    /// The evaluated model, where there is a validation split to judge it by.
+    candidate: Option<Params>,
+}
+
+/// A model on a split.
+struct Measured {
+    /// What stands in front of `accuracy` (or what the learner is judged by) and `loss` in the metric's name.
+    prefix: &'static str,
+    /// What stands behind it.
+    suffix: String,
+    handles: Vec<Handle<EvalPart>>,
+}
+
+/// Evaluations that may be under way before the event loop waits for the first.
+const RUNNING_MAX: usize = 4;
+
+impl<'a> Probe<'a> {
+    pub fn new(plan: &'a Plan, table: &Table<Metric>, tools: Tools) -> Self {
+        let metric = |name: &String| table.get(name).ok().map(|row| row.build);
+        let metrics: Vec<Metric> = plan.evaluation.metrics.iter().filter_map(metric).collect();
+        let evaluated = metrics.iter().any(|m| matches!(m, Metric::Evaluated | Metric::Clients));
+        let evaluates = !plan.timing_only && (evaluated || plan.stop.target_accuracy.is_some());
+        let (running, state) = (VecDeque::new(), ProbeState::default());
+        let asks_clients = evaluates && metrics.iter().any(|metric| matches!(metric, Metric::Clients));
+        let moves = plan.evaluation.metrics.iter().any(|name| name == "moving_loss");
+        let budget = Budget::new(plan, tools.learner.as_ref());
+        Self { plan, tools, metrics, evaluates, asks_clients, moves, sees_all: false, budget, running, state }
+    }
+
+    /// A probe that is shown the books of all nodes, as only the simulator can.
+    pub fn of_all(self) -> Self {
+        Self { sees_all: true, ..self }
+    }
+
+    pub fn accuracy(&self) -> Option<f64> {
+        self.state.last.get("accuracy").copied()
+    }
+
+    /// Rounds that every peer has finished but those that are gone; if all are, the last round of any.
+    pub fn rounds_finished(&self, gone: &BTreeSet<NodeId>) -> u64 {
+        let rounds = &self.state.peer_rounds;
+        let there = rounds.iter().filter(|(peer, _)| !gone.contains(peer)).map(|(_, round)| *round).min();
+        there.or(rounds.values().copied().max()).unwrap_or(0)
+    }
+
+    /// What was wrong with an evaluation, unless `training.not_finite` lets runs go on. It is judged at the end, since
+    /// evaluations take no virtual time: when they are ready depends on the machine.
+    pub fn not_finite(&self) -> Option<String> {
+        let (version, at) = self.state.not_finite?;
+        (self.plan.learning.rule.not_finite == NotFinite::Stop).then(|| {
+            format!(
+                "the loss of version {} (at {at}) is not finite on the evaluated samples; try a smaller \
+                 learning rate or `training.clip_norm`, or `training.not_finite: skip` to let such runs \
+                 finish",
+                version.0
+            )
+        })
+    }
+
+    /// Whether a node may make so many more steps; what it would say with them costs more privacy than is left if not.
+    pub fn allows(&self, node: NodeId, steps: u64, account: &Account) -> bool {
+        self.budget.allows(node, account.batches[node.index()].saturating_add(steps))
+    }
+
+    /// Whether the model of this version has been evaluated, or is being so.
+    pub fn has_evaluated(&self, version: Version) -> bool {
+        self.state.evaluated == Some(version)
+    }
+
+    /// Takes the training loss since the last evaluation and starts another one.
+    pub fn begin(
+        &mut self,
+        pool: &mut Pool,
+        version: Version,
+        models: &BTreeMap<NodeId, Params>,
+        account: &Account,
+        now: Time,
+        learner: &dyn Learner,
+    ) {
+        let train_loss = self.take_train_loss();
+        let moving = std::mem::take(&mut self.state.moving_loss);
+        let (sum, jobs) = self.state.lost;
+        let regret = (jobs > 0).then(|| sum / jobs as f64);
+        let plan = self.plan;
+        let view =
+            MetricView { plan, learner, account, now, models, train_loss, moving_loss: &moving, regret };
+        self.start(pool, version, models, &view);
+        self.state.moving_loss = moving;
+    }
+
+    /// Starts an evaluation of one model, or of several peers' mean.
+    fn start(
+        &mut self,
+        pool: &mut Pool,
+        version: Version,
+        models: &BTreeMap<NodeId, Params>,
+        view: &MetricView<'_>,
+    ) {
+        let mut values = BTreeMap::new();
+        for metric in &self.metrics {
+            match metric {
+                Metric::Computed(compute) => values.extend(compute(view)),
+                Metric::OfAll(compute) if self.sees_all => values.extend(compute(view)),
+                Metric::OfAll(_) | Metric::Evaluated | Metric::Clients => {}
+            }
+        }
+        self.state.evaluated = Some(version);
+        let mut parts = Vec::new();
+        let mut candidate = None;
+        if self.evaluates {
+            if let Some(model) = mean(models) {
+                self.measure(pool, &model, "", &mut parts);
+                candidate = Some(model).filter(|_| self.tools.learner.has_validation());
+            }
+            if self.plan.evaluation.per_node && models.len() > 1 {
+                for (node, model) in models {
+                    let suffix = format!("[{}]", self.plan.nodes[node.index()].name);
+                    self.measure(pool, model, &suffix, &mut parts);
+                }
+            }
+        }
+        if self.asks_clients && self.sees_all {
+            self.measure_clients(pool, models, &mut parts);
+        }
+        let account = view.account;
+        let joules = || account.joules(view.now);
+        let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
+        self.running.push_back(Evaluation { version, at: view.now, spent, values, parts, candidate });
+    }
+
+    /// Starts the evaluation of a model on the test split, and on the validation split if there is one.
+    fn measure(&self, pool: &mut Pool, model: &Params, suffix: &str, to: &mut Vec<Measured>) {
+        let validation = self.tools.learner.has_validation().then_some(("val_", Split::Validation));
+        for (prefix, split) in [("", Split::Test)].into_iter().chain(validation) {
+            let handles = self.parts(pool, model, split);
+            to.push(Measured { prefix, suffix: suffix.to_owned(), handles });
+        }
+    }
+
+    /// Starts the evaluation of each client's model (of a server's clients: the server's) on its own samples.
+    fn measure_clients(&self, pool: &mut Pool, models: &BTreeMap<NodeId, Params>, to: &mut Vec<Measured>) {
+        let Some(common) = mean(models) else { return };
+        for (i, node) in self.plan.nodes.iter().enumerate().filter(|(_, node)| node.shard.is_some()) {
+            let id = NodeId(i as u32);
+            if self.tools.learner.shard_len(id) > 0 {
+                let own = self.state.kept.get(&id).and_then(|kept| self.tools.own_model(id, &common, kept));
+                let model = models.get(&id).or(own.as_ref()).unwrap_or(&common);
+                let handles = match self.plan.evaluation.fine_tune {
+                    steps if steps > 0 && self.plan.peers.is_none() => {
+                        vec![self.fitted(pool, id, model, steps)]
+                    }
+                    _ => self.parts(pool, model, Split::Shard(id)),
+                };
+                to.push(Measured { prefix: CLIENT, suffix: format!("[{}]", node.name), handles });
+            }
+        }
+    }
+
+    fn parts(&self, pool: &mut Pool, model: &Params, split: Split) -> Vec<Handle<EvalPart>> {
+        let part = |part| {
+            let (learner, model) = (Arc::clone(&self.tools.learner), model.clone());
+            pool.start(move || {
+                model.values().map_or_else(EvalPart::default, |m| learner.evaluate(m, split, part))
+            })
+        };
+        (0..self.tools.learner.eval_parts(split)).map(part).collect()
+    }
+
+    /// Starts the evaluation of a client's model on its own samples after some steps on these. A client that cannot train keeps
+    /// the model as it is.
+    fn fitted(&self, pool: &mut Pool, node: NodeId, model: &Params, steps: u64) -> Handle<EvalPart> {
+        let (learner, model) = (Arc::clone(&self.tools.learner), model.clone());
+        pool.start(move || {
+            let trained = learner.train(node, &Train::new(model.clone(), steps, UpdateKind::Model));
+            let fitted = trained.map_or(model, |trained| trained.tensor);
+            let Some(values) = fitted.values() else { return EvalPart::default() };
+            let split = Split::Shard(node);
+            let parts = (0..learner.eval_parts(split)).map(|part| learner.evaluate(values, split, part));
+            parts.fold(EvalPart::default(), |sum, part| EvalPart {
+                loss_sum: sum.loss_sum + part.loss_sum,
+                correct: sum.correct + part.correct,
+                count: sum.count + part.count,
+            })
+        })
+    }
+
+    /// Keeps a model if it is the best so far; the first one of equals.
+    fn judge(&mut self, version: Version, at: Time, model: Params, values: &BTreeMap<String, f64>) {
+        let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
+        let best = Best {
+            version,
+            virtual_time_s: at.seconds(),
+            val_accuracy: value("val_accuracy"),
+            val_loss: value("val_loss"),
+            accuracy: value("accuracy"),
+            loss: value("loss"),
+        };
+        let score = |best: &Best| match self.plan.evaluation.best {
+            BestBy::ValLoss => -best.val_loss,
+            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
+            BestBy::ValAccuracy => best.val_accuracy,
+        };
+        let before = self.state.best.as_ref().map_or(f64::NEG_INFINITY, |(before, _)| score(before));
+        if score(&best) > before {
+            self.state.best = Some((best, model));
+        }
+    }
+
+    /// Hands finished evaluations to the observer, in order; all of them if `wait`.
+    pub fn collect(&mut self, pool: &mut Pool, observer: &mut dyn Observer, wait: bool) {
+        while let Some(first) = self.running.front() {
+            let done = first.parts.iter().all(|measured| measured.handles.iter().all(Handle::is_done));
+            if !done && !wait && self.running.len() <= RUNNING_MAX {
+                return;
+            }
+            let Evaluation { version, at, spent, mut values, parts, candidate } =
+                self.running.pop_front().expect("just seen");
+            for Measured { prefix, suffix, handles } in parts {
+                let mut sum = EvalPart::default();
+                for part in handles.into_iter().map(|handle| pool.wait(handle)) {
+                    sum.loss_sum += part.loss_sum;
+                    sum.correct += part.correct;
+                    sum.count += part.count;
+                }
+                if sum.count > 0 && !sum.loss_sum.is_finite() {
+                    self.state.not_finite.get_or_insert((version, at));
+                }
+                let count = sum.count.max(1) as f64;
+                if let Some(score) = self.tools.learner.score() {
+                    values.insert(format!("{prefix}{score}{suffix}"), sum.correct / count);
+                }
+                values.insert(format!("{prefix}loss{suffix}"), sum.loss_sum / count);
+            }
+            fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
+            if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
+                && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
+            {
+                // What a point of accuracy has cost so far.
+                values.insert("bytes_per_point".to_owned(), bytes as f64 / (100.0 * accuracy));
+            }
+            spread(&mut values);
+            if let Some(model) = candidate {
+                self.judge(version, at, model, &values);
+            }
+            let reached = self.plan.stop.target_accuracy.zip(values.get("accuracy"));
+            if reached.is_some_and(|(target, accuracy)| *accuracy >= target) {
+                self.state.target_reached.get_or_insert(at);
+            }
+            self.state.last = values.clone();
+            let (updates, bytes) = (spent.map(|spent| spent.0), spent.map(|spent| spent.1));
+            let energy_j = spent.map(|spent| spent.2);
+            observer.evaluation(&EvaluationRow { version, at, updates, bytes, energy_j, values });
+        }
+    }
+
+    /// What a client keeps after a training job.
+    pub fn note_kept(&mut self, node: NodeId, trained: &Trained) {
+        let kept = &trained.around.kept;
+        if self.asks_clients && !kept.is_empty() && self.tools.has_own_model(node) {
+            self.state.kept.insert(node, kept.clone());
+        }
+    }
+
+    pub fn note_loss(&mut self, commit: &Commit) {
+        for contribution in commit.contributors.iter().filter(|c| c.loss.is_finite()) {
+            self.state.loss_sum += f64::from(contribution.loss) * contribution.samples as f64;
+            self.state.loss_samples += contribution.samples;
+            self.state.lost.0 += f64::from(contribution.loss);
+            self.state.lost.1 += 1;
+            if !self.moves {
+                continue;
+            }
+            let loss = f64::from(contribution.loss);
+            let moving = self.state.moving_loss.entry(contribution.node).or_insert(loss);
+            *moving += MOVING_DECAY * (loss - *moving);
+        }
+    }
+
+    fn take_train_loss(&mut self) -> f64 {
+        let loss = self.state.loss_sum / self.state.loss_samples as f64;
+        self.state.loss_sum = 0.0;
+        self.state.loss_samples = 0;
+        loss
+    }
+
+    /// Whether a version is to be evaluated. Version k is what round k, counted from 0, begins with; so a run that is
+    /// evaluated before its rounds is once more when the last one begins.
+    pub fn is_due(&self, version: u64) -> bool {
+        let regular = self.plan.evaluation.every > 0 && version.is_multiple_of(self.plan.evaluation.every);
+        match self.plan.stop.rounds.filter(|_| self.plan.evaluation.before_round) {
+            Some(rounds) => regular || version + 1 == rounds,
+            None => regular,
+        }
+    }
+}
+
+/// What `evaluation.per_node` tells of each peer.
+pub const OF_EACH_NODE: [&str; 5] = ["accuracy", "reward", "loss", "val_accuracy", "val_loss"];
+
+/// Adds the least, mean and greatest of what was measured at each node: `accuracy_min` beside `accuracy[peer1]`.
+pub fn spread(values: &mut BTreeMap<String, f64>) {
+    for name in OF_EACH_NODE {
+        let is_of_node = |key: &str| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('['));
+        let each: Vec<f64> =
+            values.iter().filter(|(key, _)| is_of_node(key)).map(|(_, value)| *value).collect();
+        if each.is_empty() {
+            continue;
+        }
+        let mean = each.iter().sum::<f64>() / each.len() as f64;
+        let (least, most) = (each.iter().copied().reduce(f64::min), each.iter().copied().reduce(f64::max));
+        values.insert(format!("{name}_min"), least.unwrap_or(f64::NAN));
+        values.insert(format!("{name}_mean"), mean);
+        values.insert(format!("{name}_max"), most.unwrap_or(f64::NAN));
+    }
+}
+
+/// The mean of models, added up in order of their nodes; one model is itself.
+pub fn mean(models: &BTreeMap<NodeId, Params>) -> Option<Params> {
+    let values: Vec<&[f32]> = models.values().filter_map(Params::values).collect();
+    if values.len() < 2 {
+        return models.values().next().cloned();
+    }
+    let weight = 1.0 / values.len() as f32;
+    let mut sum = vec![0.0f32; values[0].len()];
+    for model in values {
+        sum.iter_mut().zip(model).for_each(|(s, v)| *s += weight * v);
+    }
+    Some(Params::new(sum))
+}
