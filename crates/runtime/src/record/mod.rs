@@ -12,6 +12,7 @@
 //! | `order.log` | of a node of a deployed run: the order of its inputs | [`order`] |
 //! | `checkpoint.bin` | where an interrupted run continues | [`checkpoint`] |
 
+pub mod cell;
 pub mod checkpoint;
 pub mod order;
 pub mod pace;
