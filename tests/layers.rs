@@ -56,6 +56,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
             "order",
             "source",
             "central",
+            "sites",
             "portion",
         ],
     ),

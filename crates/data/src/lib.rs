@@ -13,6 +13,7 @@ mod order;
 pub mod partition;
 pub mod portion;
 pub mod shape;
+pub mod sites;
 mod source;
 
 pub use dataset::look::Look;

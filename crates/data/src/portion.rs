@@ -3,16 +3,16 @@
 //! whole: batches, orders and changes of images are named by shard and position, never by a sample's place in the
 //! whole set.
 
-use super::dataset::{Average, DataSet, Order, Samples};
+use super::dataset::{Average, DataSet, Names, Order, Samples};
 use super::shape::DataShape;
 use super::source::Partitioned;
 use hcddl_files::bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::ops::Range;
 
 /// Format of the file, in its first four bytes. The encoding is positional: a new stored field of [`DataSet`] or [`Samples`]
 /// needs a new format, and a reader for this one.
-const PORTION_VERSION: u32 = 3;
+const PORTION_VERSION: u32 = 4;
 
 /// See the module.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,6 +23,40 @@ pub struct Portion {
     shards: Vec<Vec<u32>>,
     /// Samples on each shard of the run: servers choose and weigh their children by them.
     sizes: Vec<u32>,
+    /// For each shard its own samples among `data.test`; empty if nothing is held out.
+    held: Vec<Vec<u32>>,
+    #[serde(serialize_with = "to_json", deserialize_with = "from_json")]
+    metadata: Metadata,
+}
+
+/// What the samples stand for. It is stored as JSON, so that it can grow without a new format.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Metadata {
+    names: Names,
+}
+
+/// The layout of format 3.
+#[derive(Deserialize)]
+struct Format3 {
+    _version: u32,
+    data: DataSet,
+    shards: Vec<Vec<u32>>,
+    sizes: Vec<u32>,
+}
+
+impl Format3 {
+    fn migrate(self) -> Portion {
+        let Self { data, shards, sizes, .. } = self;
+        Portion {
+            version: PORTION_VERSION,
+            data,
+            shards,
+            sizes,
+            held: Vec::new(),
+            metadata: Metadata::default(),
+        }
+    }
 }
 
 /// The layout of format 1.
@@ -44,7 +78,7 @@ impl Format1 {
         let Self { shape, train, validation, test, order, average, shards, .. } = self;
         let data = DataSet { validation, order, average, ..DataSet::new(shape, train, test) };
         let sizes = shards.iter().map(|shard| shard.len() as u32).collect();
-        Portion { version: PORTION_VERSION, data, shards, sizes }
+        Format3 { _version: 3, data, shards, sizes }.migrate()
     }
 }
 
@@ -54,27 +88,22 @@ impl Portion {
     pub fn of(
         whole: &DataSet,
         partition: &[Vec<u32>],
+        held: &[Vec<u32>],
         sizes: &[u32],
         shards: &[u32],
         evaluates: bool,
     ) -> Self {
-        let mut wanted = Vec::new();
-        let mut own = vec![Vec::new(); partition.len()];
-        for shard in shards {
-            let samples = &partition[*shard as usize];
-            let first = wanted.len() as u32;
-            own[*shard as usize] = (first..first + samples.len() as u32).collect();
-            wanted.extend_from_slice(samples);
-        }
+        let (train, own) = extract(&whole.train, partition, shards);
+        let (test, held) =
+            if evaluates { (whole.test.clone(), held.to_vec()) } else { extract(&whole.test, held, shards) };
         let for_evaluation =
             |samples: &Samples| if evaluates { samples.clone() } else { samples.select(&[]) };
-        let data = DataSet {
-            train: whole.train.select(&wanted),
-            test: for_evaluation(&whole.test),
-            validation: whole.validation.as_ref().map(for_evaluation),
-            ..whole.clone_without_samples()
-        };
-        Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec() }
+        let validation = whole.validation.as_ref().map(for_evaluation);
+        let data = DataSet { train, test, validation, ..whole.clone_without_samples() };
+        // Only a node that writes a model file needs the vocabulary.
+        let tokens = if evaluates { whole.names.tokens.clone() } else { Vec::new() };
+        let metadata = Metadata { names: Names { classes: whole.names.classes.clone(), tokens } };
+        Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
 
     /// The shape of its samples.
@@ -83,9 +112,10 @@ impl Portion {
         self.data.shape
     }
 
-    /// Zeroes all other features of the training samples, and their labels unless `labelled`.
+    /// Zeroes all other features of the samples, and their labels unless `labelled`.
     pub fn keep_features(&mut self, features: &Range<usize>, labelled: bool) {
         self.data.train.blind(features, labelled);
+        self.data.test.blind(features, labelled);
     }
 
     /// The bytes of its file.
@@ -104,10 +134,11 @@ impl Portion {
         let limit = bytes.len() as u64;
         let read = match bytes.first_chunk().copied().map(u32::from_le_bytes) {
             Some(1) => bytes::from_bytes(bytes, limit).map(Format1::migrate),
+            Some(3) => bytes::from_bytes(bytes, limit).map(Format3::migrate),
             Some(PORTION_VERSION) | None => bytes::from_bytes(bytes, limit),
             Some(format) => {
                 return Err(format!(
-                    "has format {format}, and hcddl {} reads formats 1 and {PORTION_VERSION}: it is from a newer release or \
+                    "has format {format}, and hcddl {} reads formats 1, 3 and {PORTION_VERSION}: it is from a newer release or \
                      damaged; upgrade hcddl on this host, or deploy again",
                     env!("CARGO_PKG_VERSION")
                 ));
@@ -119,6 +150,29 @@ impl Portion {
     /// The shards of the run, of which only this device's have samples.
     #[must_use]
     pub fn into_partitioned(self) -> Partitioned {
-        Partitioned { data: self.data, shards: self.shards, held: Vec::new(), sizes: self.sizes }
+        let Self { mut data, shards, sizes, held, metadata, .. } = self;
+        data.names = metadata.names;
+        Partitioned { data, shards, held, sizes }
     }
+}
+
+/// The samples of some `shards` of a partition, and the partition of just these samples.
+fn extract(samples: &Samples, partition: &[Vec<u32>], shards: &[u32]) -> (Samples, Vec<Vec<u32>>) {
+    let mut wanted = Vec::new();
+    let mut own = vec![Vec::new(); partition.len()];
+    for shard in shards {
+        let Some(indexes) = partition.get(*shard as usize) else { continue };
+        let first = wanted.len() as u32;
+        own[*shard as usize] = (first..first + indexes.len() as u32).collect();
+        wanted.extend_from_slice(indexes);
+    }
+    (samples.select(&wanted), own)
+}
+
+fn to_json<S: Serializer>(metadata: &Metadata, serializer: S) -> Result<S::Ok, S::Error> {
+    serde_json::to_string(metadata).map_err(serde::ser::Error::custom)?.serialize(serializer)
+}
+
+fn from_json<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Metadata, D::Error> {
+    serde_json::from_str(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }

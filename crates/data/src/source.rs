@@ -45,10 +45,17 @@ pub struct Schema<'a> {
 impl DataSource {
     /// A source with all training and test samples of a dataset.
     #[must_use]
-    pub fn new(data: DataSet) -> Self {
+    pub fn new(data: impl Into<Arc<DataSet>>) -> Self {
+        let data: Arc<DataSet> = data.into();
         let size = data.train.len() as u32;
         let test: Vec<u32> = (0..data.test.len() as u32).collect();
-        Self::part(Arc::new(data), (0..size).collect(), &test, size)
+        Self::part(data, (0..size).collect(), &test, size)
+    }
+
+    /// A source whose `size` training samples another process holds. Only the schema of `data` is used.
+    #[must_use]
+    pub fn remote(data: Arc<DataSet>, size: u32) -> Self {
+        Self::part(data, Vec::new(), &[], size)
     }
 
     fn part(data: Arc<DataSet>, mut train: Vec<u32>, test: &[u32], size: u32) -> Self {
@@ -84,6 +91,12 @@ impl DataSource {
     #[inline]
     pub fn train_indexes(&self) -> &[u32] {
         &self.indexes[..self.local_size()]
+    }
+
+    /// The index of each of its own test samples in the dataset that stores it.
+    #[must_use]
+    pub fn test_indexes(&self) -> &[u32] {
+        &self.indexes[self.local_size()..]
     }
 
     /// The samples to evaluate this node on, as a split and indexes into it: its test samples, or its training samples if it

@@ -83,6 +83,8 @@ pub struct Engine {
     augment: Pipeline,
     /// One for each shard of the run, also for those that other processes hold.
     sources: Vec<DataSource>,
+    /// Whether the shards are sites.
+    has_sites: bool,
     /// Index into `sources`, in order of the nodes.
     shard_of: Vec<Option<u32>>,
     /// Samples in a batch, and in one of each shard.
@@ -152,6 +154,27 @@ impl Engine {
     ) -> Result<Self, LearnError> {
         let Holdings { data, augment, shards: split, held, sizes } = holdings;
         let (data, sources) = Partitioned { data, shards: split, held, sizes }.into_sources();
+        Self::from_sources(data, sources, augment, plan, seeds, tables, shards)
+    }
+
+    /// An engine over one source per shard, wherever each stores its samples. `data` has the schema of the sources, and the
+    /// test and validation sets of this process, which may be empty.
+    ///
+    /// # Errors
+    /// As [`Engine::of`], and when the sources do not match the schema.
+    pub fn from_sources(
+        data: Arc<DataSet>,
+        sources: Vec<DataSource>,
+        augment: Pipeline,
+        plan: &LearningPlan,
+        seeds: Seeds,
+        tables: &dyn Tables,
+        shards: &[Option<u32>],
+    ) -> Result<Self, LearnError> {
+        if let Some(shard) = sources.iter().position(|source| source.schema().shape != data.shape) {
+            let message = format!("the samples of shard {shard} have another shape than the dataset");
+            return Err(LearnError::at("data", OptionError::new("", message, "one shape for all shards")));
+        }
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
@@ -169,6 +192,7 @@ impl Engine {
         let slices = plan.overlap.then(|| sliced::of(plan, tables, &data.shape)).transpose()?;
         Ok(Self {
             sources,
+            has_sites: plan.sites.is_some(),
             shard_of: shards.to_vec(),
             batch: plan.batch,
             batches: (0..plan.shards as u32).map(|shard| plan.batch_of(shard)).collect(),
@@ -211,6 +235,12 @@ impl Engine {
     #[must_use]
     pub fn data(&self) -> &DataSet {
         &self.data
+    }
+
+    /// The name of each shard's site, also if another process holds its samples. Empty if a dataset was partitioned.
+    #[must_use]
+    pub fn site_names(&self) -> &[String] {
+        self.data.train.owners().filter(|_| self.has_sites).map_or(&[], |owners| &owners.names)
     }
 
     /// The training samples on each shard, in order.

@@ -3,6 +3,7 @@
 use super::local::LocalRule;
 use super::optimizer::LocalOptimizer;
 use super::poison::Poisoned;
+use hcddl_data::sites::Sites;
 use hcddl_domain::Choice;
 use hcddl_domain::split::Split;
 use serde::Serialize;
@@ -22,6 +23,8 @@ pub struct LearningPlan {
     pub data: Choice,
     /// Where data files are looked for.
     pub data_dir: Option<std::path::PathBuf>,
+    /// The nodes' own datasets, which take the place of a partition.
+    pub sites: Option<Sites>,
     /// Row of the partitioner table.
     pub partition: Choice,
     /// Samples kept of each shard, the first ones; `None` for all.
@@ -66,6 +69,7 @@ impl LearningPlan {
             learner: None,
             data,
             data_dir: None,
+            sites: None,
             partition: Choice::named("iid"),
             shard_limit: None,
             batch: 32,

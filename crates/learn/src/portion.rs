@@ -19,7 +19,8 @@ impl Portion {
     /// What a device with these shards needs.
     #[must_use]
     pub fn of(holdings: &Holdings, shards: &[u32], evaluates: bool) -> Self {
-        Self(Stored::of(&holdings.data, &holdings.shards, &holdings.sizes, shards, evaluates))
+        let Holdings { data, shards: partition, held, sizes, .. } = holdings;
+        Self(Stored::of(data, partition, held, sizes, shards, evaluates))
     }
 
     /// What one of so many devices knows that have other features of the same samples, and the first one what should come out: the

@@ -37,6 +37,8 @@ pub struct Settings {
     pub paced: bool,
     /// Directory of the data files on every device; `None` when samples are pushed.
     pub data_on_device: Option<std::path::PathBuf>,
+    /// Whether each worker or peer reads a dataset of its own on its host.
+    pub data_local: bool,
     /// First port of the figures for Prometheus; 0 for none.
     pub metrics_port: u16,
     /// The source of privacy noise. Runs that are older than this key had seeded noise.
@@ -80,6 +82,7 @@ impl Default for Settings {
             threads: 0,
             paced: false,
             data_on_device: None,
+            data_local: false,
             metrics_port: 0,
             noise: NoiseMode::Secret,
         }

@@ -350,8 +350,15 @@ impl Plan {
     #[must_use]
     pub fn pushes_samples(&self) -> bool {
         self.deploy.settings.data_on_device.is_none()
+            && !self.reads_local_data()
             && self.learning.environment.is_none()
             && self.learning.learner.is_none()
+    }
+
+    /// Whether deployed workers and peers read their own data, so that servers and the controller have no samples.
+    #[must_use]
+    pub fn reads_local_data(&self) -> bool {
+        self.deploy.settings.data_local && self.learning.sites.is_some()
     }
 
     /// Whether nodes or links fail at some moment, or nodes leave.

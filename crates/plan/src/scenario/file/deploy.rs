@@ -121,6 +121,7 @@ impl DeployFile {
         )?;
         Ok(Settings {
             data_on_device: on_device.then_some(data),
+            data_local: false,
             detection: self.detection.0,
             heartbeat: self.heartbeat.0,
             start_timeout: self.start_timeout.0,

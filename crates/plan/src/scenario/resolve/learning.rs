@@ -97,6 +97,7 @@ pub(super) fn resolve(
         model,
         data,
         data_dir: file.data_dir.clone(),
+        sites: None,
         partition,
         shard_limit: training.shard_limit.map(|limit| limit as usize),
         batch: match environment {
