@@ -1,12 +1,15 @@
 //! Pictures in folders by class: `train/CLASS/PICTURE`, `test/CLASS/PICTURE` and perhaps `valid/CLASS/PICTURE`.
 
-use super::files::{entries, file_error, find_folder, given, wrong};
+mod listing;
+
+use super::files::{file_error, find_folder, given, wrong};
+use super::images::{Image, WHITE};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};
-use image::imageops::FilterType;
-use image::{DynamicImage, ImageReader};
+use listing::{Listing, Split};
 use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Pictures lie in one random order, so that the first ones are of all classes; it never changes.
@@ -22,7 +25,7 @@ pub fn row() -> Row<BuildData> {
         options: both::<Given, Options>,
         build: |choice, _, context| {
             let (Given { directory }, options) = choice.two()?;
-            load(&given("directory", &directory, context)?, &options)
+            load(&given("directory", &directory, context)?, &options, context.seed)
         },
     }
 }
@@ -37,14 +40,14 @@ pub fn cinic10() -> Row<BuildData> {
         options: options::<Options>,
         build: |choice, _, context| {
             let options = choice.options()?;
-            load(&find_folder("cinic10", &["CINIC-10"], context)?, &options)
+            load(&find_folder("cinic10", &["CINIC-10"], context)?, &options, context.seed)
         },
     }
 }
 
 #[derive(Deserialize, schemars::JsonSchema)]
 struct Given {
-    /// The folder with `train` and `test`.
+    /// The folder with `train` and `test`, or with the class folders. Without test images, a random fifth is held out.
     directory: PathBuf,
 }
 
@@ -57,6 +60,10 @@ struct Options {
     grey: bool,
     /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
     normalise: Normalise,
+    /// The grey level behind transparent pixels, from 0 (black) to 255. Default: 255 (white).
+    background: Option<u8>,
+    /// The class names, in the order of the model's outputs. Default: the training folders, sorted.
+    classes: Option<Vec<String>>,
 }
 
 /// Pixels `[picture, channel, row, column]` and classes.
@@ -66,28 +73,43 @@ struct Part {
     classes: Vec<u16>,
     /// Which picture each one is, by the names of classes and files.
     order: Vec<u32>,
-    /// What the reader should know.
-    notes: Vec<String>,
+    /// Images with transparent pixels.
+    transparent: usize,
 }
 
-/// Whether a file is one that systems leave, as `.DS_Store`.
-fn is_hidden(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    name.starts_with('.') || name == "Thumbs.db"
+/// Each class of any split with its number of training images, sorted by name. No image is opened.
+///
+/// # Errors
+/// A folder cannot be read, or holds no classes or no images.
+pub fn class_counts(directory: &Path) -> Result<Vec<(String, u64)>, OptionError> {
+    let Listing { train, test, validation, .. } = Listing::of(directory, 0)?;
+    let others = test.into_iter().chain(validation.into_iter().flatten());
+    let mut counts: BTreeMap<String, u64> = others.map(|(name, _)| (name, 0)).collect();
+    counts.extend(train.into_iter().map(|(name, images)| (name, images.len() as u64)));
+    Ok(counts.into_iter().collect())
 }
 
-fn load(directory: &Path, options: &Options) -> Result<DataSet, OptionError> {
+fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, OptionError> {
     if let Some([width, height]) = options.resize {
         let right = (1..=4096).contains(&width) && (1..=4096).contains(&height);
         OptionError::check(right, "resize", format!("{width}x{height}"), "1 to 4096 for each side")?;
     }
-    let classes = classes(&directory.join("train"))?;
+    let Listing { train, test, validation, mut notes } = Listing::of(directory, seed)?;
+    let found = || train.iter().map(|(name, _)| name.clone()).collect();
+    let classes: Vec<String> = options.classes.clone().unwrap_or_else(found);
+    let distinct = classes.iter().collect::<BTreeSet<_>>().len();
+    let right = distinct == classes.len() && distinct <= 1 << 16;
+    OptionError::check(right, "classes", classes.join(", "), "up to 65536 different names")?;
     let mut size = options.resize;
-    let mut part = |name: &str| part(&directory.join(name), &classes, options, &mut size);
-    let (mut train, mut test) = (part("train")?, part("test")?);
-    let mut validation = if directory.join("valid").is_dir() { Some(part("valid")?) } else { None };
-    let parts = [Some(&mut train), Some(&mut test), validation.as_mut()];
-    let notes = parts.into_iter().flatten().flat_map(|part| std::mem::take(&mut part.notes)).collect();
+    let mut part = |split: Split| part(&labelled(directory, split, &classes)?, options, &mut size);
+    let (train, test, validation) = (part(train)?, part(test)?, validation.map(part).transpose()?);
+    let transparent: usize =
+        [&train, &test].into_iter().chain(&validation).map(|part| part.transparent).sum();
+    if transparent > 0 && options.background.is_none() {
+        notes.push(format!(
+            "{transparent} images have transparent pixels, which become white; `background: 0` makes them black"
+        ));
+    }
     let [width, height] = size.unwrap_or_default().map(|side| side as usize);
     let channels = if options.grey { 1 } else { 3 };
     let scale = options.normalise.scale(255.0, channels, width * height, &train.pixels)?;
@@ -103,87 +125,39 @@ fn load(directory: &Path, options: &Options) -> Result<DataSet, OptionError> {
     Ok(set)
 }
 
-/// Names of the folders in a folder.
-fn classes(folder: &Path) -> Result<Vec<String>, OptionError> {
-    let folders = entries(folder)?.into_iter().filter(|path| path.is_dir());
-    let classes: Vec<String> =
-        folders.filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect();
-    if classes.is_empty() || classes.len() > 1 << 16 {
-        return Err(wrong(folder, &format!("holds {} folders", classes.len()), "one for each class"));
+/// The images of a split, each with the number of its class.
+fn labelled(directory: &Path, split: Split, classes: &[String]) -> Result<Vec<(PathBuf, u16)>, OptionError> {
+    let mut all = Vec::new();
+    for (name, images) in split {
+        let Some(class) = classes.iter().position(|known| *known == name) else {
+            let folder = images.first().and_then(|path| path.ancestors().nth(2)).unwrap_or(directory);
+            return Err(wrong(folder, &format!("has the class `{name}`"), classes.join(", ")));
+        };
+        all.extend(images.into_iter().map(|path| (path, class as u16)));
     }
-    Ok(classes)
+    Ok(all)
 }
 
 fn part(
-    folder: &Path,
-    classes: &[String],
+    images: &[(PathBuf, u16)],
     options: &Options,
     size: &mut Option<[u32; 2]>,
 ) -> Result<Part, OptionError> {
-    let found = self::classes(folder)?;
-    if let Some(name) = found.iter().find(|name| !classes.contains(name)) {
-        return Err(wrong(folder, &format!("has the class `{name}`"), classes.join(", ")));
-    }
-    let (mut pictures, mut part) = (Vec::new(), Part::default());
-    for (class, name) in classes.iter().enumerate().filter(|(_, name)| found.contains(name)) {
-        let is_picture = |path: &PathBuf| {
-            let extension = path.extension().map(|e| e.to_string_lossy().to_lowercase());
-            extension.is_some_and(|e| ["png", "jpg", "jpeg"].contains(&e.as_str()))
-        };
-        let (files, others): (Vec<PathBuf>, Vec<PathBuf>) =
-            entries(&folder.join(name))?.into_iter().partition(is_picture);
-        if let Some(other) = others.iter().find(|path| !is_hidden(path)) {
-            part.notes.push(format!(
-                "`{}` holds {} files and folders that are not read, such as `{}`: images must be PNG or JPEG files in class folders",
-                folder.join(name).display(),
-                others.len(),
-                other.file_name().unwrap_or_default().to_string_lossy()
-            ));
+    let mut part = Part { order: shuffled(images.len(), ORDER_SEED, "folders"), ..Part::default() };
+    for at in &part.order {
+        let (path, class) = &images[*at as usize];
+        let image = Image::read(path, options.background.unwrap_or(WHITE))?;
+        let (own, [width, height]) = (image.size(), *size.get_or_insert(image.size()));
+        if options.resize.is_none() && own != [width, height] {
+            let message = format!("`{}` has {}x{} pixels", path.display(), own[0], own[1]);
+            let allowed = format!("{width}x{height} like the other images, or set `resize`");
+            return Err(file_error(message, allowed));
         }
-        pictures.extend(files.into_iter().map(|path| (path, class as u16)));
-    }
-    if pictures.is_empty() {
-        return Err(wrong(folder, "holds no images", "PNG or JPEG files in class folders"));
-    }
-    part.order = shuffled(pictures.len(), ORDER_SEED, "folders");
-    for at in part.order.clone() {
-        let (path, class) = &pictures[at as usize];
-        read(path, options, size, &mut part.pixels)?;
+        part.transparent += usize::from(image.was_transparent);
+        image.append([width, height], options.grey, &mut part.pixels);
         part.classes.push(*class);
     }
     Ok(part)
-}
-
-/// Appends the pixels of a picture, channel by channel.
-fn read(
-    path: &Path,
-    options: &Options,
-    size: &mut Option<[u32; 2]>,
-    to: &mut Vec<u8>,
-) -> Result<(), OptionError> {
-    // By what is in it: names of files are often wrong about that.
-    let opened = ImageReader::open(path).and_then(ImageReader::with_guessed_format);
-    let mut picture: DynamicImage = opened
-        .map_err(image::ImageError::IoError)
-        .and_then(ImageReader::decode)
-        .map_err(|e| wrong(path, &format!("cannot be read: {e}"), "a PNG or JPEG image"))?;
-    if let Some([width, height]) = options.resize {
-        picture = picture.resize_exact(width, height, FilterType::Triangle);
-    }
-    let (own, [width, height]) =
-        ([picture.width(), picture.height()], *size.get_or_insert([picture.width(), picture.height()]));
-    if own != [width, height] {
-        let message = format!("`{}` has {}x{} pixels", path.display(), own[0], own[1]);
-        let allowed = format!("{width}x{height} like the other images, or set `resize`");
-        return Err(file_error(message, allowed));
-    }
-    if options.grey {
-        to.extend(picture.into_luma8().into_raw());
-    } else {
-        let pixels = picture.into_rgb8().into_raw();
-        (0..3).for_each(|channel| to.extend(pixels.iter().skip(channel).step_by(3)));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -6,8 +6,10 @@ mod conllu;
 mod csv;
 mod digits;
 mod files;
-mod folders;
+#[doc(hidden)]
+pub mod folders;
 mod idx;
+mod images;
 mod leaf;
 pub mod lidar;
 pub(crate) mod look;

@@ -115,6 +115,11 @@ const CORRECTIONS: &[Correction] = &[
         },
         text: "robust aggregators and `max_norm` also cover extra vectors, batch-norm statistics and reported counts",
     },
+    Correction {
+        until: Revision::SECOND,
+        affects: |plan| plan.learning.data.name == "folders",
+        text: "images follow their EXIF orientation, transparent pixels are white, and a `val` folder is read",
+    },
 ];
 
 fn is_defended(tier: &TierPlan) -> bool {
