@@ -2,8 +2,8 @@
 
 use crate::safetensors::Tensors;
 use crate::tables::LearnError;
-use hcddl_core::compress::codec;
-use hcddl_domain::{Choice, OptionError};
+use half::{bf16, f16};
+use hcddl_domain::OptionError;
 use safetensors::tensor::TensorView;
 use safetensors::{Dtype, SafeTensors};
 use std::collections::BTreeMap;
@@ -106,15 +106,13 @@ fn unused(file: &SafeTensors<'_>, tensors: &Tensors) -> Vec<String> {
 /// The exact values of a tensor as f32.
 fn widen(name: &str, tensor: &TensorView<'_>) -> Result<Vec<f32>, OptionError> {
     let bytes = tensor.data();
-    let format = match tensor.dtype() {
+    let decode: fn([u8; 2]) -> f32 = match tensor.dtype() {
         Dtype::F32 => return Ok(bytes.as_chunks::<4>().0.iter().copied().map(f32::from_le_bytes).collect()),
-        Dtype::F16 => "fp16",
-        Dtype::BF16 => "bf16",
+        Dtype::F16 => |value| f16::from_le_bytes(value).to_f32(),
+        Dtype::BF16 => |value| bf16::from_le_bytes(value).to_f32(),
         other => {
             return Err(OptionError::new("", format!(": tensor `{name}` is {other:?}"), "F32, F16, BF16"));
         }
     };
-    let mut values = vec![0.0; bytes.len() / 2];
-    codec(&Choice::named(format))?.decode(bytes, &mut values).expect("there are two bytes for each value");
-    Ok(values)
+    Ok(bytes.as_chunks::<2>().0.iter().copied().map(decode).collect())
 }
