@@ -116,8 +116,12 @@ impl Provenance {
     /// # Errors
     /// As [`Provenance::read`].
     pub fn of_run(dir: &Path) -> Result<Self, UserError> {
-        let revision = || if is_of_first_release(dir) { Revision::FIRST } else { Revision::SECOND };
-        Ok(Self::read(dir)?.unwrap_or_else(|| Self::unrecorded(revision())))
+        Ok(match Self::read(dir)? {
+            Some(recorded) => recorded,
+            None if is_bundle_of_this_release(dir) => Self::current(),
+            None if is_of_first_release(dir) => Self::unrecorded(Revision::FIRST),
+            None => Self::unrecorded(Revision::SECOND),
+        })
     }
 
     /// Version and commit of the program that began the run.
@@ -198,11 +202,19 @@ impl Provenance {
     }
 }
 
+fn read_json(path: &Path) -> Option<Value> {
+    serde_json::from_slice(&fs::read(path).ok()?).ok()
+}
+
+/// A program that assembles a deployment from the library's parts writes no provenance.
+fn is_bundle_of_this_release(dir: &Path) -> bool {
+    read_json(&dir.join("deployment.json")).is_some_and(|json| json["version"] == release::VERSION)
+}
+
 /// Both releases without a provenance call themselves 0.1.0; the second added fields and dropped the timelines of nodes.
 fn is_of_first_release(dir: &Path) -> bool {
     let lacks = |name: &str, parent: &str, key: &str| {
-        let json =
-            fs::read(dir.join(name)).ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+        let json = read_json(&dir.join(name));
         json.is_some_and(|json| json.pointer(parent).is_some_and(|parent| parent.get(key).is_none()))
     };
     let mut nodes = fs::read_dir(dir.join("nodes")).into_iter().flatten().flatten();

@@ -16,7 +16,8 @@ const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::SECOND,
         affects: crate::measure::privacy::adds_noise,
-        text: "privacy noise is fresh after a restart and when a server aggregates twice on one model",
+        text: "privacy noise is fresh after a restart and when a server aggregates twice on one model, and \
+               is added even if every update is rejected",
     },
     Correction {
         until: Revision::FIRST,
