@@ -123,7 +123,11 @@ class Training(TypedDict, total=False):
     backward pass, and the next step starts when the first layers arrive. All-reduce peers overlap their
     gradient exchange with the backward pass. The resulting weights do not change."""
     init_from: Union[str, None]
-    """A safetensors file to start from, relative to this file. Default: a random initialisation."""
+    """A safetensors file to start from, relative to this file, in F32, F16 or BF16. Tensors that it lacks, or
+    has in another shape, start at random with a warning. Default: a random initialisation."""
+    freeze: list[str]
+    """Tensors or layers that keep their initial values, such as `[conv*, linear1.weight]`; `*` matches any
+    text. They are never sent or checkpointed. Saved models include them."""
     update: Union[str, None]
     """What workers send: `gradient`, `delta` or `model`. A tier may override it. Default: set by the policy."""
 
@@ -641,6 +645,9 @@ class Deploy(TypedDict, total=False):
     metrics_port: int
     """First TCP port on which servers and peers serve Prometheus metrics at `/metrics`. Nodes on one host use
     consecutive ports. 0 disables metrics."""
+    noise: str
+    """The source of differential-privacy noise and sampling. `secret` protects the data. `seeded` makes the
+    run replayable, and its epsilon is then no guarantee."""
 
 
 class Expect(TypedDict, total=False):
