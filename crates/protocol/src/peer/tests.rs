@@ -273,7 +273,7 @@ fn ring_all_reduce_ends_with_a_loss() {
     talk.start();
     assert_snapshot!(talk.text(), @r"
     > start
-    < end early: a peer of an all-reduce was started again: its part of the sum is lost, and the others cannot take it back
+    < end early: a peer of an all-reduce restarted: its partial sum is lost, so it cannot rejoin
     ");
 }
 

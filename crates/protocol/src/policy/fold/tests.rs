@@ -100,6 +100,12 @@ fn what_is_not_finite_is_as_if_it_had_not_come() {
             assert_eq!(with.strange, [(2, Strange::NotFinite)]);
             assert_eq!(Folded { strange: vec![], ..with }, without, "{} {kind:?}", rule.name);
             let none = fold(vec![bad()]);
+            if rule_of(rule.name).privacy().is_some() {
+                // An unchanged model would reveal that every update was rejected.
+                let noise = none.aggregate.unwrap();
+                assert!(noise.values().unwrap().iter().all(|v| v.is_finite() && *v != 0.0), "{}", rule.name);
+                continue;
+            }
             assert_eq!(none.model.values(), Some(&[1.0, 4.0][..]), "{} {kind:?}", rule.name);
             assert_eq!(none.aggregate.unwrap().values(), Some(&[0.0, 0.0][..]));
         }
