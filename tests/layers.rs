@@ -49,6 +49,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
         &[
             "shape",
             "batch",
+            "memory",
             "options",
             "augment",
             "dataset",

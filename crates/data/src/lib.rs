@@ -7,6 +7,7 @@ pub mod augment;
 pub mod batch;
 pub mod central;
 pub mod dataset;
+pub mod memory;
 #[doc(hidden)]
 pub mod options;
 mod order;

@@ -267,7 +267,7 @@ fn the_example_of_every_row_is_its_default() {
         let built = [example(row.example), Choice::named(row.name)]
             .map(|c| (row.build)(&c, &(), &DataContext::default()).map(|set| format!("{set:?}")));
         // These cannot do without the name of a file.
-        if ["conllu", "leaf", "text", "csv", "npz", "folders"].contains(&row.name) {
+        if ["conllu", "leaf", "text", "table", "csv", "npz", "folders"].contains(&row.name) {
             assert!(
                 built[0].as_ref().is_err_and(|e| e.message.starts_with("no file or folder")),
                 "{built:?}"

@@ -47,7 +47,12 @@ impl DataSet {
             };
             ("classes".to_owned(), shown.collect::<Vec<_>>().join(", ") + &more)
         });
-        Look { lines: parts.filter_map(line).chain(named).collect(), doubts: self.doubts(dealt) }
+        let decisions =
+            self.decisions().iter().map(|decision| (decision.subject.clone(), decision.text.clone()));
+        Look {
+            lines: decisions.chain(parts.filter_map(line)).chain(named).collect(),
+            doubts: self.doubts(dealt),
+        }
     }
 
     fn in_words(&self, samples: &Samples) -> String {

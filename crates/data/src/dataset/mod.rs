@@ -19,6 +19,7 @@ mod overview;
 mod samples;
 mod sources;
 mod synthetic;
+pub mod table;
 mod text;
 
 pub(crate) use files::of_set;
@@ -88,6 +89,7 @@ pub fn table() -> Table<BuildData> {
         text::row(),
         csv::occupancy(),
         csv::susy(),
+        table::row(),
         csv::row(),
         npz::row(),
         folders::cinic10(),

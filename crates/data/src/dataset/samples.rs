@@ -20,6 +20,9 @@ pub struct Samples {
     /// Where each one stands in its source, if some were left out or moved since it was read.
     #[serde(skip)]
     places: Option<Places>,
+    /// Kept here because a new field of `DataSet` would break users' struct literals.
+    #[serde(skip)]
+    pub(super) origin: Option<std::sync::Arc<super::table::Origin>>,
 }
 
 /// Input values of all rows.
@@ -70,7 +73,8 @@ impl Samples {
     /// If features and labels do not match.
     #[must_use]
     pub fn new(features: Features, targets: Labels, row_len: usize) -> Self {
-        let samples = Self { features, targets, row_len, starts: None, owners: None, places: None };
+        let samples =
+            Self { features, targets, row_len, starts: None, owners: None, places: None, origin: None };
         assert_eq!(samples.values(), samples.len() * row_len, "features and labels do not match");
         samples
     }
@@ -82,7 +86,15 @@ impl Samples {
     #[must_use]
     pub fn sequences(features: Features, targets: Labels, row_len: usize, starts: Vec<u32>) -> Self {
         let rows = starts[starts.len() - 1] as usize;
-        let samples = Self { features, targets, row_len, starts: Some(starts), owners: None, places: None };
+        let samples = Self {
+            features,
+            targets,
+            row_len,
+            starts: Some(starts),
+            owners: None,
+            places: None,
+            origin: None,
+        };
         assert_eq!(samples.values(), rows * row_len, "features and sequences do not match");
         let labels = match &samples.targets {
             Labels::Classes(classes) => classes.len() == samples.len(),
@@ -367,7 +379,7 @@ impl Samples {
             }
             None => Places { read: self.len(), of: indexes.to_vec() },
         });
-        Self { features, targets, row_len: self.row_len, starts, owners, places }
+        Self { features, targets, row_len: self.row_len, starts, owners, places, origin: self.origin.clone() }
     }
 
     /// Makes all values of a row 0 but these, and what should come out as well unless it is `labelled`.

@@ -146,6 +146,15 @@ impl Columns {
         }
     }
 
+    /// A field's name as `table` knows it.
+    pub fn name(&self, at: usize) -> String {
+        match &self.names {
+            Some(names) if names[at].is_empty() => format!("Unnamed: {at}"),
+            Some(names) => names[at].clone(),
+            None => at.to_string(),
+        }
+    }
+
     /// Whether the header holds numbers only, as a first row of a table without one does.
     pub fn header_of_numbers(&self) -> bool {
         let is_number = |name: &String| name.parse::<f64>().is_ok();

@@ -1,6 +1,7 @@
 //! Tables in CSV: numbers, and a class by its number or name, or numbers to be predicted.
 
 mod columns;
+mod scaling;
 mod table;
 
 use super::files::{find, given};
@@ -20,7 +21,9 @@ pub fn row() -> Row<BuildData> {
                   owner: null, skip: [id], header: true, separator: null, standardise: false}",
         positional: &["train", "test"],
         options: options::<Options>,
-        build: any,
+        build: |choice, tables, context| {
+            any(choice, tables, context).map_err(|error| suggest_table(error, choice, context))
+        },
     }
 }
 
@@ -87,6 +90,18 @@ enum Targets {
 
 fn yes() -> bool {
     true
+}
+
+/// Points to the dataset `table` if that can read what this one refuses.
+fn suggest_table(mut error: OptionError, choice: &Choice, context: &DataContext) -> OptionError {
+    if let Some(format) = super::table::readable_as(choice, context) {
+        error.hint = format!(
+            "use `name: table`, which reads this file ({format}) and handles text, missing cells and the test split{}{}",
+            if error.hint.is_empty() { "" } else { "; or " },
+            error.hint
+        );
+    }
+    error
 }
 
 fn any(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSet, OptionError> {

@@ -1,7 +1,9 @@
 //! Rows of numbers, classes and owners, read from files whose columns are known by name or by place.
 
 use super::columns::{Column, Columns, Wanted};
+use super::scaling;
 use crate::dataset::files::{file_error, open, wrong};
+use crate::dataset::table::{Feature, TableSchema, Target};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples};
 use crate::shape::{DataShape, Output};
 use hcddl_domain::{OptionError, text};
@@ -153,9 +155,12 @@ impl Form {
                 tested = trained.split_off(all - rows, width);
             }
         }
-        let notes = doubts(&columns, &trained, train);
+        let mut notes = doubts(&columns, &trained, train);
+        let mut features = scaling::features(&columns);
         if standardise {
-            self::standardise(&mut trained.values, &mut tested.values, width);
+            scaling::standardise(&mut trained.values, &mut tested.values, &mut features);
+        } else {
+            notes.extend(scaling::warning(&trained.values, &columns));
         }
         let (order, targets) = (labels.order(), self.columns.targets.len());
         let output = if self.numbers { Output::Numbers(targets) } else { Output::Classes(order.len()) };
@@ -175,12 +180,27 @@ impl Form {
             .iter()
             .zip(&labels.names)
             .for_each(|(class, name)| classes[usize::from(*class)].clone_from(name));
+        let schema = self.schema(&columns, features, &classes);
         // Numbers from 0 on stand for themselves.
         let are_plain = classes.iter().enumerate().all(|(class, name)| *name == class.to_string());
         let names =
             super::super::Names { classes: if are_plain { Vec::new() } else { classes }, tokens: Vec::new() };
         let shape = DataShape { output, ..DataShape::features(width, 1) };
-        Ok(DataSet { notes, names, ..DataSet::new(shape, samples(trained), samples(tested)) })
+        Ok(DataSet { notes, names, ..DataSet::new(shape, samples(trained), samples(tested)) }
+            .with_table(schema, Vec::new()))
+    }
+
+    /// What a model needs to read new files in the same way.
+    fn schema(&self, columns: &Columns, features: Vec<Feature>, classes: &[String]) -> TableSchema {
+        let mut schema =
+            TableSchema::of_features(features, self.separator, (!self.header).then_some(columns.fields));
+        let mut outputs = columns.targets.iter().map(|at| columns.name(*at));
+        if self.numbers {
+            schema.targets = outputs.map(|name| Target { name, mean: 0.0, std: 1.0 }).collect();
+        } else {
+            (schema.label, schema.classes) = (outputs.next(), classes.to_vec());
+        }
+        schema
     }
 
     /// Appends the rows of a file, whose columns are `like` those of another one; returns what its columns mean.
@@ -240,6 +260,7 @@ impl Form {
                     wrong(path, &message, "a number, or skip the column")
                 })
             };
+            crate::memory::grow(&mut to.values, columns.features.len(), "the rest of the table")?;
             for at in &columns.features {
                 to.values.push(value(at)?);
             }
@@ -333,18 +354,4 @@ fn doubts(columns: &Columns, table: &Table, path: &Path) -> Vec<String> {
         notes.push(format!("and {more} more columns of `{file}` are probably not features"));
     }
     notes
-}
-
-/// (x - mean) / deviation by feature, both of the training rows; a constant feature becomes 0.
-fn standardise(train: &mut [f32], test: &mut [f32], width: usize) {
-    let rows = (train.len() / width) as f64;
-    for feature in 0..width {
-        let column = || train.iter().skip(feature).step_by(width).map(|v| f64::from(*v));
-        let mean = column().sum::<f64>() / rows;
-        let deviation = (column().map(|v| (v - mean) * (v - mean)).sum::<f64>() / rows).sqrt();
-        let deviation = if deviation > 0.0 { deviation } else { 1.0 };
-        for value in train.iter_mut().chain(&mut *test).skip(feature).step_by(width) {
-            *value = ((f64::from(*value) - mean) / deviation) as f32;
-        }
-    }
 }

@@ -1,0 +1,66 @@
+//! The decisions that `hcddl check` shows.
+
+use super::cell::Cell;
+use super::error::listed;
+use super::schema::{Feature, Kind, Target};
+use serde::{Deserialize, Serialize};
+
+/// What became of a file or a column.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Decision {
+    /// The file or column.
+    pub subject: String,
+    /// The decision in words.
+    pub text: String,
+}
+
+impl Decision {
+    pub(super) fn column(name: &str, text: String) -> Self {
+        Self { subject: format!("column {}", hcddl_domain::text::in_line(name)), text }
+    }
+}
+
+/// To four significant digits.
+fn rounded(value: f64) -> f64 {
+    format!("{value:.3e}").parse().unwrap_or(value)
+}
+
+fn scaling(mean: f64, std: f64) -> String {
+    if (mean, std) == (0.0, 1.0) {
+        "not scaled".to_owned()
+    } else {
+        format!("scaled by mean {} and std {}", rounded(mean), rounded(std))
+    }
+}
+
+pub(super) fn target(target: &Target) -> Decision {
+    Decision::column(&target.name, format!("a target, {}", scaling(target.mean, target.std)))
+}
+
+pub(super) fn feature(feature: &Feature, missing: u64) -> String {
+    let fill = feature.fill.unwrap_or(feature.mean);
+    let filled = format!("filled with {}", rounded(fill));
+    let (encoding, filled) = match feature.kind {
+        Kind::Numeric => (scaling(feature.mean, feature.std), filled),
+        Kind::Boolean => ("as 0 and 1".to_owned(), filled),
+        Kind::Categorical => {
+            (format!("one-hot: {}", listed(&feature.categories, 6)), "left at zero".to_owned())
+        }
+        Kind::Date => (date(feature), format!("filled with {}", Cell::Date(fill.round()))),
+    };
+    let marked = if feature.indicator { " and marked by an extra input" } else { "" };
+    let missing = if missing > 0 { format!("; {missing} missing, {filled}{marked}") } else { String::new() };
+    format!("{}, {encoding}{missing}", feature.kind.name())
+}
+
+fn date(feature: &Feature) -> String {
+    let order =
+        feature.day_first.map_or("", |day_first| if day_first { "day first, " } else { "month first, " });
+    let periods: Vec<String> = feature.periods.iter().map(|period| rounded(*period).to_string()).collect();
+    let cycles = if periods.is_empty() {
+        String::new()
+    } else {
+        format!(" and cycles of {} days", periods.join(", "))
+    };
+    format!("{order}as scaled time{cycles}")
+}

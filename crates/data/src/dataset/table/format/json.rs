@@ -1,0 +1,98 @@
+//! JSON Lines, or one array of objects. Nested values become columns such as `address.city`.
+
+use super::{Record, Result, Source, TableError, TextFile, Visit};
+use crate::dataset::table::cell::Cell;
+use crate::dataset::table::vocabulary::Counter;
+use serde_json::Value;
+use std::io::BufReader;
+
+#[derive(Debug)]
+pub(super) struct Json {
+    file: TextFile,
+    columns: Counter,
+}
+
+impl Json {
+    /// Reads the whole file, because any row may bring a new key.
+    pub fn open(file: TextFile) -> Result<Self> {
+        let (mut columns, mut rows) = (Counter::default(), 0);
+        let mut is_columnar = false;
+        objects(&file, &mut |object| {
+            rows += 1;
+            is_columnar = rows == 1
+                && object
+                    .as_object()
+                    .is_some_and(|map| map.values().all(|value| value.is_array() || value.is_object()));
+            leaves(object, &mut String::new(), &mut |name, _| {
+                columns.add(name);
+            });
+            Ok(true)
+        })?;
+        if is_columnar {
+            return Err(not_records(&file));
+        }
+        Ok(Self { file, columns })
+    }
+}
+
+fn not_records(file: &TextFile) -> TableError {
+    let hint = "in pandas, save it with `to_json(orient=\"records\", lines=True)`";
+    TableError::file(&file.path, "is JSON, but does not have one object for each row", hint)
+}
+
+fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Result<()> {
+    for value in serde_json::Deserializer::from_reader(BufReader::new(file.reader()?)).into_iter::<Value>() {
+        let value = value.map_err(|error| TableError::damaged(&file.path, "JSON Lines", error))?;
+        for object in value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice) {
+            if !object.is_object() {
+                return Err(not_records(file));
+            }
+            if !visit(object)? {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
+}
+
+fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, Cell<'a>)) {
+    let mut below = |key: &str, value: &'a Value| {
+        let len = name.len();
+        name.extend([if len == 0 { "" } else { "." }, key]);
+        leaves(value, name, visit);
+        name.truncate(len);
+    };
+    match value {
+        Value::Object(map) => map.iter().for_each(|(key, value)| below(key, value)),
+        Value::Array(items) => items.iter().enumerate().for_each(|(at, value)| below(&at.to_string(), value)),
+        Value::Null => visit(name, Cell::Empty),
+        Value::Bool(value) => visit(name, Cell::of_bool(*value)),
+        Value::Number(value) => visit(name, value.as_f64().map_or(Cell::Empty, Cell::Number)),
+        Value::String(text) => visit(name, Cell::Text(text)),
+    }
+}
+
+impl Source for Json {
+    fn scan(&self, visit: Visit<'_>) -> Result<()> {
+        let (mut record, mut name) = (Record::default(), String::new());
+        objects(&self.file, &mut |object| {
+            let mut cells = vec![Cell::Empty; self.columns.len()];
+            leaves(object, &mut name, &mut |name, cell| {
+                if let Some(at) = self.columns.position(name) {
+                    cells[at] = cell;
+                }
+            });
+            record.start(record.row + 1);
+            cells.into_iter().for_each(|cell| record.push(cell));
+            visit(&record)
+        })
+    }
+
+    fn describe(&self) -> String {
+        "JSON Lines".to_owned()
+    }
+
+    fn names(&self) -> Option<Vec<String>> {
+        Some(self.columns.names())
+    }
+}

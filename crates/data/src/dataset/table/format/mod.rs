@@ -1,0 +1,135 @@
+//! File formats. Each one streams its rows as [`Record`]s, and is recognised by content.
+
+mod delimited;
+mod json;
+mod parquet;
+mod workbook;
+
+use super::cell::Record;
+use super::error::{Result, TableError};
+use super::options::Format;
+use crate::dataset::files::Unpacked;
+use encoding_rs::Encoding;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+
+/// Receives a row, and returns whether it wants more.
+pub(super) type Visit<'a> = &'a mut dyn FnMut(&Record) -> Result<bool>;
+
+pub(super) trait Source: std::fmt::Debug + Send + Sync {
+    /// Reads the rows from the start, including titles and the header.
+    fn scan(&self, visit: Visit<'_>) -> Result<()>;
+
+    fn describe(&self) -> String;
+
+    /// The column names, if the format stores them apart from the rows.
+    fn names(&self) -> Option<Vec<String>> {
+        None
+    }
+
+    fn separator(&self) -> Option<u8> {
+        None
+    }
+
+    /// What was assumed or skipped in the scans so far.
+    fn warning(&self) -> Option<String> {
+        None
+    }
+}
+
+const UNSUPPORTED: [(&[u8], &str); 9] = [
+    (b"BZh9", "compressed with bzip2"),
+    (b"\xfd7zXZ", "compressed with xz"),
+    (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
+    (b"ARROW1", "an Arrow (Feather) file"),
+    (b"SQLite format", "an SQLite database"),
+    (b"\x89HDF", "an HDF5 file"),
+    (b"\x93NUMPY", "a NumPy array"),
+    (b"%PDF", "a PDF document"),
+    (b"\xff\xfe\0\0", "encoded in UTF-32"),
+];
+const SAVE_AS: &str = "save it as CSV (plain or gzip), Parquet, xlsx or JSON Lines";
+
+/// Opens a file. The names of `wanted` columns help to find the table in a workbook.
+pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<dyn Source>> {
+    if path.exists() && !path.is_file() {
+        return Err(TableError::file(path, "is not a regular file", "name the file that holds the table"));
+    }
+    let start = head(path, unpacked(path)?, 64)?;
+    if let Some((_, what)) = UNSUPPORTED.iter().find(|(magic, _)| start.starts_with(magic)) {
+        return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
+    }
+    if start.starts_with(b"PAR1\x15") {
+        return Ok(Box::new(parquet::Parquet::open(path)?));
+    }
+    if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
+        return Ok(Box::new(workbook::Sheet::open(path, format.sheet.as_deref(), wanted)?));
+    }
+    let text = TextFile { path: path.to_owned(), encoding: encoding(&start, format)? };
+    let start = head(path, text.reader()?, 1 << 20)?;
+    if start.contains(&0) {
+        return Err(TableError::file(path, "is a binary file of an unknown format", SAVE_AS));
+    }
+    let first = start.trim_ascii_start();
+    if first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{") {
+        return Ok(Box::new(json::Json::open(text)?));
+    }
+    Ok(Box::new(delimited::Delimited::new(text, &start, format)))
+}
+
+fn head(path: &Path, reader: impl Read, len: u64) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    reader.take(len).read_to_end(&mut bytes).map_err(|error| TableError::io(path, &error))?;
+    Ok(bytes)
+}
+
+fn unpacked(path: &Path) -> Result<Box<dyn Read>> {
+    let open = || -> std::io::Result<Box<dyn Read>> {
+        let mut file = BufReader::new(File::open(path)?);
+        if !file.fill_buf()?.starts_with(b"\x1f\x8b") {
+            return Ok(Box::new(file));
+        }
+        let packed = file.get_ref().metadata()?.len();
+        Ok(Box::new(Unpacked::new(flate2::bufread::MultiGzDecoder::new(file), packed)))
+    };
+    open().map_err(|error| TableError::io(path, &error))
+}
+
+/// The encoding, unless it is UTF-8.
+fn encoding(start: &[u8], format: &Format) -> Result<Option<&'static Encoding>> {
+    let found = match (Encoding::for_bom(start), &format.encoding, start) {
+        (Some((encoding, _)), ..) => encoding,
+        (_, Some(name), _) => Encoding::for_label(name.as_bytes()).ok_or_else(|| {
+            TableError::new(
+                "encoding",
+                format!("unknown encoding `{name}`"),
+                "use a name such as latin1, windows-1251 or shift_jis",
+            )
+        })?,
+        (.., [1..=255, 0, 1..=255, 0, ..]) => encoding_rs::UTF_16LE,
+        (.., [0, 1..=255, 0, 1..=255, ..]) => encoding_rs::UTF_16BE,
+        _ => encoding_rs::UTF_8,
+    };
+    Ok((found != encoding_rs::UTF_8).then_some(found))
+}
+
+#[derive(Debug)]
+struct TextFile {
+    path: PathBuf,
+    encoding: Option<&'static Encoding>,
+}
+
+impl TextFile {
+    fn reader(&self) -> Result<impl Read + use<>> {
+        let mut builder = encoding_rs_io::DecodeReaderBytesBuilder::new();
+        Ok(builder.encoding(self.encoding).utf8_passthru(true).strip_bom(true).build(unpacked(&self.path)?))
+    }
+}
+
+/// The most frequent value and its count; the larger value wins a tie.
+pub(super) fn mode(values: impl Iterator<Item = usize>) -> (usize, usize) {
+    let mut counts = std::collections::BTreeMap::new();
+    values.for_each(|value| *counts.entry(value).or_insert(0) += 1);
+    counts.into_iter().max_by_key(|(_, count)| *count).unwrap_or_default()
+}

@@ -1,0 +1,128 @@
+//! Tables as people have them, with inferred preprocessing.
+//!
+//! A file is streamed twice. [`TableData::open`] reduces it to a [`Summary`], [`agree()`] turns the summaries of all sites into a
+//! [`TableSchema`], and [`TableData::load`] encodes the rows. A central table is the case of one site.
+//!
+//! ```
+//! use hcddl_data::dataset::table::{TableData, TableOptions, agree};
+//! use hcddl_domain::Choice;
+//!
+//! let folder = tempfile::tempdir()?;
+//! let file = folder.path().join("pets.csv");
+//! std::fs::write(&file, "mass;coat;pet\n4,5;long;cat\n20,5;short;dog\n")?;
+//! let choice = Choice::from_value(&serde_json::json!({"name": "table", "train": file, "label": "pet"}))?;
+//! let options = TableOptions::from_choice(&choice)?;
+//! let summary = TableData::open(&options, 1)?.summary(1);
+//! let schema = agree(&[("home", &summary)], &options)?.schema;
+//! assert_eq!(schema.encode(&file)?.features, [-1.0, 1.0, 0.0, 1.0, 0.0, 1.0]);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod agree;
+mod apply;
+mod cell;
+mod date;
+mod encode;
+mod error;
+mod explain;
+mod file;
+mod folder;
+mod format;
+mod header;
+mod holdout;
+mod load;
+mod merged;
+mod notation;
+mod number;
+mod options;
+mod outputs;
+mod profile;
+mod schema;
+mod summary;
+mod survey;
+mod vocabulary;
+
+pub use agree::{Agreement, agree};
+pub use apply::Encoded;
+pub use cell::{FALSE_WORDS, TRUE_WORDS};
+pub use error::TableError;
+pub use explain::Decision;
+pub use folder::files_in;
+pub use options::TableOptions;
+pub use schema::{Feature, Kind, TableSchema, Target};
+pub use summary::Summary;
+pub use survey::TableData;
+
+use super::files::given;
+use super::{BuildData, DataContext, DataSet};
+use hcddl_domain::{Choice, OptionError, Row};
+use std::sync::Arc;
+
+/// The default of `min_count` at sites.
+pub const SITE_MIN_COUNT: u64 = 5;
+
+pub(super) fn row() -> Row<BuildData> {
+    Row {
+        name: "table",
+        summary: "your own table (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
+        example: "{name: table, train: train.csv, label: class, skip: [id], columns: {postcode: categorical}}",
+        positional: &["train", "test"],
+        options: hcddl_domain::options::<TableOptions>,
+        build: |choice, _, context| {
+            open(choice, context).and_then(|table| load(&table)).map_err(TableError::into_option_error)
+        },
+    }
+}
+
+fn open(choice: &Choice, context: &DataContext) -> Result<TableData, TableError> {
+    let mut options = TableOptions::from_choice(choice)?;
+    if options.train.as_os_str().is_empty() {
+        return Err(OptionError::new("", "missing field `train`", "the file to train on").into());
+    }
+    options.train = given("train", &options.train, context)?;
+    options.test = options.test.map(|path| given("test", &path, context)).transpose()?;
+    TableData::open(&options, context.seed)
+}
+
+fn load(table: &TableData) -> Result<DataSet, TableError> {
+    let options = &table.options;
+    let Agreement { schema, decisions, warnings } =
+        agree(&[("", &table.summary(options.min_count.unwrap_or(1)))], options)?;
+    let mut data = table.load_quoting(&schema, encode::Quoting::Cells)?;
+    data.notes.extend(warnings);
+    Ok(data.with_table(schema, decisions))
+}
+
+/// The format of the training file, if this dataset can load the choice.
+pub(super) fn readable_as(choice: &Choice, context: &DataContext) -> Option<String> {
+    let table = open(choice, context).ok()?;
+    load(&table).ok().map(|_| table.parts[0].file.describe())
+}
+
+/// How samples were made from a table.
+#[derive(Debug)]
+pub(super) struct Origin {
+    schema: TableSchema,
+    decisions: Vec<Decision>,
+}
+
+impl DataSet {
+    /// The preprocessing, if the samples come from a table. Serialising a dataset drops it.
+    #[must_use]
+    pub fn table_schema(&self) -> Option<&TableSchema> {
+        self.train.origin.as_ref().map(|origin| &origin.schema)
+    }
+
+    /// What became of each file and column of a table.
+    #[must_use]
+    pub fn decisions(&self) -> &[Decision] {
+        self.train.origin.as_ref().map_or(&[], |origin| &origin.decisions)
+    }
+
+    /// Records how the samples were made from a table.
+    #[must_use]
+    pub fn with_table(mut self, schema: TableSchema, decisions: Vec<Decision>) -> Self {
+        self.train.origin = Some(Arc::new(Origin { schema, decisions }));
+        self
+    }
+}

@@ -1,0 +1,255 @@
+//! What a scenario may say about a table.
+
+use super::number::Decimal;
+use super::schema::{Kind, TableSchema};
+use crate::dataset::DataSet;
+use hcddl_domain::{Choice, OptionError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Options of the `table` dataset.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct TableOptions {
+    /// The file to train on: CSV, Parquet, a workbook or JSON Lines.
+    pub train: PathBuf,
+    /// A separate file of test rows.
+    pub test: Option<PathBuf>,
+    /// Without `test`, the fraction of each class to hold out, chosen with the data seed. Default: 0.2.
+    pub(super) test_fraction: Option<f64>,
+    /// Number of rows at the end of the training file to hold out instead, as for a time series.
+    pub(super) test_rows: Option<u64>,
+    /// The column of class labels: its name, or its number from 0.
+    pub(super) label: Option<Scalar>,
+    /// The column or columns of regression targets, instead of `label`.
+    pub(super) target: Option<Scalars>,
+    /// The column that identifies each row's owner, for `partition: natural`.
+    pub(super) owner: Option<Scalar>,
+    /// Columns to leave out.
+    pub(super) skip: Option<Scalars>,
+    /// Overrides by column: a type, or a mapping such as `{type: numeric, fill: 0}`. These columns are never left out.
+    pub(super) columns: BTreeMap<String, Override>,
+    /// The classes, in the order of the model's outputs. Default: the labels of the training rows, sorted.
+    pub(super) classes: Vec<Scalar>,
+    /// Labels to replace, such as `{kitten: cat}`.
+    pub(super) relabel: BTreeMap<String, Scalar>,
+    /// Values that mark a missing cell, besides the usual ones such as `NA` and `?`.
+    pub(super) missing: Option<Scalars>,
+    /// Categories, classes and means of fewer training rows are withheld. Default: 5 at each site, and 1 without sites.
+    pub min_count: Option<u64>,
+    /// Whether to scale numeric features and targets to mean 0 and standard deviation 1. Default: true.
+    pub(super) standardise: Option<bool>,
+    /// Whether a row names the columns. Default: detected.
+    header: Option<bool>,
+    /// Number of lines above the table. Default: detected.
+    skip_rows: Option<u64>,
+    /// The column separator of CSV. Default: detected.
+    separator: Option<char>,
+    /// The decimal mark of numbers such as `1,234`. Default: detected.
+    decimal: Option<Decimal>,
+    /// The text encoding, such as `latin1`. Default: UTF-8, UTF-16 or Windows-1252, detected.
+    encoding: Option<String>,
+    /// The name of the workbook's sheet. Default: the first that has the label column.
+    sheet: Option<Scalar>,
+    /// Whether `01/02/2024` is 1 February, in files whose other dates do not show the order.
+    pub(super) day_first: Option<bool>,
+    /// The features, classes and scaling, written out. Nothing is then derived from the rows.
+    pub schema: Option<TableSchema>,
+}
+
+/// A name or value. YAML reads some of them as numbers or booleans.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a text or a number")]
+pub(super) enum Scalar {
+    Text(String),
+    Number(f64),
+    Bool(bool),
+}
+
+impl Scalar {
+    pub fn text(&self) -> String {
+        match self {
+            Self::Text(text) => text.clone(),
+            Self::Number(value) => value.to_string(),
+            Self::Bool(value) => super::cell::Cell::of_bool(*value).to_string(),
+        }
+    }
+}
+
+/// One name or value, or a list of them.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a text, a number or a list of them")]
+pub(super) enum Scalars {
+    One(Scalar),
+    Several(Vec<Scalar>),
+}
+
+pub(super) fn texts(scalars: Option<&Scalars>) -> Vec<String> {
+    match scalars {
+        None => Vec::new(),
+        Some(Scalars::One(one)) => vec![one.text()],
+        Some(Scalars::Several(all)) => all.iter().map(Scalar::text).collect(),
+    }
+}
+
+pub(super) fn as_text<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    Ok(Scalar::deserialize(from)?.text())
+}
+
+pub(super) fn as_texts<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    Ok(Vec::<Scalar>::deserialize(from)?.iter().map(Scalar::text).collect())
+}
+
+/// A column's type, or its settings.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected numeric, categorical, boolean or date, or a mapping with `type`, `fill`, `indicator`, `mean`, `std`, \
+                 `categories` or `periods`"
+)]
+pub(super) enum Override {
+    Kind(Kind),
+    Settings(ColumnSettings),
+}
+
+/// Settings of a column. The others are inferred.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct ColumnSettings {
+    /// The column's type.
+    #[serde(rename = "type")]
+    pub kind: Option<Kind>,
+    /// The value of a missing cell.
+    pub fill: Option<f64>,
+    /// Whether an extra input marks missing cells.
+    pub indicator: Option<bool>,
+    /// Subtracted from each value.
+    pub mean: Option<f64>,
+    /// Divides each value.
+    pub std: Option<f64>,
+    /// The categories to encode.
+    pub categories: Option<Vec<Scalar>>,
+    /// The cycles of a date, in days.
+    pub periods: Option<Vec<f64>>,
+}
+
+impl Override {
+    pub fn settings(&self) -> ColumnSettings {
+        match self {
+            Self::Kind(kind) => ColumnSettings { kind: Some(*kind), ..ColumnSettings::default() },
+            Self::Settings(settings) => {
+                let implied = settings.categories.as_ref().map(|_| Kind::Categorical);
+                ColumnSettings { kind: settings.kind.or(implied), ..settings.clone() }
+            }
+        }
+    }
+}
+
+/// The options that say how a file is laid out. The rest is detected.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Format {
+    pub header: Option<bool>,
+    pub skip_rows: Option<u64>,
+    pub separator: Option<char>,
+    pub decimal: Option<Decimal>,
+    pub encoding: Option<String>,
+    pub sheet: Option<String>,
+}
+
+impl TableOptions {
+    /// Reads a scenario's choice, ignoring the options that every dataset has.
+    ///
+    /// # Errors
+    /// [`OptionError`] for unknown, invalid or contradictory options.
+    pub fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
+        let (mut own, common) = (choice.clone(), crate::options::common::<DataSet>());
+        own.options.retain(|key, _| !common.contains(key));
+        let mut options: Self = own.options()?;
+        if let (None, None, Some(schema)) = (&options.label, &options.target, &options.schema) {
+            options.label = schema.label.clone().map(Scalar::Text);
+            let targets = schema.targets.iter().map(|target| Scalar::Text(target.name.clone()));
+            options.target = Some(Scalars::Several(targets.collect()));
+        }
+        options.validate()?;
+        Ok(options)
+    }
+
+    fn validate(&self) -> Result<(), OptionError> {
+        if self.label.is_some() != texts(self.target.as_ref()).is_empty() {
+            let allowed = "`label` for classification, or `target` for regression";
+            return Err(OptionError::new(
+                "label",
+                "exactly one of `label` and `target` must be set",
+                allowed,
+            ));
+        }
+        let (test, fraction) =
+            (("test", self.test.is_some()), ("test_fraction", self.test_fraction.is_some()));
+        let (rows, schema) = (("test_rows", self.test_rows.is_some()), ("schema", self.schema.is_some()));
+        let (target, classes) = (("target", self.label.is_none()), ("classes", !self.classes.is_empty()));
+        let conflicts = [
+            (fraction, test),
+            (rows, test),
+            (rows, fraction),
+            (classes, target),
+            (("relabel", !self.relabel.is_empty()), target),
+            (("columns", !self.columns.is_empty()), schema),
+            (("standardise", self.standardise.is_some()), schema),
+            (
+                classes,
+                ("schema.classes", self.schema.as_ref().is_some_and(|schema| !schema.classes.is_empty())),
+            ),
+        ];
+        if let Some(((key, _), (other, _))) = conflicts.into_iter().find(|(a, b)| a.1 && b.1) {
+            return Err(OptionError::new(
+                key,
+                format!("`{key}` cannot be combined with `{other}`"),
+                "one of them",
+            ));
+        }
+        let (fraction, separator) = (self.fraction(), self.separator.unwrap_or(','));
+        OptionError::check((0.0..=0.9).contains(&fraction), "test_fraction", fraction, "0 to 0.9")?;
+        OptionError::check(self.min_count != Some(0), "min_count", 0, "1 or more")?;
+        OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
+    }
+
+    pub(super) fn fraction(&self) -> f64 {
+        self.test_fraction.unwrap_or(0.2)
+    }
+
+    /// The label column, or the target columns.
+    pub(super) fn outputs(&self) -> Vec<String> {
+        self.label.as_ref().map_or_else(|| texts(self.target.as_ref()), |label| vec![label.text()])
+    }
+
+    /// The classes that the scenario lists.
+    pub(super) fn listed_classes(&self) -> Vec<String> {
+        let of_schema = self.schema.iter().flat_map(|schema| schema.classes.clone());
+        self.classes.iter().map(Scalar::text).chain(of_schema).collect()
+    }
+
+    pub(super) fn reading(&self) -> Reading {
+        let Self { header, skip_rows, separator, decimal, .. } = *self;
+        let (encoding, sheet) = (self.encoding.clone(), self.sheet.as_ref().map(Scalar::text));
+        Reading {
+            format: Format { header, skip_rows, separator, decimal, encoding, sheet },
+            missing: texts(self.missing.as_ref()),
+            relabel: self.relabel.iter().map(|(from, to)| (from.clone(), to.text())).collect(),
+            unnamed_columns: None,
+        }
+    }
+}
+
+/// How the training file was read. A model keeps this to read other files in the same way.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Reading {
+    pub format: Format,
+    pub missing: Vec<String>,
+    pub relabel: BTreeMap<String, String>,
+    /// The number of columns, if the file had no header.
+    pub unnamed_columns: Option<usize>,
+}

@@ -1,0 +1,98 @@
+//! Counting, ordering and looking up the names of categories, classes and columns.
+
+use super::number::{self, Decimal};
+use std::collections::{BTreeMap, HashMap};
+
+/// Names in order of appearance, with their counts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Counter {
+    positions: HashMap<String, usize>,
+    pub counts: Vec<(String, u64)>,
+}
+
+impl Counter {
+    pub fn len(&self) -> usize {
+        self.counts.len()
+    }
+
+    pub fn position(&self, name: &str) -> Option<usize> {
+        self.positions.get(name).copied()
+    }
+
+    /// Counts a name and returns its position.
+    pub fn add(&mut self, name: &str) -> usize {
+        let at = self.position(name).unwrap_or_else(|| {
+            self.positions.insert(name.to_owned(), self.counts.len());
+            self.counts.push((name.to_owned(), 0));
+            self.counts.len() - 1
+        });
+        self.counts[at].1 += 1;
+        at
+    }
+
+    pub fn names(&self) -> Vec<String> {
+        self.counts.iter().map(|(name, _)| name.clone()).collect()
+    }
+}
+
+/// What the spellings of a name share: case, spacing, a final full stop and the notation of a number do not count.
+pub(super) fn normalised(name: &str) -> String {
+    if let Some(value) = number::parse(name, Decimal::Point).filter(|value| value.abs() < 1e15) {
+        return value.to_string();
+    }
+    let words = name.trim_end_matches('.').split(|c: char| c.is_whitespace() || c == '_');
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ").to_lowercase()
+}
+
+/// Finds names in a list.
+#[derive(Debug)]
+pub(super) struct Lookup {
+    exact: HashMap<String, usize>,
+    /// `None` where several names share a spelling.
+    similar: HashMap<String, Option<usize>>,
+}
+
+impl Lookup {
+    pub fn new<'a>(names: impl IntoIterator<Item = &'a String>) -> Self {
+        let (mut exact, mut similar) = (HashMap::new(), HashMap::new());
+        for (at, name) in names.into_iter().enumerate() {
+            exact.insert(name.clone(), at);
+            similar.entry(normalised(name)).and_modify(|at| *at = None).or_insert(Some(at));
+        }
+        Self { exact, similar }
+    }
+
+    pub fn find(&self, name: &str) -> Option<usize> {
+        self.exact.get(name).copied().or_else(|| *self.similar.get(&normalised(name))?)
+    }
+
+    /// A column that an option names, or numbers from 0.
+    pub fn column(&self, name: &str) -> Option<usize> {
+        self.find(name).or_else(|| name.parse().ok().filter(|at| *at < self.exact.len()))
+    }
+}
+
+/// A category or class.
+#[derive(Debug)]
+pub(super) struct Level {
+    /// The most frequent spelling comes first.
+    pub spellings: Vec<String>,
+    pub rows: u64,
+}
+
+/// Merges counts and spellings. Numbers are sorted by value, and other names alphabetically.
+pub(super) fn levels<'a>(counts: impl Iterator<Item = (&'a String, &'a u64)>) -> Vec<Level> {
+    let mut groups: BTreeMap<String, BTreeMap<&String, u64>> = BTreeMap::new();
+    for (name, rows) in counts {
+        *groups.entry(normalised(name)).or_default().entry(name).or_default() += rows;
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    let value = |key: &str| number::parse(key, Decimal::Point).unwrap_or(f64::INFINITY);
+    groups.sort_by(|a, b| value(&a.0).total_cmp(&value(&b.0)));
+    let level = |(_, group): (String, BTreeMap<&String, u64>)| {
+        let mut spellings: Vec<String> = group.keys().map(|name| (*name).clone()).collect();
+        spellings.sort_by_key(|name| std::cmp::Reverse(group[name]));
+        Level { spellings, rows: group.values().sum() }
+    };
+    groups.into_iter().map(level).collect()
+}

@@ -1,0 +1,108 @@
+//! Refuses allocations that cannot succeed. Linux grants them and kills the process later, so trying is not enough.
+
+use hcddl_domain::OptionError;
+use std::path::Path;
+
+/// Smaller requests are not worth reading the limits for.
+const UNCHECKED_BYTES: u64 = 16 << 20;
+
+/// Checks that this process can hold `bytes` more for `what`, such as "the model".
+///
+/// # Errors
+/// [`OptionError`] with the need and the limit.
+pub fn ensure(bytes: u64, what: &str) -> Result<(), OptionError> {
+    if bytes <= UNCHECKED_BYTES {
+        return Ok(());
+    }
+    let (room, source) = room(&|path| std::fs::read_to_string(path).ok());
+    if bytes <= room {
+        return Ok(());
+    }
+    let message =
+        format!("{what} would need about {} of memory, but {source} leaves {}", size(bytes), size(room));
+    let hint = "make it smaller, or use a machine with more memory".to_owned();
+    Err(OptionError { hint, ..OptionError::new("", message, "") })
+}
+
+/// An empty vector with room for `len` values.
+pub(crate) fn floats(len: u64, what: &str) -> Result<Vec<f32>, OptionError> {
+    let mut values = Vec::new();
+    reserve(&mut values, len, what)?;
+    Ok(values)
+}
+
+/// Makes room for `len` more values in a vector whose final length is unknown.
+pub(crate) fn grow(values: &mut Vec<f32>, len: usize, what: &str) -> Result<(), OptionError> {
+    if values.capacity() - values.len() >= len {
+        Ok(())
+    } else {
+        reserve(values, values.len().max(len) as u64, what)
+    }
+}
+
+fn reserve(values: &mut Vec<f32>, len: u64, what: &str) -> Result<(), OptionError> {
+    let bytes = len.saturating_mul(4);
+    ensure(bytes, what)?;
+    values.try_reserve_exact(len as usize).map_err(|_| {
+        OptionError::new("", format!("cannot allocate {} of memory for {what}", size(bytes)), "")
+    })
+}
+
+fn size(bytes: u64) -> String {
+    match bytes {
+        0..1_000_000_000 => format!("{} MB", bytes / 1_000_000),
+        _ => format!("{:.1} GB", bytes as f64 / 1e9),
+    }
+}
+
+/// The bytes left under the tightest limit, and its name. Other processes are ignored, so that a refusal is repeatable.
+fn room(read: &dyn Fn(&Path) -> Option<String>) -> (u64, &'static str) {
+    let field = |file: &str, key: &str| -> Option<u64> {
+        read(Path::new(file))?
+            .lines()
+            .find_map(|line| line.strip_prefix(key)?.split_whitespace().next()?.parse().ok())
+    };
+    let swap = field("/proc/meminfo", "SwapTotal:").unwrap_or(0) * 1024;
+    let limits = [
+        (field("/proc/meminfo", "MemTotal:").map(|total| total * 1024 + swap), "this machine"),
+        (cgroup_limit(read).map(|limit| limit.saturating_add(swap)), "the cgroup's limit"),
+        (field("/proc/self/limits", "Max address space"), "`ulimit -v`"),
+        (field("/proc/self/limits", "Max data size"), "`ulimit -d`"),
+    ];
+    let known = limits.into_iter().filter_map(|(limit, source)| Some((limit?, source)));
+    let (limit, source) = known.fold((isize::MAX as u64, "the address space"), Ord::min);
+    (limit.saturating_sub(field("/proc/self/status", "RssAnon:").unwrap_or(0) * 1024), source)
+}
+
+fn cgroup_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+    let groups = read(Path::new("/proc/self/cgroup"))?;
+    let limit = |line: &str| -> Option<u64> {
+        let (root, group, file) = match line.strip_prefix("0::/") {
+            Some(group) => ("/sys/fs/cgroup", group, "memory.max"),
+            None => ("/sys/fs/cgroup/memory", line.split_once(":memory:/")?.1, "memory.limit_in_bytes"),
+        };
+        let files = Path::new(group).ancestors().map(|group| Path::new(root).join(group).join(file));
+        files.filter_map(|file| read(&file)?.trim().parse().ok()).min()
+    };
+    groups.lines().filter_map(limit).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_of_a_parent_cgroup_counts() {
+        let files = [
+            ("/proc/meminfo", "MemTotal: 100 kB\nSwapTotal: 0 kB\n"),
+            ("/proc/self/limits", "Max address space unlimited unlimited bytes\n"),
+            ("/proc/self/status", "RssAnon: 1 kB\n"),
+            ("/proc/self/cgroup", "0::/a/b\n"),
+            ("/sys/fs/cgroup/a/b/memory.max", "max\n"),
+            ("/sys/fs/cgroup/a/memory.max", "5024\n"),
+        ];
+        let read =
+            |path: &Path| files.iter().find(|file| Path::new(file.0) == path).map(|file| file.1.to_owned());
+        assert_eq!(room(&read), (4000, "the cgroup's limit"));
+    }
+}
