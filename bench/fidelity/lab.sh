@@ -11,9 +11,13 @@ prefix=$2
 router=10.9.0.254
 
 down() {
-    local ns
-    pkill -f "delay .* /run/netns/$prefix-" 2>/dev/null || true
-    for ns in $(ip netns list | awk '{print $1}' | grep "^$prefix-" || true); do ip netns del "$ns"; done
+    local ns pid
+    for ns in $(ip netns list | awk '{print $1}' | grep -E "^$prefix-(x|s|w[0-9]+)$" || true); do
+        # A number may have been given to another process since.
+        pid=$(cat "/run/$ns.delay.pid" 2>/dev/null) && grep -qsaF "/run/netns/$ns" "/proc/$pid/cmdline" && kill "$pid"
+        rm -f "/run/$ns.delay.pid"
+        ip netns del "$ns"
+    done
 }
 
 host() {
@@ -28,6 +32,7 @@ host() {
     else
         chrt -f 40 "$FIDELITY_DIR/delay" "$delay" "$mbit" "$loss" "/run/netns/$prefix-$name" eth0 "/run/netns/$prefix-x" "v-$name" \
             </dev/null >/dev/null 2>&1 &
+        echo $! >"/run/$prefix-$name.delay.pid"
         for _ in $(seq 100); do
             ip -n "$prefix-x" link show "v-$name" >/dev/null 2>&1 &&
                 ip -n "$prefix-$name" link show eth0 >/dev/null 2>&1 && break

@@ -12,12 +12,16 @@
 #   rate hK 50mbit|off  limit what hK sends and receives
 #   delay hK MS [MBIT [LOSS_PERCENT]] | delay hK off     delay, rate and loss in both directions (delay.rs)
 #   delay all ..        the same for every host, at less cost; frames between hosts then pass `isolate` and `partition`
+#   make hK KIND        chatty (prints at login), tcsh, noexec (its home), shared (h1's home),
+#                       firewalled (admits SSH only), link-local (loses IPv4, and is fe80::K)
+#   link hA hB          a second network between two hosts, on which hK is 10.79.0.K
 #
 # LAB_DIR: where its files are; LAB_PREFIX: of the names of its namespaces; LAB_NET: its network, three numbers.
+# Labs with different directories are independent. Any host can be a jump host: its sshd has the default limits.
 set -euo pipefail
 
 dir=${LAB_DIR:-/tmp/hcddl-lab}
-prefix=${LAB_PREFIX:-hl}
+prefix=${LAB_PREFIX:-hl$(cksum <<<"$dir" | cut -d' ' -f1)}
 net=${LAB_NET:-10.77.0}
 user=pi
 uid=4000
@@ -70,14 +74,12 @@ write_init() {
     { cat /etc/shadow; echo "$user:*:20000:0:99999:7:::"; } >"$root/etc/shadow"
     chmod 600 "$root/etc/shadow"
     cat >"$root/sshd_config" <<END
-ListenAddress $(address "$name")
 HostKey /run/ssh/hostkey
 PidFile /run/sshd.pid
 PasswordAuthentication no
 UsePAM no
 UseDNS no
 PrintMotd no
-MaxStartups 100:30:200
 MaxSessions 64
 END
     cat >"$root/init.sh" <<END
@@ -209,7 +211,7 @@ rate() {
 undelay() {
     local shim=$dir/hosts/$1/delay.pid
     [ -f "$shim" ] || return 0
-    kill "$(cat "$shim")" 2>/dev/null || true
+    grep -qsaF "$dir/delay" "/proc/$(cat "$shim")/cmdline" && kill "$(cat "$shim")" 2>/dev/null || true
     rm -f "$shim"
     sleep 0.2
     cable "$(namespace "$1")" "$1"
@@ -243,13 +245,49 @@ delay() {
     done
 }
 
+on() { nsenter -t "$(init_of "$1")" -a "${@:2}"; }
+
+make_kind() {
+    local root=$dir/hosts/$1 users
+    case $2 in
+        chatty) echo 'echo Welcome; echo -n "no newline"; cd /' | tee "$root/home/.bashrc" >"$root/home/.cshrc" ;;
+        tcsh)
+            hash tcsh || fail "apt-get install tcsh"
+            # In place, because the file is mounted.
+            users=$(sed "/^$user:/s|/bin/bash|$(command -v tcsh)|" "$root/etc/passwd")
+            echo "$users" >"$root/etc/passwd" ;;
+        noexec)
+            on "$1" mount -o remount,bind,noexec "/home/$user"
+            on "$1" mount -t tmpfs tmpfs /var/tmp ;;
+        shared) on "$1" mount --bind "$dir/hosts/h1/home" "/home/$user" ;;
+        firewalled) on "$1" nft 'table inet wall { chain in { type filter hook input priority 0; tcp flags == syn tcp dport != 22 drop; }; }' ;;
+        link-local)
+            on "$1" ip -4 addr flush dev eth0
+            on "$1" ip addr add "fe80::${1#h}/64" dev eth0 nodad
+            ip -n "$controller" addr replace fe80::fe/64 dev eth0 nodad
+            echo "fe80::${1#h}%eth0 $(cut -d' ' -f1,2 "$root/ssh/hostkey.pub")" >>"$dir/known_hosts" ;;
+        *) fail "no kind of host is called $2" ;;
+    esac
+}
+
+link() {
+    local name
+    ip link add eth1 netns "$(namespace "$1")" type veth peer name eth1 netns "$(namespace "$2")"
+    for name in "$1" "$2"; do
+        on "$name" ip addr add "10.79.0.${name#h}/24" dev eth1
+        on "$name" ip link set eth1 up
+        echo "10.79.0.${name#h} $(cut -d' ' -f1,2 "$dir/hosts/$name/ssh/hostkey.pub")" >>"$dir/known_hosts"
+    done
+}
+
 command=${1:-help}
 shift || true
 case $command in
-    up | down | partition | heal | rate | delay | crash) "$command" "$@" ;;
+    up | down | partition | heal | rate | delay | crash | link) "$command" "$@" ;;
+    make) make_kind "$@" ;;
     ctl) exec ip netns exec "$controller" "$@" ;;
     exec) name=$1; shift; exec nsenter -t "$(init_of "$name")" -a "$@" ;;
     isolate) ip -n "$switch" link set "p-$1" down ;;
     boot) boot "$1"; wait_for_ssh "$1" ;;
-    *) sed -n '2,16p' "$0" ;;
+    *) sed -n '2,20p' "$0" ;;
 esac

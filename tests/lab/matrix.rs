@@ -188,22 +188,19 @@ impl Site<'_> {
         fs::read_to_string(self.file("controller.txt")).unwrap_or_default()
     }
 
-    /// The controller's own process below `ip netns exec`.
-    fn signal_controller(&self, signal: &str) {
-        let command = format!("deploy matrix.yml -i {}", self.lab.inventory());
-        self.lab.shell("pkill", &[signal, "-f", &command]);
-    }
-
-    fn strike(&self) {
+    fn strike(&self, controller: &Child) {
+        // `lab.sh ctl` and `ip netns exec` replace themselves with their command.
+        let signal_controller =
+            |signal| drop(self.lab.shell("kill", &[signal, &controller.id().to_string()]));
         let Cell { who, what, shape } = self.cell;
         let (node, host) = shape.node(who);
         let lab = |arguments: &[&str]| self.lab.lab(arguments);
         match (who, what) {
-            (Who::Controller, What::Kill) => self.signal_controller("-KILL"),
+            (Who::Controller, What::Kill) => signal_controller("-KILL"),
             (Who::Controller, _) => {
-                self.signal_controller("-STOP");
+                signal_controller("-STOP");
                 std::thread::sleep(LONG);
-                self.signal_controller("-CONT");
+                signal_controller("-CONT");
             }
             (_, What::Kill) => self.lab.signal(host, node, "-KILL"),
             (_, What::Stop) => {
@@ -250,7 +247,7 @@ impl Site<'_> {
             verdict.problem = Some(format!("it never got under way: {}", self.said()));
             return verdict;
         }
-        self.strike();
+        self.strike(&controller);
         let struck = self.lab.progress(top_host, top, "now") as f64 / 1e9;
         let good = loop {
             match end_of(&mut controller).map(|status| status.success()) {

@@ -1,6 +1,7 @@
 //! Real nodes on the hosts of a lab: starting runs, striking them, executing them again.
 
 use super::hosts::{Lab, PROGRAM};
+use hcddl::deploy::agent::AgentStatus;
 use std::fs;
 use std::process::{Command, Output};
 
@@ -55,6 +56,10 @@ impl Lab {
 
     /// Kills, stops or continues the process of a node.
     pub fn signal(&self, host: &str, node: &str, signal: &str) {
-        self.lab(&["exec", host, "pkill", signal, "-f", &format!("node .* {node}$")]);
+        let runs = fs::read_dir(self.path_on(host, "/home/pi/.hcddl/runs").unwrap()).unwrap();
+        let supervisors = runs.filter_map(|run| AgentStatus::read(&run.ok()?.path()).ok());
+        let pid =
+            supervisors.flat_map(|status| status.nodes).find_map(|it| it.pid.filter(|_| it.name == node));
+        self.lab(&["exec", host, "kill", signal, &pid.expect("the node runs").to_string()]);
     }
 }
