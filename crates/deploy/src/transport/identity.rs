@@ -244,7 +244,7 @@ impl TimeProvider for NoClock {
 }
 
 /// A number that nobody can guess.
-pub(super) fn random() -> u64 {
+pub(crate) fn random() -> u64 {
     u64::from_le_bytes(secret())
 }
 

@@ -41,6 +41,24 @@ pub fn is_host_name(name: &str) -> bool {
     is_ipv6(name) || address(name).is_ok_and(|address| address == name)
 }
 
+/// Whether it is a host name, alone or as `user@host`.
+pub(super) fn is_inventory_name(name: &str) -> bool {
+    is_host_name(split_user(name).1)
+}
+
+/// Splits `user@host`.
+pub(super) fn split_user(text: &str) -> (Option<&str>, &str) {
+    match text.rsplit_once('@') {
+        Some((user, host)) if user.split('@').all(is_host_name) => (Some(user), host),
+        _ => (None, text),
+    }
+}
+
+/// Ansible keeps a comment behind an unquoted name as part of it, and then fails to log in.
+pub(super) fn is_user_name(name: &str) -> bool {
+    !name.starts_with('-') && !name.contains(char::is_control) && !name.contains(" #")
+}
+
 /// Whether it is an address that a device takes for itself.
 pub(super) fn is_loopback(address: &str) -> bool {
     address == "localhost" || address.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())

@@ -3,6 +3,7 @@
 use super::raw::{Place, Raw, Var, refuse_templates};
 use super::words;
 use hcddl_core::error::UserError;
+use serde_json::Value;
 
 enum Section {
     Hosts(usize),
@@ -14,8 +15,7 @@ enum Section {
 ///
 /// # Errors
 /// [`UserError`] with the line.
-pub(super) fn parse(file: &str, text: &str) -> Result<Raw, UserError> {
-    let mut raw = Raw::default();
+pub(super) fn parse(mut raw: Raw, file: &str, text: &str) -> Result<Raw, UserError> {
     let mut place = Place { file: file.to_owned(), line: None };
     let mut section = Section::Hosts(raw.group("ungrouped", &place));
     for (number, line) in text.lines().enumerate() {
@@ -38,7 +38,7 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Raw, UserError> {
             }
             Section::Vars(group) => {
                 let (key, value) = assignment(line, &place)?;
-                raw.groups[group].vars.insert(key, Var { text: unquoted(&value), place: place.clone() });
+                raw.groups[group].vars.insert(key, Var::new(literal(&value), &place));
             }
         }
     }
@@ -84,7 +84,7 @@ fn host_line(raw: &mut Raw, group: usize, line: &str, place: &Place) -> Result<(
     for word in assignments {
         let (key, value) = assignment(word, place)?;
         for &host in &hosts {
-            let var = Var { text: unquoted(&value), place: place.clone() };
+            let var = Var::new(literal(&value), place);
             raw.hosts[host].vars.insert(key.clone(), var);
         }
     }
@@ -105,18 +105,36 @@ fn assignment(text: &str, place: &Place) -> Result<(String, String), UserError> 
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// `"pi"` and `'pi'  # a comment` are `pi`, as Python literals are; anything else is itself.
-fn unquoted(value: &str) -> String {
-    for quote in ['"', '\''] {
-        let Some((inside, after)) = value.strip_prefix(quote).and_then(|rest| rest.split_once(quote)) else {
-            continue;
-        };
-        let after = after.trim();
-        if after.is_empty() || after.starts_with('#') {
-            return inside.to_owned();
+/// Ansible reads a value as a Python literal, which a comment may follow. Anything else is text, comment included.
+fn literal(value: &str) -> Value {
+    let code = value.split('#').next().unwrap_or_default().trim();
+    let parsed = match code {
+        "True" | "False" => Some((code == "True").into()),
+        "None" => Some(Value::Null),
+        _ if code.starts_with(['"', '\'']) => string_literal(value).map(Value::from),
+        _ => {
+            let json = serde_json::from_str::<Value>(&code.replace('\'', "\"")).ok();
+            json.filter(|json| !json.is_boolean() && !json.is_null())
+        }
+    };
+    parsed.unwrap_or_else(|| value.into())
+}
+
+fn string_literal(value: &str) -> Option<String> {
+    let mut chars = value.chars();
+    let (quote, mut text) = (chars.next()?, String::new());
+    loop {
+        match chars.next()? {
+            c if c == quote => break,
+            '\\' => match chars.next()? {
+                c @ ('\\' | '"' | '\'') => text.push(c),
+                c => text.extend(['\\', c]),
+            },
+            c => text.push(c),
         }
     }
-    value.to_owned()
+    let after = chars.as_str().trim();
+    (after.is_empty() || after.starts_with('#')).then_some(text)
 }
 
 fn undefined(raw: &Raw) -> Result<(), UserError> {

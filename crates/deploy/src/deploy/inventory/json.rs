@@ -9,7 +9,7 @@ use serde_json::Value;
 ///
 /// # Errors
 /// [`UserError`]; with the line where the text is not JSON.
-pub(super) fn parse(file: &str, source: &str) -> Result<Raw, UserError> {
+pub(super) fn parse(mut raw: Raw, file: &str, source: &str) -> Result<Raw, UserError> {
     let place = Place { file: file.to_owned(), line: None };
     let value: Value = serde_json::from_str(source).map_err(|error| {
         let place = Place { line: Some(error.line()), ..place.clone() };
@@ -20,7 +20,10 @@ pub(super) fn parse(file: &str, source: &str) -> Result<Raw, UserError> {
         let allowed = "the output of `ansible-inventory --list`";
         return Err(place.error("", "expected a map of groups", allowed, ""));
     };
-    let mut raw = Raw::default();
+    // A YAML inventory in JSON's syntax has maps where a listing has lists.
+    if groups.values().any(|group| group["hosts"].is_object() || group["children"].is_object()) {
+        return super::yaml::parse(raw, file, source);
+    }
     for (name, body) in groups.iter().filter(|(name, _)| *name != "_meta") {
         let group = raw.group(name, &place);
         raw.groups[group].defined = true;
@@ -33,12 +36,12 @@ pub(super) fn parse(file: &str, source: &str) -> Result<Raw, UserError> {
             let child = raw.group(&child, &place);
             raw.groups[group].children.push((child, place.clone()));
         }
-        raw.groups[group].vars = vars(body.get("vars"), &place);
+        raw.groups[group].vars.extend(vars(body.get("vars"), &place));
     }
     if let Some(Value::Object(hosts)) = value.pointer("/_meta/hostvars") {
         for (name, values) in hosts {
             let host = raw.host(name);
-            raw.hosts[host].vars = vars(Some(values), &place);
+            raw.hosts[host].vars.extend(vars(Some(values), &place));
         }
     }
     Ok(raw)
@@ -54,5 +57,5 @@ fn names(list: Option<&Value>, path: &str, place: &Place) -> Result<Vec<String>,
 
 fn vars(values: Option<&Value>, place: &Place) -> Vars {
     let Some(Value::Object(map)) = values else { return Vars::new() };
-    map.iter().map(|(key, value)| (key.clone(), Var { text: text(value), place: place.clone() })).collect()
+    map.iter().map(|(key, value)| (key.clone(), Var::new(value.clone(), place))).collect()
 }

@@ -5,16 +5,23 @@
 //! outranks those of its groups, a deeper group a shallower one, of two equally deep ones the later by name.
 
 mod address;
+mod config;
+mod connection;
 mod ini;
 mod json;
 mod range;
 mod raw;
 mod resolve;
+mod sources;
+mod ssh_args;
+mod template;
 mod vars_dirs;
 mod words;
 mod yaml;
 
 pub use address::is_host_name;
+#[doc(hidden)]
+pub use config::AnsibleConfig;
 use hcddl_core::domain::table::nearest;
 use hcddl_core::domain::text;
 use hcddl_core::error::UserError;
@@ -22,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// A device and how to reach it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +44,7 @@ pub struct Host {
     pub port: Option<u16>,
     /// `ansible_ssh_private_key_file`; else SSH decides.
     pub key: Option<PathBuf>,
-    /// `ansible_ssh_common_args` and `ansible_ssh_extra_args`, as words.
+    /// `ansible_ssh_args`, `ansible_ssh_common_args` and `ansible_ssh_extra_args`, as words.
     pub ssh_args: Vec<String>,
     /// `hcddl_address`: where the other devices reach it, when that is another address than SSH's.
     pub reached_at: Option<String>,
@@ -86,31 +94,12 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// Reads a file (its format by ending and content unless `format` says it), or a list of names: `pi1,pi2,`.
+    /// Reads a file (its format by ending and content unless `format` says it), a directory, or a list of names: `pi1,pi2,`.
     ///
     /// # Errors
     /// [`UserError`] with file, line and next step.
     pub fn load(path: &Path, format: Option<Format>) -> Result<Self, UserError> {
-        let file = path.display().to_string();
-        if file.contains(',') && !path.exists() {
-            let names: Vec<&str> = file.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
-            return Self::parse("-i", &names.join("\n"), Format::Ini);
-        }
-        if path.is_dir() {
-            let message = "this is a directory";
-            return Err(UserError::in_file(
-                &file,
-                message,
-                "name one file in it, or ".to_owned() + &raw::list_step(&file),
-            ));
-        }
-        let text = read_text(path).map_err(|problem| {
-            let next = "check the path; an inventory is a text file in UTF-8 with a host on each line";
-            UserError::in_file(&file, problem, next)
-        })?;
-        let mut raw = read(&file, &text, format.unwrap_or_else(|| guess(path, &text)))?;
-        let vars = vars_dirs::read(path, &mut raw)?;
-        resolve::inventory(&file, raw, &vars)
+        Self::evaluate(sources::load(path, format)?)
     }
 
     /// Reads text, without `group_vars` and `host_vars`.
@@ -118,7 +107,21 @@ impl Inventory {
     /// # Errors
     /// As [`Inventory::load`].
     pub fn parse(file: &str, text: &str, format: Format) -> Result<Self, UserError> {
-        resolve::inventory(file, read(file, text, format)?, &vars_dirs::Layers::default())
+        Self::evaluate(sources::parse(file, text, format)?)
+    }
+
+    fn evaluate(variables: resolve::Variables) -> Result<Self, UserError> {
+        let outline = Self::outline(&variables);
+        let Pool { hosts, warnings, .. } =
+            Pool::evaluate(variables, 0..outline.hosts.len(), &AnsibleConfig::default())?;
+        Ok(Self { hosts, warnings, ..outline })
+    }
+
+    /// Names and groups only.
+    fn outline(variables: &resolve::Variables) -> Self {
+        let hosts =
+            variables.names.iter().map(|name| Host { name: name.clone(), ..Host::default() }).collect();
+        Self { file: variables.file.clone(), hosts, groups: variables.groups.clone(), warnings: Vec::new() }
     }
 
     /// The devices to use, in order: those of `group`, else of the group `pool` if there is one, else all; of these
@@ -128,6 +131,10 @@ impl Inventory {
     /// # Errors
     /// [`UserError`] for an unknown group, a limit that matches nothing, and an empty pool.
     pub fn pool(&self, group: Option<&str>, limit: Option<&str>) -> Result<Vec<Host>, UserError> {
+        Ok(self.choose(group, limit)?.into_iter().map(|host| self.hosts[host].clone()).collect())
+    }
+
+    fn choose(&self, group: Option<&str>, limit: Option<&str>) -> Result<Vec<usize>, UserError> {
         let named = group.unwrap_or(if self.groups.contains_key("pool") { "pool" } else { "all" });
         let Some(members) = self.groups.get(named) else {
             return Err(self.unknown("--group", "group", named, self.groups.keys().map(String::as_str)));
@@ -153,7 +160,7 @@ impl Inventory {
                 "write one host on each line below `[pool]`",
             ));
         }
-        Ok(chosen.into_iter().map(|host| self.hosts[host].clone()).collect())
+        Ok(chosen)
     }
 
     fn matches(&self, terms: &[&str]) -> Result<BTreeSet<usize>, UserError> {
@@ -195,6 +202,54 @@ impl Inventory {
     }
 }
 
+/// The selected hosts of an inventory. The variables of the other hosts are not evaluated.
+#[derive(Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Pool {
+    pub file: String,
+    pub hosts: Vec<Host>,
+    /// `hcddl_data` by host name.
+    pub data_dirs: BTreeMap<String, String>,
+    pub warnings: Vec<String>,
+}
+
+impl Pool {
+    /// Hosts from another source than an inventory.
+    #[must_use]
+    pub fn new(source: String, hosts: Vec<Host>) -> Self {
+        Self { file: source, hosts, data_dirs: BTreeMap::new(), warnings: Vec::new() }
+    }
+
+    /// Combines [`Inventory::load`] and [`Inventory::pool`], with defaults from `config`.
+    pub fn load(
+        path: &Path,
+        format: Option<Format>,
+        (group, limit): (Option<&str>, Option<&str>),
+        config: &AnsibleConfig,
+    ) -> Result<Self, UserError> {
+        let variables = sources::load(path, format)?;
+        let chosen = Inventory::outline(&variables).choose(group, limit)?;
+        Self::evaluate(variables, chosen, config)
+    }
+
+    fn evaluate(
+        variables: resolve::Variables,
+        chosen: impl IntoIterator<Item = usize>,
+        config: &AnsibleConfig,
+    ) -> Result<Self, UserError> {
+        let variables = &Arc::new(variables);
+        let mut pool =
+            Self { warnings: variables.warnings.clone(), ..Self::new(variables.file.clone(), Vec::new()) };
+        for host in chosen {
+            let reader = connection::Reader { variables, config, host };
+            pool.hosts.push(reader.host(&mut pool.warnings)?);
+            pool.data_dirs.extend(reader.data_dir()?.map(|dir| (variables.names[host].clone(), dir)));
+        }
+        Ok(pool)
+    }
+}
+
 /// The text of a file of a size that somebody may have written, without a byte order mark.
 ///
 /// # Errors
@@ -208,33 +263,6 @@ fn read_text(path: &Path) -> Result<String, String> {
         return Err(format!("has more than {BYTES_MAX} bytes"));
     }
     text::decode(bytes)
-}
-
-fn read(file: &str, text: &str, format: Format) -> Result<raw::Raw, UserError> {
-    let place = raw::Place { file: file.to_owned(), line: Some(1) };
-    if text.starts_with("#!") {
-        let message = "this is a script; hcddl does not run dynamic inventories";
-        return Err(place.error("", message, "", raw::list_step(file)));
-    }
-    if text.starts_with("$ANSIBLE_VAULT") {
-        raw::refuse_templates(text, "", &place)?;
-    }
-    match format {
-        Format::Ini => ini::parse(file, text),
-        Format::Yaml => yaml::parse(file, text),
-        Format::Json => json::parse(file, text),
-    }
-}
-
-fn guess(path: &Path, text: &str) -> Format {
-    let begins = |c: char| text.trim_start().starts_with(c);
-    match path.extension().map(|ending| ending.to_string_lossy().to_lowercase()).as_deref() {
-        Some("yml" | "yaml") => Format::Yaml,
-        Some("json") => Format::Json,
-        _ if begins('{') => Format::Json,
-        _ if text.starts_with("---") => Format::Yaml,
-        _ => Format::Ini,
-    }
 }
 
 /// What is odd about where the devices of a pool are reached, each a sentence.
@@ -253,9 +281,8 @@ pub fn doubtful_addresses(pool: &[Host]) -> Vec<String> {
              share"
         ));
     }
-    let reached = |host: &&Host| host.reached_at.clone().unwrap_or_else(|| host.destination().to_owned());
-    let remote: Vec<&Host> = pool.iter().filter(|host| !host.local).collect();
-    let to_itself = remote.iter().find(|host| address::is_loopback(&reached(host)));
+    let reached = |host: &Host| host.reached_at.clone().unwrap_or_default();
+    let to_itself = pool.iter().find(|host| !host.local && address::is_loopback(&reached(host)));
     if let Some(host) = to_itself.filter(|_| pool.len() > 1) {
         warnings.push(format!(
             "`{}` has the loopback address `{}`, which other devices cannot reach; set \

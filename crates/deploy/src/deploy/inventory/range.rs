@@ -71,7 +71,7 @@ fn expand(head: String, tail: &str, hosts: &mut Vec<String>) -> Result<(), Strin
             return Err(format!("more than {HOSTS_MAX} hosts"));
         }
         let name = head + tail;
-        if !super::address::is_host_name(&name) {
+        if !super::address::is_inventory_name(&name) {
             let name = name.escape_debug();
             return Err(format!(
                 "expected a host name, found `{name}`; allowed: letters, digits, `.`, `_`, `-`"

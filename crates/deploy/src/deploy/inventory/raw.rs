@@ -2,6 +2,7 @@
 
 use super::range;
 use hcddl_core::error::UserError;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Hosts and their variables that an inventory may stand for, patterns written out. A few lines with ranges can mean
@@ -35,11 +36,21 @@ impl Place {
     }
 }
 
-/// The value of a variable as text, and where it is written.
+/// The value of a variable, and where it is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Var {
-    pub text: String,
+    pub value: Value,
     pub place: Place,
+}
+
+impl Var {
+    pub fn new(value: impl Into<Value>, place: &Place) -> Self {
+        Self { value: value.into(), place: place.clone() }
+    }
+
+    pub fn text(&self) -> String {
+        super::yaml::text(&self.value)
+    }
 }
 
 pub(super) type Vars = BTreeMap<String, Var>;
@@ -90,9 +101,11 @@ impl Raw {
         self.spend(names.len(), place)?;
         let mut hosts = Vec::with_capacity(names.len());
         for name in names {
+            // Ansible takes the port from the first mention of a host only.
+            let is_new = !self.host_index.contains_key(&name);
             let host = self.host(&name);
-            if let Some(port) = port {
-                let var = Var { text: port.to_string(), place: place.clone() };
+            if let Some(port) = port.filter(|_| is_new) {
+                let var = Var::new(port, place);
                 self.hosts[host].vars.insert("ansible_port".to_owned(), var);
             }
             hosts.push(host);
@@ -132,7 +145,11 @@ impl Raw {
     }
 }
 
-/// Jinja and vault need Ansible itself.
+/// What to do about a value that only Ansible can evaluate. `ansible-inventory --list` leaves such values as they are.
+pub(super) const EXPORT_STEP: &str =
+    "write the value itself, or let Ansible evaluate it: see \"Vaults and plugins\" in docs/inventories.md";
+
+/// Names of hosts and groups are neither evaluated nor decrypted.
 pub(super) fn refuse_templates(text: &str, key: &str, place: &Place) -> Result<(), UserError> {
     if text.contains("{{") || text.contains("{%") {
         let message = format!("`{}` is a Jinja template", shortened(text));
@@ -145,8 +162,8 @@ pub(super) fn refuse_templates(text: &str, key: &str, place: &Place) -> Result<(
     Ok(())
 }
 
-/// What to do about an encrypted file or value.
-pub(super) fn vault_step(file: &str) -> String {
+/// What to do about an encrypted file.
+fn vault_step(file: &str) -> String {
     format!(
         "let Ansible decrypt it: `ansible-inventory -i {file} --list --ask-vault-pass > inventory.json`, then \
          `--inventory-json inventory.json`"
@@ -161,7 +178,7 @@ pub(super) fn list_step(file: &str) -> String {
     )
 }
 
-fn shortened(text: &str) -> String {
+pub(super) fn shortened(text: &str) -> String {
     let short: String = text.chars().take(60).collect();
     if short.len() < text.len() { short + "..." } else { short }
 }

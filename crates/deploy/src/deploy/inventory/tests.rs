@@ -176,18 +176,18 @@ fn what_needs_ansible_is_refused_with_the_way_out() {
         (
             "[pool]\npi1 ansible_host={{ip}}\n",
             Format::Ini,
-            &["x:2: ansible_host: `{{ip}}` is a Jinja template"],
+            &["x:2: ansible_host: cannot evaluate `{{ip}}` for `pi1`"],
         ),
         ("[pool]\n{{ name }}\n", Format::Ini, &["x:2: `{{` is a Jinja template"]),
         (
             "pool:\n  hosts:\n    a:\n      ansible_user: \"{{ u }}\"\n",
             Format::Yaml,
-            &["x:4: ansible_user: `{{ u }}` is a Jinja template"],
+            &["x:4: ansible_user: cannot evaluate `{{ u }}` for `a`"],
         ),
         (
-            "pool:\n  vars:\n    secret: !vault |\n      66\n",
+            "pool:\n  vars:\n    ansible_user: !vault |\n      $ANSIBLE_VAULT;1.1\n  hosts: {a: }\n",
             Format::Yaml,
-            &["x:3: pool.vars.secret: this value is encrypted", "--ask-vault-pass"],
+            &["x:3: ansible_user:", "is encrypted", "Vaults and plugins"],
         ),
         (
             "$ANSIBLE_VAULT;1.1;AES256\n66\n",

@@ -5,12 +5,26 @@
 /// # Errors
 /// A message when a quote is not closed.
 pub(super) fn split(line: &str) -> Result<Vec<String>, String> {
+    split_at_spaces(line, true)
+}
+
+/// As [`split`], but `#` within a word is text.
+pub(super) fn split_arguments(line: &str) -> Result<Vec<String>, String> {
+    split_at_spaces(line, false)
+}
+
+/// The text without a pair of quotes around it.
+pub(super) fn unquote(text: &str) -> &str {
+    ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(text)
+}
+
+fn split_at_spaces(line: &str, comments_in_words: bool) -> Result<Vec<String>, String> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut chars = line.chars();
     while let Some(c) = chars.next() {
         match c {
-            '#' => break,
+            '#' if comments_in_words || word.is_none() => break,
             c if c.is_whitespace() => words.extend(word.take()),
             '\'' | '"' => {
                 let into = word.get_or_insert_default();

@@ -1,6 +1,6 @@
 //! Ansible's YAML inventories: groups with `hosts`, `children` and `vars`.
 
-use super::raw::{Place, Raw, Var, Vars, list_step, refuse_templates, vault_step};
+use super::raw::{Place, Raw, Var, Vars, list_step, refuse_templates};
 use hcddl_core::error::UserError;
 use hcddl_core::yaml::{self, Document};
 use serde_json::Value;
@@ -12,9 +12,9 @@ const DEPTH_MAX: usize = 20;
 ///
 /// # Errors
 /// [`UserError`] with the line.
-pub(super) fn parse(file: &str, text: &str) -> Result<Raw, UserError> {
+pub(super) fn parse(raw: Raw, file: &str, text: &str) -> Result<Raw, UserError> {
     let document = read(file, text)?;
-    let mut reader = Reader { file, document: &document, raw: Raw::default() };
+    let mut reader = Reader { file, lines: text.lines().collect(), document: &document, raw };
     let Value::Object(groups) = &document.value else {
         let message = "expected a map of groups";
         return Err(reader.place("").error("", message, "`pool: {hosts: {pi1: , pi2: }}`", ""));
@@ -35,21 +35,20 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Raw, UserError> {
 /// As [`parse`].
 pub(super) fn vars(file: &str, text: &str) -> Result<Vars, UserError> {
     let document = read(file, text)?;
-    let reader = Reader { file, document: &document, raw: Raw::default() };
+    let reader = Reader { file, lines: text.lines().collect(), document: &document, raw: Raw::default() };
     reader.vars(&document.value, "")
 }
 
 fn read(file: &str, text: &str) -> Result<Document, UserError> {
-    yaml::parse(text).map_err(|error| {
+    // The parser refuses tags. Encrypted values are recognised by their header, and refused only if they are used.
+    let tags = [" !vault ", " !vault-encrypted ", " !unsafe ", " !!str "];
+    let text = tags.iter().fold(text.to_owned(), |text, tag| text.replace(tag, " "));
+    yaml::parse(&text).map_err(|error| {
         let place = Place { file: file.to_owned(), line: Some(error.line) };
         let line = text.lines().nth(error.line.saturating_sub(1)).unwrap_or_default();
-        if line.contains("!vault") {
-            let message = "this value is encrypted with Ansible Vault";
-            return place.error(&error.path, message, "plain text", vault_step(file));
-        }
         if line.contains("{{") {
-            let message = format!("`{}` is a Jinja template", line.trim());
-            return place.error(&error.path, message, "plain text", "write the value itself");
+            let message = format!("`{}` has an unquoted Jinja template", line.trim());
+            return place.error(&error.path, message, "", "put the whole value in quotes");
         }
         let next = if error.message.starts_with("tags") { list_step(file) } else { error.next_step };
         place.error(&error.path, error.message, "", next)
@@ -58,6 +57,7 @@ fn read(file: &str, text: &str) -> Result<Document, UserError> {
 
 struct Reader<'a> {
     file: &'a str,
+    lines: Vec<&'a str>,
     document: &'a Document,
     raw: Raw,
 }
@@ -144,10 +144,26 @@ impl Reader<'_> {
         };
         let below = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
         let var = |(key, value): (&String, &Value)| {
-            (key.clone(), Var { text: text(value), place: self.place(&below(key)) })
+            let place = self.place(&below(key));
+            let line = place.line.and_then(|line| self.lines.get(line - 1)).copied().unwrap_or_default();
+            (
+                key.clone(),
+                Var::new(old_boolean(value, line).map_or_else(|| value.clone(), Value::from), &place),
+            )
         };
         Ok(map.iter().map(var).collect())
     }
+}
+
+/// Ansible reads YAML 1.1, where these words are booleans unless they are quoted.
+fn old_boolean(value: &Value, line: &str) -> Option<bool> {
+    let word = value.as_str()?;
+    let meaning = match word.to_lowercase().as_str() {
+        "yes" | "on" => true,
+        "no" | "off" => false,
+        _ => return None,
+    };
+    (!line.contains(&format!("'{word}'")) && !line.contains(&format!("\"{word}\""))).then_some(meaning)
 }
 
 /// A value as the text that it stands for.

@@ -1,9 +1,12 @@
 //! Commands on a host: through the system's SSH, or on this machine.
 
 mod local;
+mod login;
 mod ssh;
 mod transfer;
 
+#[doc(hidden)]
+pub use ssh::Login;
 pub use transfer::{Archive, Program, sha256};
 
 use super::inventory::Host;

@@ -1,18 +1,22 @@
-//! The system's OpenSSH: the user's configuration, agent, jump hosts and known hosts count. What the inventory says
-//! is laid over them in a configuration file of our own, which includes theirs.
+//! The system's OpenSSH: the user's configuration, agent, jump hosts and known hosts count. The inventory's settings go on
+//! the command line, as with Ansible; in a configuration file they would apply to jump hosts too.
 
-use super::{Process, Running};
+use super::{Process, Running, login};
 use crate::deploy::inventory::Host;
-use openssh::{ControlPersist, KnownHosts, Session, SessionBuilder, Stdio};
-use std::num::NonZeroUsize;
+use crate::transport::identity::random;
+use openssh::{Session, Stdio};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::process::Command;
 use tokio::sync::Mutex;
 
-/// Options of `ssh` that `ansible_ssh_common_args` may hold, and what they are called in a configuration.
-const OPTIONS: &[(&str, &str)] =
-    &[("-J", "ProxyJump"), ("-i", "IdentityFile"), ("-l", "User"), ("-p", "Port")];
+/// Pauses before another attempt when a server drops the connection before its greeting, as sshd does beyond `MaxStartups`.
+const BACKOFF_MS: [u64; 7] = [100, 200, 400, 800, 1600, 2000, 2000];
+/// Time for the login shell's start-up files.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// A connection that was left (the controller was killed) closes itself after so many seconds without use.
 const PERSIST_SECONDS: usize = 60;
 
@@ -43,7 +47,9 @@ impl Line {
     pub async fn start(&self, script: &str) -> Result<Process, String> {
         let session = {
             let mut session = self.session.lock().await;
-            if session.check().await.is_err() {
+            // Asking the socket first saves a process for each command.
+            let is_open = tokio::net::UnixStream::connect(session.control_socket()).await.is_ok();
+            if !is_open && session.check().await.is_err() {
                 *session = Arc::new(connect(&self.host, self.timeout, &self.control).await?);
             }
             Arc::clone(&session)
@@ -59,41 +65,124 @@ impl Line {
     }
 }
 
-async fn connect(host: &Host, timeout: Duration, control: &Path) -> Result<Session, String> {
-    let mut settings = settings(host)?;
-    let mut builder = SessionBuilder::default();
-    builder.known_hosts_check(known_hosts(&mut settings));
-    let safe: String = host.name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
-    let file = control.join(format!("{safe}.conf"));
-    std::fs::write(&file, config(&settings)).map_err(|error| format!("{}: {error}", file.display()))?;
-    builder
-        .config_file(&file)
-        .control_directory(control)
-        .control_persist(ControlPersist::IdleFor(NonZeroUsize::new(PERSIST_SECONDS).expect("not 0")))
-        .connect_timeout(timeout)
-        .server_alive_interval(Duration::from_secs(5));
-    let connected =
-        tokio::time::timeout(timeout + Duration::from_secs(5), builder.connect(host.destination()));
-    match connected.await {
-        Ok(session) => session.map_err(|error| explain(&error)),
-        Err(_) => Err(format!("no answer within {} s; --timeout sets how long to wait", timeout.as_secs())),
+/// Where and as whom SSH would log in, after its own configuration.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Login {
+    pub user: Option<String>,
+    pub address: String,
+    pub port: u16,
+}
+
+impl Login {
+    /// Asks `ssh -G`, which contacts no host. Without `ssh`, the inventory alone decides.
+    #[must_use]
+    pub fn of(host: &Host) -> Self {
+        let mut ssh = std::process::Command::new("ssh");
+        let output = (!host.local)
+            .then(|| ssh.arg("-G").args(arguments(host, Duration::ZERO)).output().ok())
+            .flatten();
+        let text = output.and_then(|output| String::from_utf8(output.stdout).ok()).unwrap_or_default();
+        let get = |key: &str| text.lines().find_map(|line| line.strip_prefix(key));
+        Self {
+            user: get("user ").or(host.user.as_deref()).map(str::to_owned),
+            address: get("hostname ").unwrap_or(host.destination()).to_owned(),
+            port: get("port ").and_then(|port| port.parse().ok()).or(host.port).unwrap_or(22),
+        }
     }
 }
 
+async fn connect(host: &Host, timeout: Duration, control: &Path) -> Result<Session, String> {
+    let mut pauses = BACKOFF_MS.into_iter();
+    loop {
+        let attempt =
+            tokio::time::timeout(timeout + Duration::from_secs(5), open_master(host, timeout, control));
+        let problem = match attempt.await {
+            Ok(Ok(session)) => return Ok(session),
+            Ok(Err(error)) => explain(&error),
+            Err(_) => format!("no answer within {} s; --timeout sets how long to wait", timeout.as_secs()),
+        };
+        let Some(pause) = pauses.next().filter(|_| is_throttled(&problem)) else { return Err(problem) };
+        // The jitter keeps those that were dropped together from returning together.
+        tokio::time::sleep(Duration::from_millis(pause / 2 + random() % pause)).await;
+    }
+}
+
+/// Every failure of a jump host also closes the connection before the greeting, but then another cause is reported too.
+fn is_throttled(problem: &str) -> bool {
+    let problem = problem.to_lowercase();
+    let has = |part: &&str| problem.contains(part);
+    ["exchange_identification", "connection closed", "connection reset"].iter().any(has)
+        && !["denied", "authentication", "host key", "open failed", "connect to host", "resolve", "not found"]
+            .iter()
+            .any(has)
+}
+
+/// Opens the connection that all commands share. The `openssh` crate's own builder cannot pass arbitrary options.
+async fn open_master(host: &Host, timeout: Duration, control: &Path) -> io::Result<Session> {
+    let dir = tempfile::tempdir_in(control)?;
+    let log = dir.path().join("log");
+    let mut ssh = Command::new("ssh");
+    ssh.arg("-S").arg(dir.path().join("master")).args(["-M", "-f", "-N"]).args(arguments(host, timeout));
+    // Not a pipe: the process of a jump host would hold it open.
+    ssh.stderr(std::fs::File::options().create(true).append(true).open(&log)?);
+    ssh.stdin(std::process::Stdio::null()).stdout(std::process::Stdio::null()).kill_on_drop(true);
+    let status =
+        ssh.status().await.map_err(|error| io::Error::other(format!("cannot run `ssh`: {error}")))?;
+    if status.success() {
+        return Ok(Session::new_process_mux(dir));
+    }
+    let said = String::from_utf8_lossy(&std::fs::read(&log)?).trim().to_owned();
+    Err(io::Error::other(if said.is_empty() {
+        format!("connection closed without a message ({status})")
+    } else {
+        said
+    }))
+}
+
+/// `ssh` keeps the first value of an option: requirements come first, then the inventory, then defaults.
+fn arguments(host: &Host, timeout: Duration) -> Vec<String> {
+    let option = |text: &str| ["-o".to_owned(), text.to_owned()];
+    let mut words = [option(&format!("ControlPersist={PERSIST_SECONDS}")), option("BatchMode=yes")].concat();
+    words.extend(host.user.iter().flat_map(|user| ["-l".to_owned(), user.clone()]));
+    words.extend(host.port.iter().flat_map(|port| option(&format!("Port={port}"))));
+    words.extend(host.key.iter().flat_map(|key| option(&format!("IdentityFile=\"{}\"", key.display()))));
+    words.extend(host.ssh_args.iter().cloned());
+    words.extend(option(&format!("ConnectTimeout={}", timeout.as_secs())));
+    words.extend(option("ServerAliveInterval=5"));
+    words.extend(["--".to_owned(), host.destination().to_owned()]);
+    words
+}
+
 async fn start(session: &Arc<Session>, script: &str) -> Result<Process, String> {
-    let mut command = Arc::clone(session).arc_command("sh");
-    command.arg("-c").arg(script).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut command = Arc::clone(session).arc_raw_command(login::command(script));
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().await.map_err(|error| explain(&error))?;
-    Ok(Process {
-        stdin: Some(Box::new(child.stdin().take().expect("piped"))),
-        stdout: Box::new(child.stdout().take().expect("piped")),
-        stderr: Box::new(child.stderr().take().expect("piped")),
-        child: Running::Ssh(child),
-    })
+    let (stdout, stderr) = (child.stdout().take().expect("piped"), child.stderr().take().expect("piped"));
+    match tokio::time::timeout(LOGIN_TIMEOUT, login::skip_greeting(stdout)).await {
+        Ok(Ok(stdout)) => Ok(Process {
+            stdin: Some(Box::new(child.stdin().take().expect("piped"))),
+            stdout: Box::new(stdout),
+            stderr: Box::new(stderr),
+            child: Running::Ssh(child),
+        }),
+        Ok(Err(error)) => {
+            let mut said = String::new();
+            let _ = tokio::time::timeout(Duration::from_secs(1), stderr.take(1024).read_to_string(&mut said))
+                .await;
+            Err(hcddl_core::domain::text::in_line(
+                &format!("{error} {said}").split_whitespace().collect::<Vec<_>>().join(" "),
+            ))
+        }
+        Err(_) => {
+            Err("its login shell does not run commands; check that .bashrc does not wait for input"
+                .to_owned())
+        }
+    }
 }
 
 /// The error with its causes and, where it is known, the next step.
-pub(super) fn explain(error: &openssh::Error) -> String {
+pub(super) fn explain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {
@@ -111,111 +200,5 @@ pub(super) fn explain(error: &openssh::Error) -> String {
     } else {
         ""
     };
-    text.trim().replace('\n', " ") + next
-}
-
-/// Key and value of each setting of the inventory, in the words of `ssh_config`.
-fn settings(host: &Host) -> Result<Vec<(String, String)>, String> {
-    let mut settings = Vec::new();
-    let mut add = |key: &str, value: String| settings.push((key.to_owned(), value));
-    if let Some(user) = &host.user {
-        add("User", user.clone());
-    }
-    if let Some(port) = host.port {
-        add("Port", port.to_string());
-    }
-    if let Some(key) = &host.key {
-        add("IdentityFile", key.display().to_string());
-    }
-    let mut words = host.ssh_args.iter();
-    while let Some(word) = words.next() {
-        let (option, glued) = word.split_at(word.len().min(2));
-        let mut value = || {
-            let next = if glued.is_empty() { words.next().cloned() } else { Some(glued.to_owned()) };
-            next.ok_or(format!("`{option}` of ansible_ssh_common_args has no value"))
-        };
-        if option == "-o" {
-            let assignment = value()?;
-            let (key, value) =
-                assignment.split_once(['=', ' ']).ok_or(format!("`-o {assignment}` has no value"))?;
-            add(key.trim(), value.trim().to_owned());
-        } else if let Some((_, key)) = OPTIONS.iter().find(|(name, _)| *name == option) {
-            add(key, value()?);
-        } else if option == "-C" {
-            add("Compression", "yes".to_owned());
-        } else if option == "-F" {
-            add("Include", value()?);
-        } else if !matches!(option, "-q" | "-v" | "-4" | "-6") {
-            return Err(format!(
-                "`{word}` of ansible_ssh_common_args is not understood; write it as `-o Key=Value`"
-            ));
-        }
-    }
-    Ok(settings)
-}
-
-/// Takes out whether unknown host keys are accepted, which only an option of the command line can say.
-fn known_hosts(settings: &mut Vec<(String, String)>) -> KnownHosts {
-    let is = |key: &str| key.eq_ignore_ascii_case("StrictHostKeyChecking");
-    let written = settings.iter().find(|(key, _)| is(key)).map(|(_, value)| value.to_lowercase());
-    settings.retain(|(key, _)| !is(key));
-    match written.as_deref() {
-        Some("no" | "off") => KnownHosts::Accept,
-        Some("accept-new") => KnownHosts::Add,
-        _ => KnownHosts::Strict,
-    }
-}
-
-/// `ssh` takes the first value of each key, so ours go first.
-fn config(settings: &[(String, String)]) -> String {
-    let quoted = |value: &str| {
-        let words = value.contains(' ') && !value.contains('"');
-        if words { format!("\"{value}\"") } else { value.to_owned() }
-    };
-    // A command is a line, not a word.
-    let line = |(key, value): &(String, String)| match key.to_lowercase().as_str() {
-        "proxycommand" | "localcommand" | "remotecommand" => format!("  {key} {value}\n"),
-        _ => format!("  {key} {}\n", quoted(value)),
-    };
-    let lines: String = settings.iter().map(line).collect();
-    format!("Host *\n{lines}Host *\n  Include ~/.ssh/config\nHost *\n  Include /etc/ssh/ssh_config\n")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn host(args: &str) -> Host {
-        Host {
-            name: "pi1".to_owned(),
-            user: Some("lab user".to_owned()),
-            port: Some(2222),
-            ssh_args: args.split_whitespace().map(str::to_owned).collect(),
-            ..Host::default()
-        }
-    }
-
-    #[test]
-    fn the_inventory_goes_before_the_users_configuration() {
-        let host = host("-o ProxyJump=bastion -oServerAliveInterval=3 -i /key -Jother -C");
-        assert_eq!(
-            config(&settings(&host).unwrap()),
-            "Host *\n  User \"lab user\"\n  Port 2222\n  ProxyJump bastion\n  ServerAliveInterval 3\n  \
-             IdentityFile /key\n  ProxyJump other\n  Compression yes\nHost *\n  Include ~/.ssh/config\nHost *\n  \
-             Include /etc/ssh/ssh_config\n"
-        );
-        assert!(settings(&super::tests::host("-X")).unwrap_err().contains("`-X`"));
-        assert!(settings(&super::tests::host("-o")).unwrap_err().contains("no value"));
-    }
-
-    #[test]
-    fn host_keys_are_strict_unless_the_inventory_says_otherwise() {
-        let check = |args: &str| {
-            let mut settings = settings(&host(args)).unwrap();
-            (format!("{:?}", known_hosts(&mut settings)), settings.len())
-        };
-        assert_eq!(check(""), ("Strict".to_owned(), 2));
-        assert_eq!(check("-o StrictHostKeyChecking=no"), ("Accept".to_owned(), 2));
-        assert_eq!(check("-o stricthostkeychecking=accept-new"), ("Add".to_owned(), 2));
-    }
+    text.split_whitespace().collect::<Vec<_>>().join(" ") + next
 }
