@@ -7,6 +7,7 @@ pub mod power;
 pub mod sample;
 pub mod socket;
 pub mod status;
+mod throttling;
 #[doc(hidden)]
 pub mod watching;
 

@@ -2,6 +2,7 @@
 //! stays empty.
 
 use super::power::Power;
+use super::throttling::Throttling;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -18,8 +19,6 @@ pub const HEADER: &str =
 const TICKS_PER_SECOND: f64 = 100.0;
 /// Free bytes below which a disk counts as full.
 const ROOM_MIN: u64 = 64 << 10;
-/// What the firmware of a Raspberry Pi says about throttling, a set of bits.
-const THROTTLED: &str = "/sys/devices/platform/soc/soc:firmware/get_throttled";
 const TEMPERATURE: &str = "/sys/class/thermal/thermal_zone0/temp";
 
 /// Writes a row for the host and one for each node at every call.
@@ -32,6 +31,7 @@ pub struct Sampler {
     /// Ticks of each process and when they were read.
     processes: BTreeMap<u32, (u64, Instant)>,
     power: Power,
+    throttling: Throttling,
 }
 
 impl Sampler {
@@ -45,7 +45,8 @@ impl Sampler {
             file.write_all(HEADER.as_bytes())?;
         }
         let power = Power::find(Path::new("/sys"));
-        Ok(Self { file, started: Instant::now(), host: None, processes: BTreeMap::new(), power })
+        let throttling = Throttling::new(Path::new("/sys"), Path::new("vcgencmd"));
+        Ok(Self { file, started: Instant::now(), host: None, processes: BTreeMap::new(), power, throttling })
     }
 
     /// Appends what is true now.
@@ -57,7 +58,7 @@ impl Sampler {
         let read = |path: &str| fs::read_to_string(path).ok();
         let temperature = read(TEMPERATURE).and_then(|text| text.trim().parse::<f64>().ok());
         let temperature = temperature.map_or(String::new(), |milli| format!("{:.1}", milli / 1e3));
-        let throttled = read(THROTTLED).map_or(String::new(), |text| text.trim().to_owned());
+        let throttled = self.throttling.read().map_or(String::new(), |bits| format!("{bits:x}"));
         let now = read("/proc/stat").and_then(|text| cpu_ticks(&text));
         let cpu = now.zip(self.host).map(|(now, before)| {
             let total = now.1.saturating_sub(before.1).max(1);
@@ -137,6 +138,16 @@ pub fn disk_is_full(dir: &Path) -> bool {
 pub fn uptime() -> Option<Duration> {
     let text = fs::read_to_string("/proc/uptime").ok()?;
     Duration::try_from_secs_f64(text.split_whitespace().next()?.parse().ok()?).ok()
+}
+
+/// The memory that this process could still take: what the host has available, within the limits of its cgroups.
+pub(crate) fn available_memory() -> Option<u64> {
+    let available = kilobytes(&fs::read_to_string("/proc/meminfo").ok()?, "MemAvailable:")?;
+    let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let own = Path::new("/sys/fs/cgroup")
+        .join(cgroups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or(""));
+    let limit = |dir: &Path| fs::read_to_string(dir.join("memory.max")).ok()?.trim().parse::<u64>().ok();
+    own.ancestors().filter_map(limit).chain([available]).min()
 }
 
 /// Bytes of a line such as `VmRSS:  1234 kB`.
