@@ -77,6 +77,7 @@ nav:
       - Algorithms and components: algorithms.md
       - Which settings work together: compatibility.md
       - Python: python-reference.md
+      - inventories.md
       - Output files: output-files.md
       - Formats and compatibility: formats.md
       - Changelog: project/CHANGELOG.md

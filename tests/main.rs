@@ -18,6 +18,7 @@ mod frozen;
 mod injections;
 mod interface;
 mod invariants;
+mod inventories;
 mod kernels;
 mod lab;
 mod layers;

@@ -109,6 +109,9 @@ enum Command {
     /// Relay the controller's commands on a host
     #[command(hide = true)]
     Remote(deploy::RemoteArgs),
+    /// Run a host's part of `deploy check`
+    #[command(hide = true)]
+    Rehearse(deploy::rehearse::RehearseArgs),
     /// Print the JSON Schema of a scenario, for editors
     Schema(schema::SchemaArgs),
     /// Print a completion script for a shell
@@ -249,6 +252,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Export(args) => export::execute(&args, registry),
         Command::Deploy(args) => deploy::execute(&args, registry),
         Command::Agent(args) => deploy::agent(&args),
+        Command::Rehearse(args) => deploy::rehearse::execute(&args, registry),
         Command::Remote(args) => deploy::remote(&args, registry),
         Command::Schema(args) => schema::execute(&args, registry),
         Command::Completions(args) => completions::execute(&args),

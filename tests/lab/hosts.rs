@@ -149,6 +149,18 @@ impl Lab {
         self.dir.join("inventory.ini").display().to_string()
     }
 
+    /// Appends to the inventory.
+    pub fn add_to_inventory(&self, lines: &str) {
+        fs::write(self.inventory(), fs::read_to_string(self.inventory()).unwrap() + lines).unwrap();
+    }
+
+    /// Installs the program for all hosts, which saves pushing it.
+    pub fn install(&self) {
+        let path = self.work.path().join("hcddl");
+        fs::copy(&*PROGRAM, &path).unwrap();
+        self.add_to_inventory(&format!("[all:vars]\nhcddl_program={}\n", path.display()));
+    }
+
     pub fn run<'a>(&self, more: &[&'a str]) -> Vec<String> {
         let fixed =
             ["run", "scenario.yml", "-i", &self.inventory(), "--node-program", self.node().to_str().unwrap()]

@@ -4,5 +4,7 @@
 mod hosts;
 mod matrix;
 mod nodes;
+mod real_hosts;
+mod rendered;
 mod runs;
 mod stand_ins;

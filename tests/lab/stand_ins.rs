@@ -16,8 +16,9 @@ fn from_check_to_results_and_nothing_left() {
     let (code, said, problems) = lab.deploy(&["plan", "scenario.yml", "-i", &lab.inventory()]);
     assert_eq!(code, 0, "{problems}");
     assert!(said.contains(&format!("h3    worker1  worker         local1  {}.13:7700", lab.net())), "{said}");
-    // Twice in a row: the second time the program is there.
-    for (out, pushed) in [("first", "pushed to 3"), ("second", "pushed to 0")] {
+    // Twice in a row: the check has left the program, which one host has lost.
+    lab.lab(&["exec", "h2", "rm", "-r", "/home/pi/.hcddl/bin"]);
+    for (out, pushed) in [("first", "pushed to 1"), ("second", "pushed to 0")] {
         let (code, said, notes) = lab.deploy_run(&["--out", out]);
         assert_eq!(code, 0, "{said}{notes}");
         assert!(notes.contains(pushed), "{notes}");

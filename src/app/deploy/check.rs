@@ -1,63 +1,201 @@
-//! Checks that hosts are ready for a deployment.
+//! Checks that hosts are ready for a deployment, by rehearsing its start.
 
-use super::target::{Target, address};
-use super::{StartOptions, block_on};
-use hcddl_deploy::deploy::controller::Probe;
-use hcddl_deploy::deploy::controller::check::{Findings, Way, judge, program, ways};
+use super::run::{program_path, programs};
+use super::target::Target;
+use super::{StartOptions, block_on, supplies};
+use crate::app::Context;
+use hcddl_core::domain::NodeId;
+use hcddl_deploy::deploy::controller::check::{Findings, judge};
+use hcddl_deploy::deploy::controller::rehearsal::Rehearsal;
+use hcddl_deploy::deploy::controller::{self, Fleet, HostRecord, Location, Parcel, Probe, each, random_hex};
+use hcddl_deploy::deploy::node::rehearsal::{self, Report};
+use hcddl_deploy::deploy::placement;
+use hcddl_learn::Learner;
+use hcddl_plan::plan::{Plan, Role};
+use hcddl_report::memory::Memory;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
 
 /// The findings for each host of the target.
 pub fn check(target: &Target<'_>, options: &StartOptions) -> anyhow::Result<Vec<Findings>> {
-    block_on(examine(target, options))
+    block_on(async {
+        let fleet = options.connection.connect(target.hosts.clone()).await?;
+        let mut check = Check::inspect(target, options, &fleet).await?;
+        let parcel = check.parcel()?;
+        let ready = check.install(options).await?;
+        check.rehearse(&ready, Arc::new(parcel)).await;
+        let found = check.found;
+        fleet.close().await;
+        Ok(found)
+    })
 }
 
-async fn examine(target: &Target<'_>, options: &StartOptions) -> anyhow::Result<Vec<Findings>> {
-    let binaries = options.programs.binaries()?;
-    let fleet = options.connection.connect(target.hosts.clone()).await?;
-    let probes = fleet.each(|_, remote| async move { Probe::of(&remote).await }).await;
-    let mut found: Vec<Findings> = Vec::new();
-    for (host, probe) in target.hosts.iter().zip(&probes) {
-        found.push(match probe {
-            Ok(probe) => judge(&host.name, host.program.is_some(), probe, &binaries),
-            Err(error) => Findings { problems: vec![error.to_string()], ..Findings::default() },
-        });
-    }
-    let addresses: Vec<Option<String>> = target
-        .hosts
-        .iter()
-        .zip(&probes)
-        .map(|(host, probe)| probe.as_ref().ok().map(|probe| address(host, probe).reached_at))
-        .collect();
-    let tried = fleet
-        .each(|host, remote| {
-            let all = target.ways_from(host).into_iter().filter_map(|(to, port)| {
-                let address = addresses[to].clone()?;
-                Some(Way { to: target.hosts[to].name.clone(), address, port })
-            });
-            let all: Vec<Way> = all.collect();
-            let idle = probes.iter().flatten().all(|probe| probe.holder.is_none());
-            let others = all.iter().filter(|way| way.to != target.hosts[host].name).count();
-            async move { Ok((others, ways(&remote, &all, idle).await?)) }
-        })
-        .await;
-    for (findings, tried) in found.iter_mut().zip(tried) {
-        let Ok((count, problems)) = tried else { continue };
-        if count > 0 && problems.is_empty() {
-            findings.facts.push(format!("reaches {count} other node{}", if count == 1 { "" } else { "s" }));
+/// A host with a problem is left out of the later steps.
+struct Check<'a> {
+    target: &'a Target<'a>,
+    fleet: &'a Fleet,
+    locations: Vec<Location>,
+    found: Vec<Findings>,
+}
+
+impl<'a> Check<'a> {
+    async fn inspect(
+        target: &'a Target<'a>,
+        options: &StartOptions,
+        fleet: &'a Fleet,
+    ) -> anyhow::Result<Self> {
+        let binaries = options.programs.binaries()?;
+        let probed = fleet.each(|_, remote| async move { Probe::of(&remote).await }).await;
+        let probes: Vec<Probe> = probed.iter().map(|probe| probe.clone().unwrap_or_default()).collect();
+        let mut locations = controller::locate(fleet, &probes).await;
+        if options.hosts.is_local() {
+            locations[0].base = fleet.control.path().display().to_string();
         }
-        findings.problems.extend(problems);
+        let found =
+            target.hosts.iter().zip(&locations).zip(probed).map(|((host, location), probed)| match probed {
+                Ok(_) => {
+                    let mut findings = judge(&host.name, host.program.is_some(), &location.probe, &binaries);
+                    findings.facts.extend(location.remark.clone());
+                    findings
+                }
+                Err(error) => Findings { problems: vec![error.to_string()], ..Findings::default() },
+            });
+        Ok(Self { target, fleet, found: found.collect(), locations })
     }
-    let programs = fleet.each(|host, remote| {
-        let path = target.hosts[host].program.clone();
-        async move {
-            match path {
-                Some(path) => program(&remote, &path).await,
-                None => Ok(None),
+
+    /// The files of a run. Samples bypass the hosts' cache, so that a check leaves none behind.
+    fn parcel(&mut self) -> anyhow::Result<Parcel> {
+        let Target { session, hosts, seats, .. } = self.target;
+        let addresses: Vec<_> = self.locations.iter().map(|location| location.address.clone()).collect();
+        let run = format!("check-{}", random_hex(6)?);
+        let deployment = placement::deployment(&run, &session.plan, seats, hosts, &addresses);
+        let mut parcel = supplies::parcel(session, deployment, false, None)?;
+        let mut sizes = vec![0; hosts.len()];
+        for ((own, node), seat) in parcel.nodes.iter_mut().zip(&session.plan.nodes).zip(seats) {
+            if let Some((_, bytes)) = own.data.take() {
+                sizes[seat.host] += bytes.len() as u64;
+                own.files.push((format!("data/{}.bin", node.name), Arc::unwrap_or_clone(bytes)));
             }
         }
-    });
-    for (findings, problem) in found.iter_mut().zip(programs.await) {
-        findings.problems.extend(problem.unwrap_or_else(|error| Some(error.to_string())));
+        for ((findings, location), size) in self.found.iter_mut().zip(&self.locations).zip(sizes) {
+            if let Some(free) = location.probe.free_bytes.filter(|free| *free < size) {
+                let (size, free) = (size.div_ceil(1_000_000), free / 1_000_000);
+                findings.problems.push(format!("its samples need {size} MB of disk, and {free} MB are free"));
+            }
+        }
+        Ok(parcel)
     }
-    fleet.close().await;
-    Ok(found)
+
+    /// Pushes the program, once for hosts that see the same files. Returns the hosts on which it runs.
+    async fn install(&mut self, options: &StartOptions) -> anyhow::Result<Vec<Option<HostRecord>>> {
+        let good: Vec<usize> =
+            (0..self.found.len()).filter(|index| self.found[*index].problems.is_empty()).collect();
+        let hosts: Vec<_> = good.iter().map(|index| self.target.hosts[*index].clone()).collect();
+        let probes: Vec<_> = good.iter().map(|index| self.locations[*index].probe.clone()).collect();
+        let programs = programs(&options.programs, options.hosts.is_local(), &hosts, &probes)?;
+        let own = options.programs.own_path()?;
+        let (mut ready, mut jobs) = (vec![None; self.found.len()], vec![None; self.found.len()]);
+        let mut first_on_volume = BTreeMap::new();
+        for ((index, host), program) in good.into_iter().zip(hosts).zip(programs) {
+            let location = &self.locations[index];
+            let shared =
+                location.volume.clone().zip(program.as_ref().map(|program| program.hash().to_owned()));
+            let keeper = shared.map_or(index, |key| *first_on_volume.entry(key).or_insert(index));
+            let path = program_path(&host, &self.locations[keeper].base, program.as_deref(), &own);
+            let record = HostRecord {
+                host,
+                base: location.base.clone(),
+                program: path,
+                nodes: self.target.nodes_of(index),
+            };
+            jobs[index] =
+                (keeper == index).then(|| (record.clone(), location.probe.machine.clone(), program));
+            ready[index] = Some(record);
+        }
+        let installed = self.fleet.each(|index, remote| {
+            let job = jobs[index].clone();
+            async move {
+                let Some((host, machine, program)) = job else { return Ok(false) };
+                controller::install(&remote, &host, &machine, program.as_deref()).await
+            }
+        });
+        for (index, installed) in installed.await.into_iter().enumerate() {
+            if let Err(error) = installed
+                && ready[index].take().is_some()
+            {
+                self.found[index].problems.extend(self.locations[index].remark.clone());
+                self.found[index].problems.push(error.to_string());
+            }
+        }
+        Ok(ready)
+    }
+
+    async fn rehearse(&mut self, ready: &[Option<HostRecord>], parcel: Arc<Parcel>) {
+        let started = self.fleet.each(|index, remote| {
+            let (host, parcel) = (ready[index].clone(), Arc::clone(&parcel));
+            async move {
+                let Some(host) = host else { return Ok(None) };
+                Ok(Some(Rehearsal::start(&remote, &host, &parcel).await))
+            }
+        });
+        let mut running = Vec::new();
+        for (index, started) in started.await.into_iter().enumerate() {
+            match started.ok().flatten() {
+                Some(Ok((rehearsal, report))) => {
+                    running.push((index, rehearsal, report.problems.is_empty()));
+                    self.add(index, report);
+                }
+                Some(Err(error)) => self.found[index].problems.push(error.to_string()),
+                None => {}
+            }
+        }
+        let listening = running.iter().filter(|(.., is_good)| *is_good);
+        let listening = listening
+            .map(|(index, ..)| self.target.hosts[*index].name.as_str())
+            .collect::<Vec<_>>()
+            .join(" ");
+        let dialling = running.into_iter().map(|(index, mut rehearsal, is_good)| {
+            let listening = listening.clone();
+            async move {
+                let report = if is_good { rehearsal.dial(&listening).await } else { Report::default() };
+                (index, rehearsal, report)
+            }
+        });
+        let mut closing = Vec::new();
+        for (index, rehearsal, report) in each(dialling.collect(), self.fleet.forks).await {
+            self.add(index, report);
+            closing.push(rehearsal.close());
+        }
+        each(closing, self.fleet.forks).await;
+    }
+
+    fn add(&mut self, host: usize, report: Report) {
+        self.found[host].facts.extend(report.facts);
+        self.found[host].problems.extend(report.problems);
+    }
+}
+
+/// The host's end of a check. It follows the controller's `lines`, and answers through `say`.
+pub fn serve(
+    cx: &Context<'_>,
+    (dir, host): (&Path, &str),
+    lines: impl IntoIterator<Item = String>,
+    say: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let registry = cx.registry;
+    let estimate = |plan: &Plan, learner: &dyn Learner, node: NodeId| -> anyhow::Result<u64> {
+        let memory = Memory::of(plan, learner, registry)?;
+        Ok(if matches!(plan.nodes[node.index()].role, Role::Worker | Role::Peer) {
+            memory.trainer
+        } else {
+            memory.server
+        })
+    };
+    let (rehearsal, report) = rehearsal::Rehearsal::open(dir, host, registry, &estimate)?;
+    say(&report.line())?;
+    for listening in lines {
+        say(&rehearsal.dial(&listening.split(' ').collect::<Vec<_>>()).line())?;
+    }
+    Ok(())
 }

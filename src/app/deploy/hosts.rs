@@ -1,7 +1,7 @@
 //! The hosts of a deployment.
 
 use crate::app::{Context, Usage};
-use hcddl_deploy::deploy::inventory::{Format, Host, Inventory};
+use hcddl_deploy::deploy::inventory::{AnsibleConfig, Format, Host, Pool};
 use hcddl_deploy::deploy::join::{Desk, Joined, Token};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -25,9 +25,9 @@ impl Hosts {
     }
 
     /// The name of the source, its hosts in order, and warnings about it.
-    pub(super) fn pool(&self) -> anyhow::Result<(String, Vec<Host>, Vec<String>)> {
+    pub(super) fn pool(&self) -> anyhow::Result<Pool> {
         match self {
-            Self::Local => Ok(("--local".to_owned(), vec![Host::here()], Vec::new())),
+            Self::Local => Ok(Pool::new("--local".to_owned(), vec![Host::here()])),
             Self::Join(JoinOptions { address, joined, .. }) => {
                 if joined.is_empty() {
                     let text = "--join works only with `hcddl deploy run`";
@@ -38,12 +38,17 @@ impl Hosts {
                     reached_at: Some(device.address.to_string()),
                     ..Host::default()
                 };
-                Ok((format!("--join {address}"), joined.iter().map(host).collect(), Vec::new()))
+                Ok(Pool::new(format!("--join {address}"), joined.iter().map(host).collect()))
             }
             Self::Inventory(options) => {
-                let inventory = Inventory::load(&options.path, options.is_json.then_some(Format::Json))?;
-                let pool = inventory.pool(options.group.as_deref(), options.limit.as_deref())?;
-                Ok((inventory.file, pool, inventory.warnings))
+                let mut warnings = Vec::new();
+                let config = AnsibleConfig::load(&mut warnings)?
+                    .with_flags(options.user.as_deref(), options.private_key.as_deref());
+                let selection = (options.group.as_deref(), options.limit.as_deref());
+                let mut pool =
+                    Pool::load(&options.path, options.is_json.then_some(Format::Json), selection, &config)?;
+                pool.warnings.append(&mut warnings);
+                Ok(pool)
             }
         }
     }
@@ -61,13 +66,17 @@ pub struct InventoryOptions {
     pub group: Option<String>,
     /// Uses only these comma-separated hosts and groups; a leading `!` excludes one.
     pub limit: Option<String>,
+    /// The SSH user for hosts without `ansible_user`.
+    pub user: Option<String>,
+    /// The SSH key for hosts without `ansible_ssh_private_key_file`.
+    pub private_key: Option<PathBuf>,
 }
 
 impl InventoryOptions {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), is_json: false, group: None, limit: None }
+        Self { path: path.into(), is_json: false, group: None, limit: None, user: None, private_key: None }
     }
 }
 

@@ -1,19 +1,25 @@
 //! Writes the nodes' bundles and the files with which an orchestrator starts them.
 
-use super::supplies;
-use super::target::{Target, address};
-use crate::app::Usage;
-use hcddl_deploy::deploy::controller::{Parcel, Probe, random_hex};
-use hcddl_deploy::deploy::placement;
-use hcddl_runtime::record::rundir::file_name;
+use super::target::Target;
+use super::{block_on, supplies};
+use crate::app::{Context, Usage};
+use hcddl_deploy::deploy::agent::{AgentStatus, status};
+use hcddl_deploy::deploy::controller::{HostRecord, Parcel, Record, locate_offline, random_hex};
+use hcddl_deploy::deploy::inventory::{Host, is_host_name};
+use hcddl_deploy::deploy::remote::Login;
+use hcddl_deploy::deploy::{Deployment, placement};
+use hcddl_runtime::record::rundir::{RunDir, file, file_name};
+use serde_json::json;
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
-/// Where program and bundle are expected on a device.
+/// Where units and Compose files expect program and runs on a device.
 pub const HOME: &str = "/opt/hcddl";
+/// The playbook's directory in a home. Each host has its own below it, because homes may be shared.
+const SITE: &str = ".hcddl-site";
 
 /// The orchestrator that starts the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,26 +29,77 @@ pub enum Form {
     Ansible,
 }
 
-pub fn render(target: &Target<'_>, form: Form, out: &Path) -> anyhow::Result<()> {
-    let name = file_name(&target.session.plan.name);
-    let run = format!("{name}-{}", random_hex(3)?);
-    let addresses: Vec<_> = target.hosts.iter().map(|host| address(host, &Probe::default())).collect();
-    let deployment =
-        placement::deployment(&run, &target.session.plan, &target.seats, &target.hosts, &addresses);
-    let parcel = supplies::parcel(&target.session, deployment, false, None)?;
-    let occupied = fs::read_dir(out).is_ok_and(|mut entries| entries.next().is_some());
-    if occupied {
+/// Returns the name of the run. `out` is also its run directory, into which `deploy fetch` brings the results.
+pub fn render(cx: &Context<'_>, target: &Target<'_>, form: Form, out: &Path) -> anyhow::Result<String> {
+    if fs::read_dir(out).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(
             Usage(format!("`{}` is not empty; name a new directory with --out", out.display())).into()
         );
     }
-    for host in &target.hosts {
-        bundle(&out.join("bundles").join(&host.name), &parcel, &host.name)?;
+    let (session, plan) = (&target.session, &target.session.plan);
+    let run = format!("{}-{}", file_name(&plan.name), random_hex(3)?);
+    let addresses = block_on(async { Ok(locate_offline(&target.hosts).await) })?;
+    for address in addresses.iter().filter(|address| address.reached_at.parse::<std::net::IpAddr>().is_err())
+    {
+        cx.warn(&format!(
+            "`{}` does not resolve here; unless it does on the devices, set `hcddl_address`",
+            address.reached_at
+        ));
     }
-    for (path, text) in files(form, &parcel) {
+    let deployment = placement::deployment(&run, plan, &target.seats, &target.hosts, &addresses);
+    let record = record(target, form, &run);
+    let files = files(form, &record)?;
+    let learner = plan.pushes_samples().then(|| session.learner()).transpose()?;
+    DirBuilder::new().recursive(true).mode(0o700).create(out)?;
+    let dir = RunDir::create(Some(out), &plan.name)?;
+    dir.write(file::PLAN, &session.effective()?)?;
+    session.record(&dir, learner.as_deref())?;
+    // The parcel holds the data once more.
+    drop(learner);
+    dir.write(Deployment::FILE, &deployment.to_json())?;
+    record.write(out)?;
+    let parcel = supplies::parcel(session, deployment, false, None)?;
+    for host in &target.hosts {
+        let folder = out.join("bundles").join(&host.name);
+        bundle(&folder, &parcel, &host.name)?;
+        if form == Form::Ansible {
+            let supervisor =
+                AgentStatus { run: run.clone(), host: host.name.clone(), ..AgentStatus::default() };
+            write(&folder.join(status::FILE), supervisor.line().as_bytes())?;
+        }
+    }
+    for (path, text) in files {
         write(&out.join(path), text.as_bytes())?;
     }
-    Ok(())
+    Ok(run)
+}
+
+fn record(target: &Target<'_>, form: Form, run: &str) -> Record {
+    let host = |(index, host): (usize, &Host)| {
+        // Commands over SSH begin in the home directory, whose path is unknown here.
+        let home = std::env::var("HOME").ok().filter(|_| host.local).unwrap_or(".".to_owned());
+        let site = format!("{home}/{SITE}/{}", host.name);
+        let (program, base) = match form {
+            Form::Ansible => (format!("{site}/runs/{run}/hcddl"), site),
+            Form::Systemd | Form::Compose => (format!("{HOME}/hcddl"), HOME.to_owned()),
+        };
+        HostRecord {
+            host: host.clone(),
+            base,
+            program: host.program.clone().unwrap_or(program),
+            nodes: target.nodes_of(index),
+        }
+    };
+    let plan = &target.session.plan;
+    Record {
+        run: run.to_owned(),
+        root: plan.nodes.first().filter(|node| node.neighbours.is_empty()).map(|node| node.name.to_string()),
+        rounds: plan.stop.rounds,
+        lease: plan.deploy.settings.lease.0,
+        detached: true,
+        cleaned: false,
+        hosts: target.hosts.iter().enumerate().map(host).collect(),
+    }
 }
 
 /// Files of the run for one host; all for their owner alone.
@@ -70,126 +127,64 @@ fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
 }
 
 /// What the orchestrator reads.
-fn files(form: Form, parcel: &Parcel) -> Vec<(String, String)> {
-    let nodes = &parcel.deployment.nodes;
+fn files(form: Form, record: &Record) -> Result<Vec<(String, String)>, Usage> {
+    let (run, hosts) = (&record.run, record.hosts.iter());
     match form {
-        Form::Systemd => {
-            let unit = |node: &hcddl_deploy::deploy::Placed| {
-                let path = format!("systemd/{}/hcddl-{}.service", node.host, node.name);
-                (path, unit(&parcel.deployment.run, &node.name))
-            };
-            nodes.iter().map(unit).collect()
-        }
+        Form::Systemd => hosts
+            .flat_map(|host| host.nodes.iter().map(move |node| (host, node)))
+            .map(|(host, node)| {
+                Ok((format!("systemd/{}/hcddl-{node}.service", host.host.name), unit(run, host, node)?))
+            })
+            .collect(),
         Form::Compose => {
-            let mut hosts: Vec<&str> = nodes.iter().map(|node| node.host.as_str()).collect();
-            hosts.dedup();
-            hosts.sort_unstable();
-            hosts.dedup();
-            hosts.into_iter().map(|host| (format!("compose/{host}.yml"), compose(parcel, host))).collect()
+            Ok(hosts.map(|host| (format!("compose/{}.yml", host.host.name), compose(run, host))).collect())
         }
-        Form::Ansible => vec![("playbook.yml".to_owned(), playbook(parcel))],
+        Form::Ansible => {
+            let names: Vec<&str> = hosts.map(|host| host.host.name.as_str()).collect();
+            let playbook = include_str!("render/playbook.yml")
+                .replace("@SITE@", SITE)
+                .replace("@RUN@", &json!(run).to_string())
+                .replace("@HOSTS@", &json!(names).to_string());
+            Ok(vec![("playbook.yml".to_owned(), playbook)])
+        }
     }
 }
 
-fn unit(run: &str, node: &str) -> String {
-    format!(
+/// The node runs as the user of SSH, who can then fetch its results.
+fn unit(run: &str, host: &HostRecord, node: &str) -> Result<String, Usage> {
+    let Some(user) = ssh_user(&host.host).filter(|user| user.split('@').all(is_host_name)) else {
+        return Err(Usage(format!(
+            "the units of `{}` need a valid user name; set `ansible_user`, or pass -u",
+            host.host.name
+        )));
+    };
+    let program = match host.program.replace('%', "%%") {
+        path if path.contains([' ', '"', '\'', '\\']) => json!(path).to_string(),
+        path => path,
+    };
+    Ok(format!(
         "[Unit]\nDescription=hcddl {run}: {node}\nAfter=network-online.target\nWants=network-online.target\n\n\
-         [Service]\nExecStart={HOME}/hcddl node {HOME}/run {node}\nRestart=on-failure\nRestartSec=2\n\n\
-         [Install]\nWantedBy=multi-user.target\n"
-    )
+         [Service]\nUser={user}\nExecStart={program} node {} {node}\nRestart=on-failure\nRestartSec=2\n\n\
+         [Install]\nWantedBy=multi-user.target\n",
+        host.run_dir(run)
+    ))
+}
+
+fn ssh_user(host: &Host) -> Option<String> {
+    let own = || String::from_utf8(std::process::Command::new("id").arg("-un").output().ok()?.stdout).ok();
+    Login::of(host).user.or_else(|| Some(own()?.trim().to_owned()))
 }
 
 /// Nodes listen at addresses of the host, so they use its network.
-fn compose(parcel: &Parcel, host: &str) -> String {
-    let mut text = format!("# {} on {host}\nservices:\n", parcel.deployment.run);
-    for node in parcel.deployment.nodes.iter().filter(|node| node.host == host) {
-        let name = &node.name;
+fn compose(run: &str, host: &HostRecord) -> String {
+    let mut text = format!("# {run} on {}\nservices:\n", host.host.name);
+    for name in &host.nodes {
         let _ = write!(
             text,
             "  {name}:\n    image: hcddl\n    command: [\"hcddl\", \"node\", \"/run-dir\", \"{name}\"]\n    \
-             network_mode: host\n    restart: on-failure\n    volumes:\n      - \"../bundles/{host}:/run-dir\"\n"
+             user: \"${{HCDDL_USER:-0}}\"\n    network_mode: host\n    restart: on-failure\n    volumes:\n      - \"{}:/run-dir\"\n",
+            host.run_dir(run)
         );
     }
     text
-}
-
-fn playbook(parcel: &Parcel) -> String {
-    let mut text = format!(
-        "# {}\n# ansible-playbook -i INVENTORY playbook.yml -e program=PATH\n",
-        parcel.deployment.run
-    );
-    let mut hosts: Vec<&str> = parcel.deployment.nodes.iter().map(|node| node.host.as_str()).collect();
-    hosts.sort_unstable();
-    hosts.dedup();
-    for host in hosts {
-        let nodes = parcel.deployment.nodes.iter().filter(|node| node.host == host);
-        let nodes: Vec<&str> = nodes.map(|node| node.name.as_str()).collect();
-        let _ = write!(
-            text,
-            "- hosts: \"{host}\"\n  gather_facts: false\n  tasks:\n    \
-             - ansible.builtin.file: {{path: .hcddl-site, state: directory, mode: \"0700\"}}\n    \
-             - ansible.builtin.copy: {{src: \"{{{{ program }}}}\", dest: .hcddl-site/hcddl, mode: \"0700\"}}\n    \
-             - ansible.builtin.copy: {{src: \"bundles/{host}/\", dest: .hcddl-site/run/, mode: \"0600\", \
-             directory_mode: \"0700\"}}\n    \
-             - ansible.builtin.shell: >-\n        cd .hcddl-site && mkdir -p run/nodes/{{{{ item }}}} &&\n        \
-             setsid ./hcddl node \"$PWD/run\" {{{{ item }}}} </dev/null >run/nodes/{{{{ item }}}}/log.txt 2>&1 &\n      \
-             loop: [{}]\n",
-            nodes.join(", ")
-        );
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use hcddl_deploy::deploy::{Deployment, Placed};
-    use hcddl_plan::fixture;
-
-    fn parcel() -> Parcel {
-        let plan = fixture::tree(2, 2);
-        let placed = |(i, node): (usize, &hcddl_plan::plan::NodePlan)| Placed {
-            name: node.name.clone(),
-            host: format!("pi{}", i / 2),
-            address: "10.0.0.1".to_owned(),
-            bind: "10.0.0.1".to_owned(),
-            port: 7700,
-        };
-        let deployment = Deployment {
-            run: "x-1".to_owned(),
-            version: "1".to_owned(),
-            nodes: plan.nodes.iter().enumerate().map(placed).collect(),
-            settings: plan.deploy.settings.clone(),
-        };
-        let nodes = vec![Default::default(); deployment.nodes.len()];
-        Parcel { deployment, common: Vec::new(), nodes, attached: false, node_program: None }
-    }
-
-    #[test]
-    fn every_node_is_started_once_by_each_form() {
-        let parcel = parcel();
-        for form in [Form::Systemd, Form::Compose, Form::Ansible] {
-            let files = files(form, &parcel);
-            let all: String = files.iter().map(|(_, text)| text.as_str()).collect();
-            for node in &parcel.deployment.nodes {
-                let starts = match form {
-                    Form::Systemd => {
-                        all.matches(&format!("hcddl node /opt/hcddl/run {}\n", node.name)).count()
-                    }
-                    Form::Compose => all.matches(&format!("\"/run-dir\", \"{}\"]", node.name)).count(),
-                    Form::Ansible => {
-                        let is = |word: &&str| node.name == **word;
-                        let loops = all.lines().filter_map(|line| line.trim().strip_prefix("loop: ["));
-                        loops.flat_map(|list| list.trim_end_matches(']').split(", ")).filter(is).count()
-                    }
-                };
-                assert_eq!(starts, 1, "{form:?} {}", node.name);
-            }
-            if form != Form::Systemd {
-                for (path, text) in &files {
-                    hcddl_core::yaml::parse(text).unwrap_or_else(|error| panic!("{path}: {error:?}"));
-                }
-            }
-        }
-    }
 }

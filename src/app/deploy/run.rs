@@ -1,14 +1,15 @@
 //! Starts a deployment and follows it to its end.
 
+mod first_commit;
 mod restore;
 pub(super) mod resume;
 
-use super::target::{self, Target, address};
+use super::target::{self, Target};
 use super::{Deployed, Hosts, Programs, StartOptions, Status, known, results, supplies};
 use crate::app::{Context, Ending, Event, Usage, session};
 use hcddl_deploy::deploy::agent::Ended;
 use hcddl_deploy::deploy::controller::{
-    self, End, Fleet, Hold, HostRecord, HostState, Parcel, Probe, RECORD, Record, random_hex,
+    self, End, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
 };
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::remote::Program;
@@ -99,7 +100,11 @@ async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Depl
         probes.iter_mut().for_each(|probe| probe.own_address = None);
     }
     let programs = programs(&options.programs, options.hosts.is_local(), &target.hosts, &probes)?;
-    let (dir, record, parcel) = prepare(options, &target, learner, &probes, &programs)?;
+    let locations = controller::locate(&fleet, &probes).await;
+    for (host, location) in target.hosts.iter().zip(&locations) {
+        location.remark.iter().for_each(|remark| cx.note(&host.name, remark));
+    }
+    let (dir, record, parcel) = prepare(options, &target, learner, &locations, &programs)?;
     let hold = Hold::take(&dir, false)?;
     let run = Run { cx, programs: &options.programs, is_joined, dir, record, fleet, interrupt, _hold: hold };
     let started = run.start(&probes, &programs, &parcel).await;
@@ -113,6 +118,9 @@ async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Depl
         }
         return if run.interrupt.load(Ordering::SeqCst) { Ok(interrupted) } else { Err(error) };
     }
+    if let Some(states) = run.stall_at_start(&target.session.plan).await {
+        return Err(run.abandon(&target.session.plan, &parcel.deployment, &states).await);
+    }
     if options.detach {
         let detached = run.result(Ending::Done);
         run.fleet.close().await;
@@ -122,7 +130,7 @@ async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Depl
 }
 
 /// The program for each host; `None` where this very file can be used, or the host has one.
-fn programs(
+pub(super) fn programs(
     given: &Programs,
     is_local: bool,
     hosts: &[Host],
@@ -148,7 +156,7 @@ fn programs(
 }
 
 /// Where a host finds its program: as the inventory says, where it is pushed to, or `own`.
-fn program_path(host: &Host, base: &str, pushed: Option<&Program>, own: &str) -> String {
+pub(super) fn program_path(host: &Host, base: &str, pushed: Option<&Program>, own: &str) -> String {
     let pushed = pushed.map(|program| format!("{base}/bin/{}/hcddl", program.hash()));
     host.program.clone().or(pushed).unwrap_or_else(|| own.to_owned())
 }
@@ -158,28 +166,28 @@ fn prepare(
     options: &StartOptions,
     target: &Target<'_>,
     learner: Option<Arc<dyn Learner>>,
-    probes: &[Probe],
+    locations: &[Location],
     programs: &[Option<Arc<Program>>],
 ) -> anyhow::Result<(PathBuf, Record, Parcel)> {
     let plan = &target.session.plan;
     let stamp = utc::stamp(SystemTime::now());
     let run = format!("{stamp}-{}-{}", file_name(&plan.name), random_hex(3)?);
-    let addresses: Vec<_> =
-        target.hosts.iter().zip(probes).map(|(host, probe)| address(host, probe)).collect();
+    let addresses: Vec<_> = locations.iter().map(|location| location.address.clone()).collect();
     let deployment = placement::deployment(&run, plan, &target.seats, &target.hosts, &addresses);
     // Absolute, since hosts of this machine are told of paths below it.
     let out = std::path::absolute(options.out.clone().unwrap_or(Path::new("runs").join(&run)))?;
     let dir = RunDir::create(Some(&out), &plan.name)?;
     let own = options.programs.own_path()?;
-    let hosts =
-        target.hosts.iter().zip(probes).zip(programs).enumerate().map(|(index, ((host, probe), program))| {
+    let hosts = target.hosts.iter().zip(locations).zip(programs).enumerate().map(
+        |(index, ((host, location), program))| {
             let base = match options.hosts.is_local() {
                 true => dir.join("local").display().to_string(),
-                false => format!("{}/.hcddl", probe.home.trim_end_matches('/')),
+                false => location.base.clone(),
             };
             let program = program_path(host, &base, program.as_deref(), &own);
             HostRecord { host: host.clone(), base, program, nodes: target.nodes_of(index) }
-        });
+        },
+    );
     let record = Record {
         run,
         root: plan.nodes.first().filter(|node| node.neighbours.is_empty()).map(|node| node.name.to_string()),

@@ -5,15 +5,17 @@ use crate::app::session::{self, Session};
 use crate::app::{Context, Usage};
 use hcddl_core::error::UserError;
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
-use hcddl_deploy::deploy::inventory::{Host, doubtful_addresses};
-use hcddl_deploy::deploy::placement::{self, Address, PlacementError, Seat};
-use std::net::IpAddr;
+use hcddl_deploy::deploy::inventory::{Host, Pool, doubtful_addresses};
+use hcddl_deploy::deploy::placement::{self, PlacementError, Seat};
+use std::collections::BTreeMap;
 
 /// A checked scenario with a host for each node.
 pub struct Target<'a> {
     pub session: Session<'a>,
     /// The hosts that carry nodes, in pool order.
     pub hosts: Vec<Host>,
+    /// `hcddl_data` by host name.
+    pub data_dirs: BTreeMap<String, String>,
     /// The place of each node, by index into `hosts`.
     pub seats: Vec<Seat>,
 }
@@ -44,7 +46,7 @@ impl<'a> Target<'a> {
         if plan.schedule.is_some() {
             cx.warn("`schedule` has no effect on real devices: it applies only to simulations");
         }
-        let (inventory, pool, warnings) = options.hosts.pool()?;
+        let Pool { file: inventory, hosts: pool, data_dirs, warnings, .. } = options.hosts.pool()?;
         let doubtful = doubtful_addresses(&pool);
         for warning in session.plan.warnings.iter().chain(&warnings).chain(&doubtful) {
             cx.warn(warning);
@@ -68,7 +70,7 @@ impl<'a> Target<'a> {
             Seat { host, ..seat }
         };
         let hosts = used.iter().map(|host| pool[*host].clone()).collect();
-        let mut target = Self { session, hosts, seats: seats.into_iter().map(place).collect() };
+        let mut target = Self { session, hosts, data_dirs, seats: seats.into_iter().map(place).collect() };
         if options.hosts.is_local() && !target.session.has("deploy.port") {
             target.take_free_ports()?;
         }
@@ -87,36 +89,6 @@ impl<'a> Target<'a> {
         let nodes = self.session.plan.nodes.iter().zip(&self.seats);
         nodes.filter(|(_, seat)| seat.host == host).map(|(node, _)| node.name.to_string()).collect()
     }
-
-    /// The ways that nodes take from a host: to the parents, and to the neighbours, of its nodes. Those to itself show whether
-    /// another program has its ports.
-    pub fn ways_from(&self, host: usize) -> Vec<(usize, u16)> {
-        let nodes = &self.session.plan.nodes;
-        let mut ways = Vec::new();
-        for (node, _) in nodes.iter().zip(&self.seats).filter(|(_, seat)| seat.host == host) {
-            let others =
-                node.parent.into_iter().chain(node.neighbours.iter().map(|neighbour| neighbour.node));
-            ways.extend(others.map(|other| self.seats[other.0 as usize]).map(|seat| (seat.host, seat.port)));
-        }
-        ways.sort_unstable();
-        ways.dedup();
-        ways
-    }
-}
-
-/// Where the others reach a host: what the inventory says if it is an address, else the one that SSH reached it at, so
-/// that names need not resolve on the devices.
-pub fn address(host: &Host, probe: &Probe) -> Address {
-    let own = probe.own_address.clone();
-    if host.local {
-        let at = host.reached_at.clone().unwrap_or("127.0.0.1".to_owned());
-        return Address { bind: at.clone(), reached_at: at };
-    }
-    let is_address = |text: &String| text.parse::<IpAddr>().is_ok();
-    let written = host.reached_at.clone().or_else(|| Some(host.destination().to_owned()).filter(is_address));
-    let reached_at = written.clone().or(own.clone()).unwrap_or(host.destination().to_owned());
-    let bind = own.or(written.filter(is_address)).unwrap_or("0.0.0.0".to_owned());
-    Address { reached_at, bind }
 }
 
 /// Looks at every host; what is wrong with any is said, one line each, before this fails.

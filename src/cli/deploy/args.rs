@@ -7,6 +7,7 @@ use crate::app::deploy::{
 use crate::cli::{ScenarioArgs, Usage};
 use clap::Args;
 use hcddl_core::domain::units::Duration;
+use hcddl_deploy::deploy::inventory::AnsibleConfig;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -16,7 +17,7 @@ pub struct TargetArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
     pub file: Option<PathBuf>,
-    /// Ansible inventory (INI or YAML), or a list of hosts such as `pi1,pi2,`
+    /// Ansible inventory (INI, YAML or a directory), or a list of hosts such as `pi1,pi2,` [default: from ansible.cfg]
     #[arg(short, long, value_name = "INVENTORY")]
     inventory: Option<PathBuf>,
     /// Output of `ansible-inventory --list`, instead of -i
@@ -44,6 +45,12 @@ pub struct TargetArgs {
     /// Use only these comma-separated hosts and groups; a leading ! excludes one
     #[arg(short, long, value_name = "HOSTS")]
     limit: Option<String>,
+    /// SSH user for hosts without `ansible_user`
+    #[arg(short, long, value_name = "USER", conflicts_with_all = ["local", "join"])]
+    user: Option<String>,
+    /// SSH key for hosts without `ansible_ssh_private_key_file`
+    #[arg(long, alias = "key-file", value_name = "FILE", conflicts_with_all = ["local", "join"])]
+    private_key: Option<PathBuf>,
     #[command(flatten)]
     pub scenario: ScenarioArgs,
     #[command(flatten)]
@@ -83,7 +90,7 @@ impl TargetArgs {
         })
     }
 
-    fn hosts(&self) -> Result<Hosts, Usage> {
+    fn hosts(&self) -> anyhow::Result<Hosts> {
         if self.local {
             return Ok(Hosts::Local);
         }
@@ -94,16 +101,19 @@ impl TargetArgs {
                 ..JoinOptions::new(address, token)
             }));
         }
-        let Some(path) = self.inventory.clone().or(self.inventory_json.clone()) else {
+        let configured = AnsibleConfig::load(&mut Vec::new())?.inventory();
+        let Some(path) = self.inventory.clone().or(self.inventory_json.clone()).or(configured) else {
             let text = "no hosts given: `-i INVENTORY` names a file with a host on each line, `--local` runs every \
                             node on this machine";
-            return Err(Usage(text.to_owned()));
+            return Err(Usage(text.to_owned()).into());
         };
         Ok(Hosts::Inventory(InventoryOptions {
             path,
             is_json: self.inventory_json.is_some(),
             group: self.group.clone(),
             limit: self.limit.clone(),
+            user: self.user.clone(),
+            private_key: self.private_key.clone(),
         }))
     }
 

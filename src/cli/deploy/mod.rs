@@ -7,6 +7,7 @@ mod known;
 mod logs;
 mod plan;
 mod progress;
+pub mod rehearse;
 mod render;
 mod results;
 mod run;
@@ -32,7 +33,7 @@ pub struct DeployArgs {
 
 #[derive(Debug, Subcommand)]
 enum What {
-    /// Check that the hosts are ready: SSH, architecture, disk, clock and ports
+    /// Rehearse the start on the hosts: program, data, connections, memory and disk
     Check(TargetArgs),
     /// Show node placement and uploads without contacting any host
     Plan(TargetArgs),

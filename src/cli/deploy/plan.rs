@@ -4,6 +4,8 @@ use super::args::TargetArgs;
 use crate::app::deploy::target::Target;
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
+use hcddl_deploy::deploy::deployment::socket;
+use hcddl_deploy::deploy::remote::Login;
 use hcddl_plan::plan::Role;
 use hcddl_plan::registry::Registry;
 use serde_json::{Value, json};
@@ -18,7 +20,7 @@ pub fn execute(args: &TargetArgs, registry: &Registry) -> anyhow::Result<Ending>
         output::result(&format!("{deploy:#}\n"))?;
         return Ok(Ending::Done);
     }
-    let keys = ["host", "node", "role", "parent", "address", "samples"];
+    let keys = ["host", "node", "role", "parent", "address", "samples", "ssh"];
     let cell = |row: &Value, key: &str| match &row[key] {
         Value::Null => "-".to_owned(),
         Value::String(text) => text.clone(),
@@ -51,13 +53,18 @@ fn rows(target: &Target<'_>) -> anyhow::Result<Vec<Value>> {
             Role::Peer => "peer",
         };
         let host = &target.hosts[seat.host];
+        let login = (!host.local).then(|| Login::of(host));
         let at =
-            if host.local { "127.0.0.1" } else { host.reached_at.as_deref().unwrap_or(host.destination()) };
+            host.reached_at.as_deref().unwrap_or(login.as_ref().map_or("127.0.0.1", |login| &login.address));
+        let ssh = login.as_ref().map(|login| {
+            login.user.as_ref().map_or_else(String::new, |user| format!("{user}@"))
+                + &socket(&login.address, login.port)
+        });
         let shard = node.shard.zip(holdings.as_ref());
         json!({
             "host": host.name, "node": node.name, "role": role,
             "parent": node.parent.map(|parent| &plan.nodes[parent.0 as usize].name),
-            "address": if at.contains(':') { format!("[{at}]:{}", seat.port) } else { format!("{at}:{}", seat.port) },
+            "address": socket(at, seat.port), "ssh": ssh, "data_dir": target.data_dirs.get(&host.name),
             "samples": shard.map(|(shard, holdings)| holdings.shards[shard as usize].len()),
         })
     };

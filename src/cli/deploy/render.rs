@@ -6,6 +6,7 @@ use crate::app::deploy::target::Target;
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use clap::{Args, ValueEnum};
+use hcddl_deploy::deploy::remote::quote;
 use hcddl_plan::registry::Registry;
 use std::path::{Path, PathBuf};
 
@@ -39,24 +40,27 @@ pub fn execute(args: &RenderArgs, registry: &Registry) -> anyhow::Result<Ending>
         Form::Compose => render::Form::Compose,
         Form::Ansible => render::Form::Ansible,
     };
-    render::render(&target, form, &args.out)?;
-    output::result(&format!("wrote {}\n{}\n", args.out.display(), next(args.form, &args.out)))?;
+    let run = render::render(cx, &target, form, &args.out)?;
+    output::result(&format!("wrote {}\n{}\n", args.out.display(), next(args.form, &args.out, &run)))?;
     Ok(Ending::Done)
 }
 
-fn next(form: Form, out: &Path) -> String {
-    let out = out.display();
-    match form {
+fn next(form: Form, out: &Path, run: &str) -> String {
+    let out = quote(&out.display().to_string());
+    let copy =
+        format!("copy {out}/bundles/<host>/ to {HOME}/runs/{run}/ on each host, owned by its SSH user");
+    let start = match form {
         Form::Systemd => format!(
-            "next, on each host: the program as {HOME}/hcddl, {out}/bundles/<host>/ as {HOME}/run/, {out}/systemd/<host>/* in \
-             /etc/systemd/system/, then there `systemctl daemon-reload && systemctl start hcddl-*.service`"
+            "{copy}, the program to {HOME}/hcddl, and {out}/systemd/<host>/* to /etc/systemd/system/\n\
+             then, once all hosts have their files: systemctl daemon-reload && systemctl restart hcddl-<node>"
         ),
         Form::Compose => format!(
-            "next: an image `hcddl` with the program in its PATH, then on each host `docker compose -f \
-             {out}/compose/<host>.yml up`"
+            "{copy}, and provide an image `hcddl` with the program in its PATH\n\
+             then, once all hosts have their files: HCDDL_USER=$(id -u) docker compose -f {out}/compose/<host>.yml up"
         ),
-        Form::Ansible => format!(
-            "next: `ansible-playbook -i INVENTORY {out}/playbook.yml -e program=PATH`, with PATH a static hcddl for the devices"
-        ),
-    }
+        Form::Ansible => {
+            format!("ansible-playbook -i INVENTORY {out}/playbook.yml -e program=/path/to/hcddl")
+        }
+    };
+    format!("next: {start}\nresults: hcddl deploy fetch {out}")
 }

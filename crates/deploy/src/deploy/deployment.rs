@@ -28,9 +28,9 @@ pub struct Placed {
     pub name: NodeName,
     /// Name of its host in the inventory; `localhost` with `--local`.
     pub host: String,
-    /// Where other nodes reach it: an IP address or a name that the devices can resolve.
+    /// Where other nodes reach it: an IP address or a name; several are separated by commas.
     pub address: String,
-    /// The only address that it listens on; an IP address.
+    /// The IP address that it listens on; the unspecified one for all interfaces.
     pub bind: String,
     /// Its TCP port.
     pub port: u16,

@@ -20,7 +20,7 @@ use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{ClientConfig, Connection, Endpoint, ServerConfig, TransportConfig, VarInt};
 use rustls::pki_types::CertificateDer;
 use std::collections::{BTreeMap, VecDeque};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -151,13 +151,15 @@ pub(super) async fn dial(
 
 async fn call(process: &Process, node: NodeId, address: &str, connection: u64) -> Result<Connection, String> {
     let lines = process.lines.as_ref().ok_or("this run does not use datagrams")?;
-    let mut found = tokio::net::lookup_host(address).await.map_err(|error| error.to_string())?;
-    let address = found.next().ok_or("the address is invalid")?;
-    let any = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let endpoint = Endpoint::client(SocketAddr::new(any, 0)).map_err(|error| error.to_string())?;
-    let name = lines.tls.name_of(process.name(node));
-    let connecting = endpoint.connect_with(lines.client.clone(), address, &name.to_str());
-    let quic = connecting.map_err(|error| error.to_string())?.await.map_err(|error| error.to_string())?;
+    let name = lines.tls.name_of(process.name(node)).to_str().into_owned();
+    let attempt = |address: SocketAddr| {
+        let (config, name) = (lines.client.clone(), name.clone());
+        async move {
+            let endpoint = Endpoint::client(SocketAddr::new(super::dial::unspecified(address.ip()), 0))?;
+            Ok(endpoint.connect_with(config, address, &name).map_err(std::io::Error::other)?.await?)
+        }
+    };
+    let quic: Connection = super::dial::connect(address, attempt).await.map_err(|error| error.to_string())?;
     let (mut write, _read) = quic.open_bi().await.map_err(|error| error.to_string())?;
     let hello = Hello {
         wire: WIRE_VERSION,

@@ -5,6 +5,7 @@ mod bulk;
 mod ciphers;
 mod control;
 mod datagrams;
+pub(crate) mod dial;
 pub mod door;
 mod edge;
 #[doc(hidden)]

@@ -77,7 +77,7 @@ impl Stream {
         node: &str,
         totals: &Arc<Totals>,
     ) -> io::Result<Self> {
-        let (tcp, meter) = Metered::new(TcpStream::connect(address).await?, totals)?;
+        let (tcp, meter) = Metered::new(super::dial::connect(address, TcpStream::connect).await?, totals)?;
         let io: Box<dyn Duplex> = match tls {
             None => Box::new(tcp),
             Some(tls) => {

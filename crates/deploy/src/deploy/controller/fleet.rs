@@ -49,7 +49,7 @@ impl ControlDir {
     pub fn create() -> io::Result<Self> {
         remove_left();
         for attempt in 0..1000 {
-            let path = std::env::temp_dir().join(format!("hcddl-{}-{attempt}", std::process::id()));
+            let path = socket_root().join(format!("hcddl-{}-{attempt}", std::process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 made => return made.map(|()| Self(path)),
@@ -71,9 +71,16 @@ impl Drop for ControlDir {
     }
 }
 
+/// `TMPDIR`, unless it is missing, leaves too little room for a socket's name, or holds characters that `ssh` expands.
+fn socket_root() -> PathBuf {
+    let preferred = std::env::temp_dir();
+    let fits = preferred.to_str().is_some_and(|path| path.len() <= 48 && !path.contains(['%', '$']));
+    if fits && preferred.is_dir() { preferred } else { PathBuf::from("/tmp") }
+}
+
 /// Removes what controllers left that were killed: `hcddl-<pid>-<n>` of a process that has ended.
 fn remove_left() {
-    let Ok(entries) = std::fs::read_dir(std::env::temp_dir()) else { return };
+    let Ok(entries) = std::fs::read_dir(socket_root()) else { return };
     for entry in entries.flatten() {
         let name = entry.file_name();
         let parts = name.to_str().and_then(|name| name.strip_prefix("hcddl-")?.split_once('-'));

@@ -58,7 +58,8 @@ pub async fn upgrade(
 }
 
 /// Makes sure that a host has a program of this version; returns whether it was pushed.
-async fn install(
+#[doc(hidden)]
+pub async fn install(
     remote: &Remote,
     host: &HostRecord,
     machine: &str,

@@ -1,6 +1,7 @@
 //! The controller's side of a deployment: looks at the hosts, brings them what they need, starts the supervisors, follows
 //! them, and fetches what they wrote.
 
+mod addresses;
 pub mod binary;
 pub mod check;
 pub mod checkout;
@@ -9,13 +10,18 @@ mod closing;
 pub mod course;
 #[doc(hidden)]
 pub mod fetch;
+#[doc(hidden)]
+pub mod first_commit;
 mod fleet;
 mod follow;
 mod hold;
 mod launch;
+mod location;
 mod parcel;
 mod probe;
 mod record;
+#[doc(hidden)]
+pub mod rehearsal;
 mod unpack;
 
 pub use closing::Closing;
@@ -24,7 +30,9 @@ pub use fetch::fetch;
 pub use fleet::{ControlDir, Fleet, each};
 pub use follow::{Follower, follow};
 pub use hold::{Hold, HoldError, Holder};
-pub use launch::{Launched, clean, launch, order, start, status, stop, sweep, upgrade};
+pub use launch::{Launched, clean, install, launch, order, start, status, stop, sweep, upgrade};
+#[doc(hidden)]
+pub use location::{Location, locate, locate_offline, locate_one};
 pub use parcel::{NodeParcel, Parcel, RunFile, random_hex};
 pub use probe::Probe;
 pub use record::{FILE as RECORD, HostRecord, Record};

@@ -17,6 +17,8 @@ mod metrics;
 mod privacy;
 mod process;
 #[doc(hidden)]
+pub mod rehearsal;
+#[doc(hidden)]
 pub mod stage;
 mod timers;
 #[doc(hidden)]
