@@ -4,6 +4,8 @@
 //! Its MNIST is that of FedProx: 1,000 users with two digits each and sizes from a power law, whatever
 //! `client_num_in_total` says; its logistic regression has a sigmoid before the cross-entropy.
 
+mod security;
+
 use super::{Reading, System};
 use hcddl_core::error::UserError;
 use serde::de::DeserializeOwned;
@@ -79,6 +81,9 @@ const LEFT_OUT: &[(&[&str], &str)] = &[
     (&["client_optimizer"], "sgd"),
     (&["lr", "learning_rate"], "0.03"),
     (&["frequency_of_the_test"], "5"),
+    (&["comm_round"], "10"),
+    (&["dataset"], "mnist"),
+    (&["model"], "lr"),
 ];
 
 /// The program that is called, if it is one of the older ones. Each call is a run of its own.
@@ -105,17 +110,14 @@ fn program(reading: &mut Reading) -> Result<Option<&'static str>, UserError> {
 
 fn read(reading: &mut Reading) -> Result<(), UserError> {
     let mut notes = Vec::new();
-    if program(reading)?.is_some() {
-        let mut is_left_out = |names: &[&str]| names.iter().all(|name| reading.find(name).is_none());
-        let left_out: Vec<String> = LEFT_OUT
-            .iter()
-            .filter(|(names, _)| is_left_out(names))
-            .map(|(names, value)| format!("`--{} {value}`", names[0]))
-            .collect();
-        if !left_out.is_empty() {
-            let all = left_out.join(", ");
-            notes.push(format!("defaults for omitted arguments differ between FedML versions; using {all}"));
-        }
+    let dashes = if program(reading)?.is_some() { "--" } else { "" };
+    let mut is_left_out = |names: &[&str]| names.iter().all(|name| reading.find(name).is_none());
+    let left_out = LEFT_OUT.iter().filter(|(names, _)| is_left_out(names));
+    let left_out: Vec<String> =
+        left_out.map(|(names, value)| format!("`{dashes}{} {value}`", names[0])).collect();
+    if !left_out.is_empty() {
+        let all = left_out.join(", ");
+        notes.push(format!("defaults for omitted arguments differ between FedML versions; using {all}"));
     }
     let rounds: u64 = keep(reading, "comm_round", "training.rounds")?.unwrap_or(10);
     let epochs: u64 = keep(reading, "epochs", "training.local.epochs")?.unwrap_or(1);
@@ -123,7 +125,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let every: u64 = keep(reading, "frequency_of_the_test", "evaluation.every")?.unwrap_or(5);
     let seed: Option<u64> = keep(reading, "random_seed", "seed")?;
     let optimizer = client(reading)?;
-    let (data, partition, users) = data(reading)?;
+    let (data, partition, users) = data(reading, &mut notes)?;
     let total: u64 = keep(reading, "client_num_in_total", "topology")?.unwrap_or(users.unwrap_or(10));
     let sampled: Option<u64> = keep(reading, "client_num_per_round", "tiers.global.policy.clients")?;
     if let (Some(users), Some(path)) =
@@ -131,8 +133,11 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     {
         reading.replace(&path, format!("the {users} users of FedML's MNIST, as in FedML"));
     }
+    if partition["name"] == "dirichlet" && reading.find("partition_alpha").is_none() {
+        notes.push("`partition_alpha` is not given: using a Dirichlet partition with alpha 0.5".to_owned());
+    }
     let clients = users.unwrap_or(total);
-    let model = model(reading)?;
+    let model = model(reading, &mut notes)?;
     for (name, why) in WITHOUT_MEANING {
         if let Some(path) = reading.find(name) {
             reading.drop(&path, *why);
@@ -142,7 +147,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let (topology, tiers) = servers(reading, clients, sampled, &mut notes)?;
     let proximal: Option<f64> = keep(reading, "fedprox_mu", "training.proximal")?;
     let is_prox = method(reading)?.as_deref() == Some("fedprox");
-    let scenario = json!({
+    let mut scenario = json!({
         "description": "from a configuration of FedML",
         "seed": seed,
         "topology": topology,
@@ -161,16 +166,52 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
         "devices": {"default": "pi-4b"},
         "evaluation": {"every": every.max(1)},
     });
+    let per_round = sampled.unwrap_or(clients).max(1);
+    security::Security { reading, scenario: &mut scenario, notes: &mut notes, clients, per_round }.read()?;
+    notes.push(
+        "hardware is not imported: times assume Raspberry Pi 4 clients; set `devices` and `network`"
+            .to_owned(),
+    );
     reading.mean(scenario, notes);
     Ok(())
 }
 
 /// A setting in whatever section.
 fn keep<T: DeserializeOwned>(reading: &mut Reading, name: &str, to: &str) -> Result<Option<T>, UserError> {
-    match reading.find(name) {
-        Some(path) => reading.keep(&path, to),
-        None => Ok(None),
-    }
+    let mut paths = reading.find_all(name);
+    let Some(last) = paths.pop() else { return Ok(None) };
+    paths.iter().for_each(|path| reading.drop(path, format!("FedML overwrites it with `{last}`")));
+    reading.keep(&last, to)
+}
+
+/// As [`keep`], with a default that is stated when it is used.
+fn assume<T: DeserializeOwned + std::fmt::Display>(
+    reading: &mut Reading,
+    name: &str,
+    to: &str,
+    default: T,
+    notes: &mut Vec<String>,
+) -> Result<T, UserError> {
+    Ok(keep(reading, name, to)?.unwrap_or_else(|| {
+        notes.push(format!("`{name}` is not given: using {default}"));
+        default
+    }))
+}
+
+/// As [`refuse`], but an import goes on without the setting, so that the others are not lost.
+fn unsupported(
+    reading: &mut Reading,
+    name: &str,
+    value: &str,
+    allowed: &str,
+    notes: &mut Vec<String>,
+) -> Result<(), UserError> {
+    let error = refuse(reading, name, value, allowed);
+    let Some(path) = reading.find_all(name).pop() else {
+        return Err(UserError { message: format!("the key `{name}` is missing"), ..error });
+    };
+    notes.push(format!("`{name}: {value}` has no counterpart and is left out; supported: {allowed}"));
+    reading.leave_out(&path, error)
 }
 
 /// The error of a setting in whatever section.
@@ -217,13 +258,14 @@ fn client(reading: &mut Reading) -> Result<Value, UserError> {
             }
             Ok(json!({"name": "sgd", "lr": lr}))
         }
+        "adamw" | "adamw_torch" | "adamw_hf" => Ok(json!({"name": "adamw", "lr": lr, "weight_decay": decay})),
         "adam" => Ok(json!({"name": "adam", "lr": lr, "weight_decay": decay})),
-        other => Err(refuse(reading, "client_optimizer", other, "sgd, adam")),
+        other => Err(refuse(reading, "client_optimizer", other, "sgd, adam, adamw")),
     }
 }
 
 /// Data, partition, and the number of users where the data have their own.
-fn data(reading: &mut Reading) -> Result<(Value, Value, Option<u64>), UserError> {
+fn data(reading: &mut Reading, notes: &mut Vec<String>) -> Result<(Value, Value, Option<u64>), UserError> {
     let name: String = keep(reading, "dataset", "data")?.unwrap_or_else(|| "mnist".to_owned());
     let method: String =
         keep(reading, "partition_method", "partition")?.unwrap_or_else(|| "hetero".to_owned());
@@ -231,7 +273,11 @@ fn data(reading: &mut Reading) -> Result<(Value, Value, Option<u64>), UserError>
     let split = match method.as_str() {
         "homo" => json!("iid"),
         "hetero" => json!({"name": "dirichlet", "alpha": alpha}),
-        other => return Err(refuse(reading, "partition_method", other, "homo, hetero")),
+        other => {
+            unsupported(reading, "partition_method", other, "homo, hetero", notes)?;
+            notes.push("`iid` is a placeholder: set `partition`".to_owned());
+            json!("iid")
+        }
     };
     let own = |reading: &mut Reading| {
         for name in ["partition_method", "partition_alpha"] {
@@ -261,12 +307,14 @@ fn data(reading: &mut Reading) -> Result<(Value, Value, Option<u64>), UserError>
         }
         other => {
             let allowed = "mnist, femnist, shakespeare, fashionmnist, cifar10, cifar100, cinic10";
-            return Err(refuse(reading, "dataset", other, allowed));
+            unsupported(reading, "dataset", other, allowed, notes)?;
+            notes.push("`mnist` is a placeholder: set `data` (`hcddl list datasets`)".to_owned());
+            (json!("mnist"), split, None)
         }
     })
 }
 
-fn model(reading: &mut Reading) -> Result<Value, UserError> {
+fn model(reading: &mut Reading, notes: &mut Vec<String>) -> Result<Value, UserError> {
     let name: String = keep(reading, "model", "model")?.unwrap_or_else(|| "lr".to_owned());
     Ok(match name.as_str() {
         "lr" => json!({"name": "softmax", "activation": "sigmoid", "init": "torch"}),
@@ -274,7 +322,9 @@ fn model(reading: &mut Reading) -> Result<Value, UserError> {
         "rnn" => json!("char_lstm"),
         "resnet18_gn" | "resnet56" | "mobilenet" => json!(name),
         other => {
-            return Err(refuse(reading, "model", other, "lr, cnn, rnn, resnet18_gn, resnet56, mobilenet"));
+            unsupported(reading, "model", other, "lr, cnn, rnn, resnet18_gn, resnet56, mobilenet", notes)?;
+            notes.push("`mlp` is a placeholder: set `model` (`hcddl list models`)".to_owned());
+            json!("mlp")
         }
     })
 }

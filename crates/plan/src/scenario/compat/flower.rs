@@ -13,29 +13,48 @@ const CONFIG: &str = "tool.flwr.app.config";
 const FEDERATIONS: &str = "tool.flwr.federations";
 
 fn read(reading: &mut Reading) -> Result<(), UserError> {
-    let rounds: u64 = config(reading, &["num-server-rounds", "num-rounds"], "training.rounds")?.unwrap_or(3);
-    let batch: u64 = config(reading, &["batch-size"], "training.batch")?.unwrap_or(32);
-    let epochs: u64 = config(reading, &["local-epochs", "epochs"], "training.local.epochs")?.unwrap_or(1);
-    let lr: f64 = config(reading, &["learning-rate", "lr"], "training.optimizer.lr")?.unwrap_or(0.1);
-    let momentum: Option<f64> = config(reading, &["momentum"], "training.optimizer.momentum")?;
+    let mut guesses = Vec::new();
+    let rounds =
+        assume(reading, &["num-server-rounds", "num-rounds"], "training.rounds", 3u64, &mut guesses)?;
+    let batch = assume(reading, &["batch-size"], "training.batch", 32u64, &mut guesses)?;
+    let epochs = assume(reading, &["local-epochs", "epochs"], "training.local.epochs", 1u64, &mut guesses)?;
+    let lr = assume(reading, &["learning-rate", "lr"], "training.optimizer.lr", 0.1f64, &mut guesses)?;
+    let momentum = assume(reading, &["momentum"], "training.optimizer.momentum", 0.9f64, &mut guesses)?;
     let mu: Option<f64> = config(reading, &["proximal-mu"], "training.proximal")?;
     let fraction: Option<f64> =
         config(reading, &["fraction-train", "fraction-fit"], "tiers.global.policy.clients")?;
     let alpha: Option<f64> = config(reading, &["dirichlet-alpha", "alpha"], "partition.alpha")?;
-    let nodes = nodes(reading)?;
+    let nodes = match nodes(reading)? {
+        Some(nodes) => nodes,
+        None => assume(
+            reading,
+            &["num-supernodes", "num-clients", "num-partitions"],
+            "topology",
+            10,
+            &mut guesses,
+        )?,
+    };
     let least: Option<u64> =
         config(reading, &["min-train-nodes", "min-fit-clients"], "tiers.global.policy.clients")?;
     // As its strategies count them: rounded down, and two at least unless told otherwise.
     let clients = fraction
         .filter(|fraction| *fraction < 1.0)
         .map(|fraction| ((nodes as f64 * fraction) as u64).max(least.unwrap_or(2)).min(nodes));
-    for key in ["fraction-evaluate", "min-available-clients", "min-evaluate-clients"] {
-        reading.drop(&format!("{CONFIG}.{key}"), "the root server evaluates, and all workers are available");
+    for key in [
+        "fraction-evaluate",
+        "min-available-clients",
+        "min-evaluate-clients",
+        "min-available-nodes",
+        "min-evaluate-nodes",
+    ] {
+        for path in paths(reading, key) {
+            reading.drop(&path, "the root server evaluates, and all workers are available");
+        }
     }
-    for section in
-        ["build-system", "project", "tool.hatch", "tool.flwr.app.publisher", "tool.flwr.app.components"]
-    {
-        reading.drop(section, "Python package metadata");
+    for (table, own) in [("", "tool"), ("tool.", "flwr"), ("tool.flwr.app.", "config")] {
+        for key in reading.keys(table).into_iter().filter(|key| key != own) {
+            reading.drop(&format!("{table}{key}"), "Python package metadata");
+        }
     }
     let scenario = json!({
         "description": "from a pyproject.toml of Flower",
@@ -47,14 +66,19 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
             "rounds": rounds,
             "batch": batch,
             "local": {"epochs": epochs},
-            "optimizer": {"name": "sgd", "lr": lr, "momentum": momentum.unwrap_or(0.9)},
+            "optimizer": {"name": "sgd", "lr": lr, "momentum": momentum},
             "proximal": mu,
         },
         "tiers": {"global": {"policy": {"name": "fedavg", "clients": clients}}},
         "evaluation": {"every": 1},
     });
     let note = "model and data are in the app's Python code: set `model` and `dataset` (`hcddl list models`, `hcddl list datasets`)";
-    reading.mean(scenario, vec![note.to_owned()]);
+    guesses.extend(alpha.is_none().then(|| "IID data".to_owned()));
+    guesses.push("FedAvg with SGD".to_owned());
+    reading.mean(
+        scenario,
+        vec![note.to_owned(), format!("not in the file, and assumed: {}", guesses.join(", "))],
+    );
     Ok(())
 }
 
@@ -64,19 +88,49 @@ fn config<T: DeserializeOwned>(
     names: &[&str],
     to: &str,
 ) -> Result<Option<T>, UserError> {
-    let path = names.iter().map(|name| format!("{CONFIG}.{name}")).find(|path| reading.has(path));
-    match path {
-        Some(path) => reading.keep(&path, to),
-        None => Ok(None),
-    }
+    let mut paths: Vec<String> = names.iter().flat_map(|name| paths(reading, name)).collect();
+    // The outermost one counts; the others stay unknown and are warned about.
+    paths.sort_by_key(|path| path.matches('.').count());
+    paths.first().map_or(Ok(None), |path| reading.keep(path, to))
+}
+
+/// Where the app's configuration has a setting, at any depth, with hyphens or underscores.
+fn paths(reading: &mut Reading, name: &str) -> Vec<String> {
+    let mut paths = [name, &name.replace('-', "_")].map(|name| reading.find_all(name)).concat();
+    paths.retain(|path| {
+        let Some(table) = path[..path.len() - name.len()].strip_prefix(CONFIG) else { return false };
+        let mentions = |words: [&str; 2]| words.iter().any(|word| table.contains(word));
+        // These names mean something else in other tables: LoRA has an alpha, and a server a learning rate.
+        match name {
+            "alpha" => table == "." || mentions(["data", "partition"]),
+            "lr" | "learning-rate" | "momentum" => !mentions(["server", "strategy"]),
+            "batch-size" => !mentions(["eval", "test"]),
+            _ => true,
+        }
+    });
+    paths
+}
+
+/// As [`config`], with a default that is listed among the guesses when it is used.
+fn assume<T: DeserializeOwned + std::fmt::Display>(
+    reading: &mut Reading,
+    names: &[&str],
+    to: &str,
+    default: T,
+    guesses: &mut Vec<String>,
+) -> Result<T, UserError> {
+    Ok(config(reading, names, to)?.unwrap_or_else(|| {
+        guesses.push(format!("`{} = {default}`", names[0]));
+        default
+    }))
 }
 
 /// Nodes of the default federation.
-fn nodes(reading: &mut Reading) -> Result<u64, UserError> {
+fn nodes(reading: &mut Reading) -> Result<Option<u64>, UserError> {
     let default: Option<String> = reading.get(&format!("{FEDERATIONS}.default"))?;
     let name = default.or_else(|| reading.keys(FEDERATIONS).into_iter().next());
     reading.replace(FEDERATIONS, "`topology`, sized from the default federation");
-    let Some(name) = name else { return Ok(10) };
+    let Some(name) = name else { return Ok(None) };
     if !reading.has(&format!("{FEDERATIONS}.{name}")) {
         let message = format!("there is no federation `{name}`");
         let all = reading.keys(FEDERATIONS).into_iter().filter(|key| key != "default").collect::<Vec<_>>();
@@ -85,6 +139,6 @@ fn nodes(reading: &mut Reading) -> Result<u64, UserError> {
     let path = format!("{FEDERATIONS}.{name}.options.num-supernodes");
     match reading.keep(&path, "topology")? {
         Some(0) => Err(reading.error(&path, "0 nodes", "1 or more", "")),
-        nodes => Ok(nodes.unwrap_or(10)),
+        nodes => Ok(nodes),
     }
 }

@@ -5,6 +5,8 @@
 //! averaged at both levels. `async`: each party's change is applied as it arrives, with `-dcasgd` delay-compensated. `local`:
 //! one worker alone. HFA (GeoMX) averages every K1 steps within a party and every K2 of these between parties.
 
+pub(super) mod geomx;
+
 use super::{Reading, System};
 use hcddl_core::error::UserError;
 use serde::de::DeserializeOwned;
@@ -31,6 +33,10 @@ pub(super) const SYSTEM: System = System {
         "DMLC_NUM_ALL_WORKER",
         "MXNET_KVSTORE_USE_HFA",
         "global_iters",
+        "cnn_fp16",
+        "cnn_bsc",
+        "cnn_mpq",
+        "cnn_hfa",
     ],
     read,
 };
@@ -75,7 +81,14 @@ const WITHOUT_MEANING: &[(&str, &str)] = &[
     ("begin_time", "a result"),
 ];
 
+const HARDWARE: &str = "hardware is not imported: times assume PCs, gigabit LANs and a European WAN; set `devices` and `network`";
+
 fn read(reading: &mut Reading) -> Result<(), UserError> {
+    if geomx::applies(reading) {
+        return geomx::read(reading);
+    }
+    let mut notes = vec!["HiPS trains until it is stopped: set `training.rounds`, or a target".to_owned()];
+    notes.push(HARDWARE.to_owned());
     let mode: String = option(reading, &MODE, "tiers")?.unwrap_or_else(|| "sync".to_owned());
     let lr: f64 = option(reading, &LEARNING_RATE, "training.optimizer.lr")?.unwrap_or(1e-3);
     let batch: u64 = option(reading, &BATCH_SIZE, "training.batch")?.unwrap_or(32);
@@ -85,22 +98,10 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let compensated = flag(reading, &DC_ASGD, "tiers.global.policy")?;
     let two_bit = flag(reading, &TWO_BIT, "tiers.global.compression.up")?;
     let (model, data) = (network(reading)?, data(reading)?);
-    let topology = if mode == "local" { json!("flat(1)") } else { parties(reading)? };
+    let topology = if mode == "local" { json!("flat(1)") } else { parties(reading, &mut notes)?.0 };
     let hfa = hfa(reading)?;
     let resumed = resumed(reading)?;
-    for (key, why) in WITHOUT_MEANING {
-        reading.drop(key, *why);
-    }
-    for path in calls(reading) {
-        for (name, why) in
-            [("ds", "each worker gets the data slice with its index"), ("c", "hardware is set by `devices`")]
-        {
-            reading.drop(&format!("{path}.{name}"), why);
-        }
-        for name in ["data_slice_idx", "cpu", "g", "gpu", "dd", "data_dir", "ld", "log_dir"] {
-            reading.drop(&format!("{path}.{name}"), "scenarios configure this separately");
-        }
-    }
+    discard(reading);
     if mode != "async" {
         let paths: Vec<String> = calls(reading)
             .iter()
@@ -109,7 +110,6 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
             .collect();
         paths.iter().for_each(|path| reading.drop(path, "only `async` compensates delays"));
     }
-    reading.end_of("")?;
     let mut global = match mode.as_str() {
         "sync" | "local" => json!({"policy": "fedavg"}),
         // A change is applied as it is: HiPS' SGD with learning rate 1.
@@ -123,18 +123,13 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     if two_bit {
         global["compression"] = json!({"up": "two_bit(0.000001)"});
     }
-    // Counts only where several servers hold the model.
-    let bound: Option<u64> = reading.keep("MXNET_KVSTORE_BIGARRAY_BOUND", "tiers.global.whole_below")?;
-    if topology.get("global_servers").is_some() {
-        global["whole_below"] = bound.unwrap_or(1_000_000).into();
-    }
+    shard(reading, &topology, &mut global)?;
     let mut tiers = json!({ "global": global });
     if mode != "local" {
         let push = hfa.map_or_else(|| "every(1)".to_owned(), |(_, between)| format!("every({between})"));
         tiers["local"] = json!({"policy": "fedavg", "uplink": {"push": push}});
     }
     let local = hfa.map_or_else(|| json!({ "epochs": epochs }), |(steps, _)| json!({ "steps": steps }));
-    let mut notes = vec!["HiPS trains until it is stopped: set `training.rounds`, or a target".to_owned()];
     if written(reading, &MODE).is_none() && written(reading, &NETWORK).is_none() {
         notes.push(
             "neither mode nor network is given: these are the defaults of HiPS' config.py; for GeoMX' \
@@ -145,7 +140,7 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     notes.extend(
         resumed.as_ref().map(|(_, rounds)| format!("continues after {rounds} rounds of the previous run")),
     );
-    let scenario = json!({
+    let mut scenario = json!({
         "description": "from a configuration of HiPS",
         "topology": topology,
         "model": model,
@@ -164,15 +159,43 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
         "devices": {"default": "pc"},
         "evaluation": {"every": evaluation},
     });
+    geomx::transport(reading, &mut scenario, &mut notes)?;
     reading.mean(scenario, notes);
     Ok(())
 }
 
-/// The calls of main.py with options: one, or a list.
+/// Marks the settings that no scenario depends on.
+fn discard(reading: &mut Reading) {
+    for (key, why) in WITHOUT_MEANING {
+        reading.drop(key, *why);
+    }
+    for path in calls(reading) {
+        for (name, why) in
+            [("ds", "each worker gets the data slice with its index"), ("c", "hardware is set by `devices`")]
+        {
+            reading.drop(&format!("{path}.{name}"), why);
+        }
+        for name in ["data_slice_idx", "cpu", "g", "gpu", "dd", "data_dir", "ld", "log_dir"] {
+            reading.drop(&format!("{path}.{name}"), "scenarios configure this separately");
+        }
+    }
+}
+
+fn shard(reading: &mut Reading, topology: &Value, global: &mut Value) -> Result<(), UserError> {
+    // Counts only where several servers hold the model.
+    let bound: Option<u64> = reading.keep("MXNET_KVSTORE_BIGARRAY_BOUND", "tiers.global.whole_below")?;
+    if topology.get("global_servers").is_some() {
+        global["whole_below"] = bound.unwrap_or(1_000_000).into();
+    }
+    Ok(())
+}
+
+/// The calls of the training program: one, or a list.
 fn calls(reading: &mut Reading) -> Vec<String> {
-    match reading.value("main") {
-        Some(Value::Array(calls)) => (0..calls.len()).map(|i| format!("main.{i}")).collect(),
-        Some(_) => vec!["main".to_owned()],
+    let name = ["main"].into_iter().chain(geomx::PROGRAMS).find(|name| reading.has(name)).unwrap_or("main");
+    match reading.value(name) {
+        Some(Value::Array(calls)) => (0..calls.len()).map(|i| format!("{name}.{i}")).collect(),
+        Some(_) => vec![name.to_owned()],
         None => Vec::new(),
     }
 }
@@ -220,6 +243,9 @@ fn option<T: DeserializeOwned>(
 }
 
 fn flag(reading: &mut Reading, names: &Names, to: &str) -> Result<bool, UserError> {
+    if let Some(Value::Bool(on)) = option(reading, names, to)? {
+        return Ok(on);
+    }
     Ok(option::<u64>(reading, names, to)?.is_some_and(|value| value != 0))
 }
 
@@ -251,8 +277,8 @@ fn data(reading: &mut Reading) -> Result<&'static str, UserError> {
     }
 }
 
-/// How many parties, and workers in each. Below the global server `DMLC_NUM_WORKER` counts its own idle one.
-fn parties(reading: &mut Reading) -> Result<Value, UserError> {
+/// The topology, and its numbers of parties and workers. Below the global server `DMLC_NUM_WORKER` counts its own idle one.
+fn parties(reading: &mut Reading, notes: &mut Vec<String>) -> Result<(Value, [u64; 2]), UserError> {
     let slices = calls(reading).iter().filter(|call| reading.has(&format!("{call}.ds"))).count() as u64;
     let all: Option<u64> = reading.keep("DMLC_NUM_ALL_WORKER", "topology")?;
     let parties: Option<u64> = reading.keep("DMLC_NUM_GLOBAL_WORKER", "topology")?;
@@ -269,10 +295,14 @@ fn parties(reading: &mut Reading) -> Result<Value, UserError> {
         }
     }
     let all = all.or((slices > 1).then_some(slices));
+    let is_guess = [all, parties, each].iter().flatten().count() < 2;
     let all = all.unwrap_or_else(|| {
         each.map_or(parties.unwrap_or(2).max(4), |each| (parties.unwrap_or(2) * each).min(1_000_000))
     });
     let parties = parties.unwrap_or_else(|| each.map_or(2, |each| all.div_ceil(each))).min(all);
+    if is_guess {
+        notes.push(format!("the topology is not fully given: assuming {all} workers in {parties} parties"));
+    }
     // As alike as they can be.
     let workers = |party: u64| all / parties + u64::from(party < all % parties);
     let mut tree = if all.is_multiple_of(parties) {
@@ -284,7 +314,7 @@ fn parties(reading: &mut Reading) -> Result<Value, UserError> {
     if let Some(holders) = holders.filter(|holders| *holders > 1) {
         tree["global_servers"] = holders.into();
     }
-    Ok(tree)
+    Ok((tree, [parties, all]))
 }
 
 /// K1 and K2 of GeoMX' HFA, if it is on.

@@ -76,10 +76,15 @@ impl Reading {
     /// The path of a setting of this name, in whatever section: for systems that put all sections together.
     #[must_use]
     pub fn find(&mut self, name: &str) -> Option<String> {
+        self.find_all(name).into_iter().next()
+    }
+
+    /// As [`Self::find`], in every section that has it.
+    pub(super) fn find_all(&mut self, name: &str) -> Vec<String> {
         self.named.insert(name.to_owned());
         let mut leaves = Vec::new();
         self.files.iter().for_each(|given| collect("", &given.value, &mut leaves));
-        leaves.into_iter().map(|(path, _)| path).find(|path| last(path) == name)
+        leaves.into_iter().map(|(path, _)| path).filter(|path| last(path) == name).collect()
     }
 
     /// The keys of the map at a key path.
@@ -145,6 +150,12 @@ impl Reading {
     /// Says that nothing in a scenario depends on this setting, and all below it.
     pub fn drop(&mut self, key: &str, why: impl Into<String>) {
         self.say(key, Became::WithoutMeaning(why.into()));
+    }
+
+    /// Leaves out a setting that cannot be converted. An import warns about it; a run ends with the error.
+    pub(super) fn leave_out(&mut self, key: &str, error: UserError) -> Result<(), UserError> {
+        self.say(key, Became::Unknown);
+        if self.strict { Err(error) } else { Ok(()) }
     }
 
     fn say(&mut self, key: &str, became: Became) {

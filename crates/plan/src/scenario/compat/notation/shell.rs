@@ -99,8 +99,11 @@ impl Script {
             lines.insert(name, line);
         }
         let mut by_name: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        // Calls without options tell nothing.
-        for (name, options) in self.calls.into_iter().filter(|(_, options)| !options.is_empty()) {
+        // Calls without options tell nothing, unless the program's name is its method.
+        let is_method = |name: &str| crate::scenario::compat::hips::geomx::PROGRAMS.contains(&name);
+        for (name, options) in
+            self.calls.into_iter().filter(|(name, options)| !options.is_empty() || is_method(name))
+        {
             by_name.entry(name).or_default().push(options);
         }
         for (name, calls) in by_name {
