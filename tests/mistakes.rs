@@ -293,7 +293,7 @@ const FILES: &[(&str, &str)] = &[
     ("unit.csv", "time_s,rate_furlong\n0,10\n"),
     ("square.csv", "rtt_ms,a,b\na,0,1\nb,1,0\nc,1,2\n"),
     ("below.csv", "rtt_ms,a,b\na,0,1\nb,-1,0\n"),
-    ("hole.csv", "rtt_ms,a,b\na,0,\nb,1,0\n"),
+    ("hole.csv", "rtt_ms,a,b\na,0,\nb,,0\n"),
     ("way.csv", "0,1\n1,0\n"),
     ("two.csv", "rtt_ms,paris,rome\nparis,0,30\nrome,30,0\n"),
     ("king.csv", "a b rtt_us\na b 4000\nb c 5000\n"),

@@ -1,8 +1,11 @@
 //! Matrices in text files, as measurements publish them: squares, and lists of pairs.
 
+mod layout;
+
 use super::table::{Lines, Problem, is_value, rate_unit, unit_of, with_unit};
 use hcddl_core::domain::OptionError;
 use hcddl_core::domain::units::{Duration, Rate};
+use layout::is_blank;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a matrix holds.
@@ -32,15 +35,23 @@ pub(super) struct Matrix {
 /// The line, and what is wrong with it, with the column.
 pub(super) fn read(text: &str, told: &Told<'_>) -> Result<Matrix, Problem> {
     // King's lists are parted by blanks.
-    let first = text.lines().find(|line| !line.trim().is_empty()).ok_or((1, "an empty file".to_owned()))?;
-    let blanks = !first.contains([',', ';', '\t']);
+    // The first line of a triangle has no separator.
+    let mut written = text.lines().filter(|line| !line.trim().is_empty());
+    let first = written.next().ok_or((1, "an empty file".to_owned()))?;
+    let blanks = !first.contains([',', ';', '\t']) && !written.next().is_some_and(|line| line.contains(','));
+    let separator = if first.split_whitespace().count() > 1 { "\t" } else { "," };
     let spaced = blanks.then(|| {
-        let line = |line: &str| line.split_whitespace().collect::<Vec<_>>().join("\t");
+        let line = |line: &str| line.replace(';', " ").split_whitespace().collect::<Vec<_>>().join(separator);
         text.lines().map(line).collect::<Vec<_>>().join("\n")
     });
     let text = spaced.as_deref().unwrap_or(text);
-    let lines =
-        Lines::with(text, |fields| !fields.iter().skip(1).any(|field| is_value(field)) || names(fields))?;
+    if layout::has_numbered_header(&Lines::with(text, |_| false)?.rows().collect::<Vec<_>>()) {
+        return squares(&Lines::with(text, |_| true)?, told);
+    }
+    let lines = Lines::with(text, |fields| {
+        let rest = || fields.iter().skip(1);
+        !rest().any(|field| is_value(field)) && !rest().all(|field| is_blank(field)) || names(fields)
+    })?;
     let heading = lines.heading.as_deref().unwrap_or_default();
     let place = |name: &str| heading.iter().position(|field| field.eq_ignore_ascii_case(name));
     if let (Some(from), Some(to)) = (place("source"), place("destination")) {
@@ -163,9 +174,9 @@ impl<'a> Reader<'a> {
 
 fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
     let heading = lines.heading.as_deref().unwrap_or_default();
-    let rows: Vec<(usize, Vec<&str>)> = lines.rows().collect();
+    let mut rows: Vec<(usize, Vec<&str>)> = lines.rows().collect();
     let n = rows.len();
-    let is_name = |field: &str| !is_value(field) && !["", "-", "nan", "NaN"].contains(&field);
+    let is_name = |field: &str| !is_value(field) && !is_blank(field);
     let first_is_name = rows.first().is_some_and(|(_, fields)| fields.len() == n + 1 || is_name(fields[0]));
     let corner = heading.first().copied().filter(|_| heading.len() == n + 1 || said(heading[0]).is_some());
     let reader = Reader::new(lines.heading_line.max(1), corner.unwrap_or_default(), "", None, told)?;
@@ -175,6 +186,9 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
     let named = |(_, fields): &(usize, Vec<&str>)| across.iter().position(|name| *name == fields[0]);
     let order: Option<Vec<usize>> = rows.iter().map(named).collect();
     let order = order.filter(|_| first_is_name).unwrap_or_else(|| (0..n).collect());
+    if order.is_sorted() {
+        layout::complete_triangle(&mut rows, skipped);
+    }
     let mut matrix = Matrix { names: Vec::new(), rows: Vec::new() };
     for (i, (line, fields)) in rows.iter().enumerate() {
         if fields.len() != n + skipped {
@@ -183,7 +197,7 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
             return Err((*line, message));
         }
         let values = order.iter().enumerate().map(|(j, at)| match fields[skipped + at] {
-            "" | "-" | "nan" | "NaN" if i == j => Ok(None),
+            field if i == j && is_blank(field) => Ok(None),
             // A place's rate to itself is nothing that anybody measures.
             _ if i == j && told.of == Of::Rate => Ok(None),
             "" => Err((*line, format!("column {}: no value between two sites", at + skipped + 1))),
@@ -334,7 +348,7 @@ mod tests {
             ("rtt_ms,a,b\na,0,4\nb,6\n", 3, "1 values where the matrix has 2 lines"),
             ("rtt_ms,a,b,c\na,0,4,1\nb,6,0,1\n", 2, "3 values where the matrix has 2 lines"),
             ("rtt_ms,a,b\na,0,-4\nb,6,0\n", 2, "column 3: the duration `-4ms` is negative"),
-            ("rtt_ms,a,b\na,0,\nb,6,0\n", 2, "column 3: no value between two sites"),
+            ("rtt_ms,a,b\na,0,\nb,,0\n", 2, "column 3: no value between two sites"),
             ("rtt_ms,a,a\na,0,1\na,6,0\n", 1, "two sites are named `a`"),
             ("rtt_ms,a,b\na,0,1\nc,6,0\n", 1, "`b` in the header but `c` in the first column"),
             ("rtt_parsec,a,b\na,0,1\nb,6,0\n", 2, "column 2: unknown unit `parsec`"),
