@@ -45,5 +45,6 @@ mod storm;
 mod study;
 mod traces;
 mod uplink;
+mod user_files;
 mod validation;
 mod warned;

@@ -1,10 +1,10 @@
 //! What changes over time in CSV: a column of times, and one for each of what changes. Columns are found by the names in
 //! the first line, and units by what follows the last underscore of a name: `time_s,rate_mbit,available`.
 
+use super::file::TraceRecordFile;
 use super::table::{Lines, Problem, rate_unit, unit_of, with_unit};
 use super::traces::{LATENCIES, ROUND_TRIPS, TIMES};
 use hcddl_core::domain::units::{Duration, Rate};
-use serde_json::{Map, Value};
 
 /// What a column holds.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +33,7 @@ const ALLOWED: &str = "`time_s`, `rate_mbit`, `up_mbit`, `down_mbit`, `latency_m
 ///
 /// # Errors
 /// The line and what is wrong with it: a column that is not known, no unit, no value, a time that does not grow.
-pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
+pub(super) fn records(text: &str) -> Result<impl Iterator<Item = Result<TraceRecordFile, Problem>>, Problem> {
     let lines = Lines::of(text)?;
     let Some(heading) = &lines.heading else {
         return Err((1, format!("expected a header such as `time_s,rate_mbit`; columns: {ALLOWED}")));
@@ -43,10 +43,13 @@ pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
         .map(|name| column(name).map_err(|problem| (lines.heading_line, problem)))
         .collect::<Result<_, _>>()?;
     check(&columns).map_err(|problem| (lines.heading_line, problem))?;
-    let mut records = Vec::new();
+    if lines.rows().next().is_none() {
+        return Err((lines.heading_line, "the file has a header but no records".to_owned()));
+    }
     let mut before: Option<Duration> = None;
-    for (line, fields) in lines.rows() {
-        let (at, record) = record(&columns, &fields).map_err(|problem| (line, problem))?;
+    Ok(lines.rows().map(move |(line, fields)| {
+        let record = record(&columns, &fields).map_err(|problem| (line, problem))?;
+        let at = record.at;
         if let Some(before) = before.filter(|before| at <= *before) {
             return Err((
                 line,
@@ -54,12 +57,8 @@ pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
             ));
         }
         before = Some(at);
-        records.push(record);
-    }
-    if records.is_empty() {
-        return Err((lines.heading_line, "the file has a header but no records".to_owned()));
-    }
-    Ok(records)
+        Ok(record)
+    }))
 }
 
 fn column(name: &str) -> Result<Column<'_>, String> {
@@ -115,12 +114,11 @@ fn check(columns: &[Column<'_>]) -> Result<(), String> {
     Ok(())
 }
 
-fn record(columns: &[Column<'_>], fields: &[&str]) -> Result<(Duration, Value), String> {
+fn record(columns: &[Column<'_>], fields: &[&str]) -> Result<TraceRecordFile, String> {
     if fields.len() > columns.len() {
         return Err(format!("{} values for {} columns", fields.len(), columns.len()));
     }
-    let mut at = Duration::default();
-    let mut record = Map::new();
+    let mut record = TraceRecordFile::default();
     for (i, column) in columns.iter().enumerate() {
         let field = fields.get(i).copied().unwrap_or_default();
         if field.is_empty() {
@@ -131,23 +129,19 @@ fn record(columns: &[Column<'_>], fields: &[&str]) -> Result<(Duration, Value), 
         let text = with_unit(field, unit);
         let wrong = |error: hcddl_core::domain::OptionError| format!("`{}`: {error}", column.name);
         let duration = || text.parse::<Duration>().map_err(wrong);
-        let (key, value) = match column.quantity {
-            Quantity::Time => {
-                at = duration()?;
-                ("at", at.to_string().into())
-            }
-            Quantity::Latency => ("latency", duration()?.to_string().into()),
-            Quantity::RoundTrip => {
-                let mut latency = duration()?;
-                latency.0.0 /= 2;
-                ("latency", latency.to_string().into())
-            }
-            Quantity::Rate(key) => (key, text.parse::<Rate>().map_err(wrong)?.to_string().into()),
-            Quantity::Available => ("available", state(field)?.into()),
-        };
-        record.insert(key.to_owned(), value);
+        // Through its canonical text, so that it has the same bits as in a stored list of records.
+        let rate = || text.parse::<Rate>().and_then(|rate| rate.to_string().parse()).map(Some).map_err(wrong);
+        match column.quantity {
+            Quantity::Time => record.at = duration()?,
+            Quantity::Latency => record.latency = Some(duration()?),
+            Quantity::RoundTrip => record.latency.insert(duration()?).0.0 /= 2,
+            Quantity::Rate("up") => record.up = rate()?,
+            Quantity::Rate("down") => record.down = rate()?,
+            Quantity::Rate(_) => record.rate = rate()?,
+            Quantity::Available => record.available = Some(state(field)?),
+        }
     }
-    Ok((at, record.into()))
+    Ok(record)
 }
 
 fn state(field: &str) -> Result<bool, String> {
@@ -165,6 +159,10 @@ fn state(field: &str) -> Result<bool, String> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    fn records(text: &str) -> Result<Vec<TraceRecordFile>, Problem> {
+        super::records(text)?.collect()
+    }
 
     #[test]
     fn columns_have_names_and_units() {
@@ -185,7 +183,8 @@ mod tests {
             ),
             ("available\ttime_min\n1\t2\n", json!([{"at": "2min", "available": true}])),
         ] {
-            assert_eq!(Value::from(records(text).unwrap()), expected, "{text}");
+            let expected: Vec<TraceRecordFile> = serde_json::from_value(expected).unwrap();
+            assert_eq!(records(text).unwrap(), expected, "{text}");
         }
     }
 

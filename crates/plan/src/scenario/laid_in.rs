@@ -4,7 +4,7 @@ use super::load::read as text_of;
 use super::matrix::{self, Of, Told};
 use super::platform::Platform;
 use super::table::Lines;
-use super::{Source, assignment, columns, device_table, devices, graphs, robots, traces};
+use super::{Source, assignment, columns, device_table, devices, embedded, graphs, robots, traces};
 use hcddl_core::error::UserError;
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -118,19 +118,24 @@ pub(super) fn read_topology(
     Ok(())
 }
 
-/// Replaces `csv: FILE` of each trace by its records.
+/// Replaces `csv: FILE` of each trace by the file's text.
 fn read_traces(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
     let Some(Value::Array(traces)) = value.get_mut("traces") else { return Ok(()) };
     for (i, trace) in traces.iter_mut().enumerate() {
         let Some(map) = trace.as_object_mut() else { continue };
         let Some(Value::String(name)) = map.get("csv") else { continue };
+        if embedded::is_text(name) {
+            continue;
+        }
         let path = format!("traces.{i}.csv");
         if map.contains_key("records") {
             let message = "both a file and records are given";
             return Err(source.error(&path, message, "`csv` or `records`", "leave one out"));
         }
         let text = text(source, &path, folder, name, "trace")?;
-        let records = columns::records(&text).map_err(|(line, problem)| {
+        let checked =
+            columns::records(&text).and_then(|mut records| records.try_for_each(|record| record.map(drop)));
+        checked.map_err(|(line, problem)| {
             let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
             source.error(
                 &path,
@@ -139,8 +144,7 @@ fn read_traces(source: &Source, value: &mut Value, folder: &Path) -> Result<(), 
                 "each line has a time and the value from then on, as in `1.5,20`",
             )
         })?;
-        map.shift_remove("csv");
-        map.insert("records".to_owned(), records.into());
+        map.insert("csv".to_owned(), text.into());
     }
     Ok(())
 }
@@ -285,15 +289,19 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
         }
         Value::Object(map) if map.get("name").and_then(Value::as_str) == Some("trace") => {
             let Some(Value::String(name)) = map.get("csv") else { return Ok(()) };
+            if embedded::is_text(name) {
+                return Ok(());
+            }
             let (path, file) = (below("csv"), folder.join(name));
             let text = text(source, &path, folder, name, "trace")?;
-            let records = traces::records(&text).map_err(|(line, problem)| {
+            traces::records(&text).map_err(|(line, problem)| {
                 let message = format!("line {line} of `{}`: {problem}", file.display());
                 let allowed = "a time in seconds and a latency in milliseconds on each line, as in `1.5,20`";
                 source.error(&path, message, allowed, "a header gives the units: `time_ms,latency_us`")
             })?;
+            // At the end of the map, where stored digests have the records.
             map.shift_remove("csv");
-            map.insert("records".to_owned(), records.into());
+            map.insert("csv".to_owned(), (text + "\n").into());
             Ok(())
         }
         Value::Object(map) if map.get("efficiency").is_some_and(Value::is_string) && is_device(path) => {

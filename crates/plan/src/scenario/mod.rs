@@ -14,6 +14,8 @@ pub mod defaults;
 pub mod device_table;
 mod devices;
 pub mod draw;
+#[doc(hidden)]
+pub mod embedded;
 pub mod file;
 mod graphs;
 mod laid_in;
@@ -72,6 +74,8 @@ impl Written {
         let init_from = &mut file.training.init_from;
         *init_from = init_from.as_ref().and_then(|path| path.file_name()).map(Into::into);
         let text = serde_json::to_string(&file).expect("what was read can be written");
-        hcddl_core::domain::digest::of_bytes(text.as_bytes()).to_string()
+        let mut hasher = embedded::Hasher::default();
+        hasher.scenario(&text);
+        hasher.finish().to_string()
     }
 }

@@ -38,7 +38,7 @@ pub(super) fn samples(text: &str) -> Result<Vec<Value>, Problem> {
         Some(names) => found(names, &[Quantity::Latency, Quantity::RoundTrip])
             .ok_or_else(|| unknown(&lines, names, "a column of latencies"))?,
     };
-    lines.rows().map(|(line, fields)| column.duration(line, &fields)).collect()
+    lines.rows().map(|(line, fields)| Ok(column.duration(line, &fields)?.to_string().into())).collect()
 }
 
 /// Moments and latencies, as pairs of durations. Without a heading seconds and milliseconds; with one a column of times
@@ -46,7 +46,7 @@ pub(super) fn samples(text: &str) -> Result<Vec<Value>, Problem> {
 ///
 /// # Errors
 /// The line and what is wrong with it.
-pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
+pub(super) fn records(text: &str) -> Result<Vec<[Duration; 2]>, Problem> {
     let lines = Lines::of(text)?;
     let [mut time, mut latency] = match &lines.heading {
         None => [(0, Quantity::Time), (1, Quantity::Latency)].map(|(at, quantity)| Column {
@@ -68,7 +68,7 @@ pub(super) fn records(text: &str) -> Result<Vec<Value>, Problem> {
         }
     }
     let pair = |(line, fields): (usize, Vec<&str>)| {
-        Ok(vec![time.duration(line, &fields)?, latency.duration(line, &fields)?].into())
+        Ok([time.duration(line, &fields)?, latency.duration(line, &fields)?])
     };
     lines.rows().map(pair).collect()
 }
@@ -117,14 +117,14 @@ fn meaning(name: &str) -> Option<(Quantity, String)> {
 }
 
 impl Column {
-    fn duration(&self, line: usize, fields: &[&str]) -> Result<Value, Problem> {
+    fn duration(&self, line: usize, fields: &[&str]) -> Result<Duration, Problem> {
         let field = fields.get(self.at).copied().unwrap_or_default();
         let mut duration: Duration =
             with_unit(field, &self.unit).parse().map_err(|error| (line, format!("{error}")))?;
         if self.quantity == Quantity::RoundTrip {
             duration.0.0 /= 2;
         }
-        Ok(duration.to_string().into())
+        Ok(duration)
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn records_go_by_their_heading() {
-        let pair = |time: &str, latency: &str| Value::from(vec![time, latency]);
+        let pair = |time: &str, latency: &str| [time, latency].map(|text| text.parse::<Duration>().unwrap());
         for (text, expected) in [
             ("0,10\n1.5,20\n", vec![pair("0ns", "10ms"), pair("1.5s", "20ms")]),
             ("time,latency\n1,10\n", vec![pair("1s", "10ms")]),

@@ -7,13 +7,13 @@ use super::axis::{Axis, Level, axes};
 use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
-use hcddl_core::domain::digest::of_bytes;
 use hcddl_core::domain::{NodeId, Seeds};
 use hcddl_core::error::UserError;
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::defaults::{self, Defaults};
+use hcddl_plan::scenario::embedded::Hasher;
 use hcddl_plan::scenario::{self, Written};
 use hcddl_runtime::record::provenance::{Inputs, Provenance, fingerprints};
 use serde_json::{Value, json};
@@ -137,7 +137,7 @@ impl<'a> Study<'a> {
     /// Resolves each level combination with the first seeds.
     fn check_combinations(&mut self) -> Result<(), UserError> {
         let (mut inputs, mut prints) = (Vec::new(), Vec::new());
-        let (mut warnings, mut texts, mut targets) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+        let (mut warnings, mut hasher, mut targets) = (BTreeSet::new(), Hasher::default(), BTreeSet::new());
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
         let mut plans = Vec::new();
@@ -145,7 +145,7 @@ impl<'a> Study<'a> {
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.scenario(&cell)?;
-            texts.push(identity(&written, &mut contents));
+            self.hash(&mut hasher, combination, &identity(&written, &mut contents));
             let plan = self.resolve(&cell, &mut written)?;
             warnings.extend(plan.warnings.iter().cloned());
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
@@ -185,22 +185,30 @@ impl<'a> Study<'a> {
         (self.classes, self.seeded) = (classes, seeded);
         self.warnings = warnings.into_iter().collect();
         self.inputs = inputs;
-        self.digest = self.digest_of(&texts);
+        self.digest = self.digest_of(hasher);
         Ok(())
     }
 
-    fn digest_of(&self, texts: &[Value]) -> String {
-        let seeds = [&self.seeds.data.0, &self.seeds.init.0, &self.seeds.interleaving.0];
-        let mut axes = self.axes_json();
-        for (index, axis) in self.axes.iter().enumerate() {
-            axes[index]["name"] = axis.stored_name(&texts[0][0]).into();
+    /// Adds a scenario to the JSON object that the digest covers. Scenarios hold traces and matrices, so none is kept.
+    fn hash(&self, hasher: &mut Hasher, combination: u64, identity: &Value) {
+        if combination == 0 {
+            let seeds = json!([&self.seeds.data.0, &self.seeds.init.0, &self.seeds.interleaving.0]);
+            let mut axes = self.axes_json();
+            for (index, axis) in self.axes.iter().enumerate() {
+                axes[index]["name"] = axis.stored_name(&identity[0]).into();
+            }
+            // The version stays at that of the first studies, so that an upgrade changes no digest.
+            hasher.text(&format!(r#"{{"hcddl":"0.1.0","axes":{axes},"seeds":{seeds},"scenarios":["#));
+        } else {
+            hasher.text(",");
         }
-        // The version stays at that of the first studies, so that an upgrade changes no digest.
-        let meaning = json!({
-            "hcddl": "0.1.0", "axes": axes, "seeds": seeds, "scenarios": texts,
-            "target_accuracy": self.target_accuracy, "keep": self.keep, "timing_only": self.timing_only,
-        });
-        of_bytes(meaning.to_string().as_bytes()).to_string()
+        hasher.scenario(&identity.to_string());
+    }
+
+    fn digest_of(&self, mut hasher: Hasher) -> String {
+        let (target, keep, timing) = (json!(self.target_accuracy), json!(self.keep), self.timing_only);
+        hasher.text(&format!(r#"],"target_accuracy":{target},"keep":{keep},"timing_only":{timing}}}"#));
+        hasher.finish().to_string()
     }
 
     fn check_keep(&self, learner: &dyn Learner) -> Result<(), UserError> {

@@ -2,10 +2,11 @@
 
 use super::axis::Axis;
 use hcddl_core::domain::Choice;
-use hcddl_core::domain::digest::of_bytes;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::embedded::Hasher;
 use std::collections::BTreeMap;
+use std::fmt::Write;
 use std::sync::Arc;
 
 /// A digest of what a plan runs. It is compared within one process and never stored.
@@ -25,7 +26,9 @@ pub(super) fn fingerprint(mut plan: Plan, registry: &Registry) -> String {
     let groups = hosts.chunk_by(|a, b| Arc::ptr_eq(&a.device, &b.device));
     let devices: Vec<_> = groups.map(|group| (&group[0].device, group.len())).collect();
     let ports: Vec<_> = hosts.iter().map(|host| (host.up, host.down, host.airtime)).collect();
-    of_bytes(format!("{plan:?} {devices:?} {ports:?}").as_bytes()).to_string()
+    let mut hasher = Hasher::default();
+    write!(hasher, "{plan:?} {devices:?} {ports:?}").expect("hashing cannot fail");
+    hasher.finish().to_string()
 }
 
 /// What a policy does besides choosing the defaults that the plan already spells out.

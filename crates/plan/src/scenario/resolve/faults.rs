@@ -31,7 +31,11 @@ pub(super) fn resolve(
         rules.push(message_rule(cx, names, rule, &format!("faults.messages.{i}"))?);
     }
     let comes_and_goes = |trace: &TraceFile| {
-        trace.available.is_some() || trace.records.iter().any(|record| record.available.is_some())
+        trace.available.is_some()
+            || crate::scenario::embedded::records(trace)
+                .flatten()
+                .take(1)
+                .any(|record| record.available.is_some())
     };
     let nobody_is_lost = !cx.file.traces.iter().any(comes_and_goes)
         && events.iter().all(|(_, event)| matches!(event.fault, Fault::SlowDown(..)));

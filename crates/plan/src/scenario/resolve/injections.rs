@@ -5,11 +5,13 @@ use super::names::Names;
 use super::network::linked;
 use crate::plan::{NodePlan, Role};
 use crate::scenario::file::{BurstsFile, InjectionFile, PlaceFile};
+use crate::scenario::{embedded, traces};
 use hcddl_core::device::SlowPhase;
-use hcddl_core::domain::{Choice, NodeId, Pick, Seeds, Stream, Time};
+use hcddl_core::domain::{Choice, NodeId, OptionError, Pick, Seeds, Stream, Time};
 use hcddl_core::error::UserError;
 use hcddl_core::inject::{Amount, Bursts, Change, Direction, Injection, Place, Trace};
 use hcddl_core::net::Distribution;
+use hcddl_core::trace::Recorded;
 
 const ONE_OF: &str = "add, scale, replace, slow_down";
 
@@ -91,7 +93,7 @@ fn amount(
     let fail = |error| cx.source.option_error(&at, error);
     if pick.value().get("name").is_some_and(|name| name == "trace") {
         let choice = Choice::from_value(pick.value()).map_err(fail)?;
-        return Trace::of(&choice).map(Amount::Trace).map_err(fail);
+        return trace(choice).map(Amount::Trace).map_err(fail);
     }
     let distribution = pick.build(cx.registry).map_err(fail)?;
     let key = format!("{path}.correlation");
@@ -101,6 +103,26 @@ fn amount(
         return Err(cx.source.error(&key, message, "a distribution with a mean", "leave it out"));
     }
     Ok(Amount::Drawn { distribution, correlation })
+}
+
+fn trace(mut choice: Choice) -> Result<Trace, OptionError> {
+    #[derive(serde::Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Embedded {
+        csv: String,
+        #[serde(default)]
+        repeat: bool,
+    }
+    if !choice.options.get("csv").and_then(|csv| csv.as_str()).is_some_and(embedded::is_text) {
+        return Trace::of(&choice);
+    }
+    // The file takes precedence.
+    choice.options.shift_remove("records");
+    let Embedded { csv, repeat } = choice.options()?;
+    let records = traces::records(&csv)
+        .map_err(|(line, problem)| OptionError::new("csv", format!("line {line}: {problem}"), ""))?;
+    Recorded::new(records.into_iter().map(|[at, latency]| (at.0, latency.0)).collect(), repeat)
+        .map(Trace::from)
 }
 
 fn place(

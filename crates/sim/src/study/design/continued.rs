@@ -1,6 +1,6 @@
 //! Continues a study with the defaults and data that it began with.
 
-use super::{Cell, Study};
+use super::{Cell, Hasher, Study};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::identity_in_first_release;
@@ -81,7 +81,7 @@ impl Study<'_> {
     }
 
     fn digest_in_first_release(&self) -> Result<String, UserError> {
-        let mut scenarios = Vec::new();
+        let mut hasher = Hasher::default();
         for index in 0..self.inputs.len() as u64 {
             let cell = self.cell(index * self.runs_of_combination());
             let mut written = self.scenario(&cell)?;
@@ -89,9 +89,9 @@ impl Study<'_> {
             if let Some(data) = self.data_as_written(&cell) {
                 written.file.data = data.into();
             }
-            scenarios.push(identity_in_first_release(&written));
+            self.hash(&mut hasher, index, &identity_in_first_release(&written));
         }
-        Ok(self.digest_of(&scenarios))
+        Ok(self.digest_of(hasher))
     }
 
     fn data_as_written(&self, cell: &Cell<'_>) -> Option<Value> {

@@ -1,6 +1,7 @@
 //! What a trace says, column by column: recorded or generated.
 
-use crate::scenario::file::{TraceFile, TraceRecordFile};
+use crate::scenario::embedded;
+use crate::scenario::file::TraceFile;
 use crate::scenario::resolve::Resolver;
 use hcddl_core::domain::Span;
 use hcddl_core::error::UserError;
@@ -69,11 +70,15 @@ impl States {
 /// What a trace says.
 pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, UserError> {
     let key = |name: &str| format!("{path}.{name}");
-    if let Some(csv) = &file.csv {
+    if let Some(csv) = file.csv.as_ref().filter(|csv| !embedded::is_text(csv)) {
         let message = format!("the records in `{csv}` have not been read");
         return Err(cx.source.error(&key("csv"), message, "`csv` in a scenario file, or `records`", ""));
     }
-    if file.records.is_empty() {
+    if file.csv.is_some() && !file.records.is_empty() {
+        let message = "both a file and records are given";
+        return Err(cx.source.error(&key("csv"), message, "`csv` or `records`", "leave one out"));
+    }
+    if file.csv.is_none() && file.records.is_empty() {
         for (name, set) in [("repeat", file.repeat), ("random_start", file.random_start)] {
             if set {
                 let message = "this option needs records, and the trace has none";
@@ -120,49 +125,71 @@ const SINCE_1970: Span = Span(1_000_000_000 * 1_000_000_000);
 
 /// The columns of the records.
 fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, UserError> {
-    let first = |trace: &TraceFile| Some(trace.records.first()?.at.0).filter(|first| *first >= SINCE_1970);
+    let first = |trace: &TraceFile| {
+        Some(embedded::records(trace).next()?.ok()?.at.0).filter(|first| *first >= SINCE_1970)
+    };
     // All traces since 1970 begin with the first of them.
     let start = first(file).and_then(|_| cx.file.traces.iter().filter_map(first).min()).unwrap_or(Span::ZERO);
-    let at = |i: usize| Span(file.records[i].at.0.0.saturating_sub(start.0));
-    let column = |name: &str, has: &dyn Fn(&TraceRecordFile) -> bool| -> Result<bool, UserError> {
-        let count = file.records.iter().filter(|record| has(record)).count();
-        if count > 0 && count < file.records.len() {
-            let i = file.records.iter().position(|record| !has(record)).unwrap_or_default();
-            let message = format!("no `{name}` here, though other records of this trace have one");
+    let [mut rate, mut up, mut down] = ["rate", "up", "down"].map(Column::new);
+    let (mut latency, mut available) = (Column::new("latency"), Column::new("available"));
+    for record in embedded::records(file) {
+        let record = record.map_err(|(line, problem)| {
+            cx.source.error(&format!("{path}.csv"), format!("line {line}: {problem}"), "", "")
+        })?;
+        let at = Span(record.at.0.0.saturating_sub(start.0));
+        for (column, value) in [(&mut rate, record.rate), (&mut up, record.up), (&mut down, record.down)] {
+            column.push(at, value.map(|rate| rate.0));
+        }
+        latency.push(at, record.latency.map(|latency| latency.0));
+        available.push(at, record.available);
+    }
+    let rates = |column: Column<f64>| {
+        let message = format!("`{}` is 0 all the time", column.name);
+        match column.finish(cx, path, file.repeat)? {
+            Some(records) if records.values().all(|rate| rate == 0.0) => {
+                Err(cx.source.error(path, message, "a bandwidth above 0 in at least one record", ""))
+            }
+            records => Ok(records.map(Rates::Recorded)),
+        }
+    };
+    Ok(Columns {
+        rate: rates(rate)?,
+        up: rates(up)?,
+        down: rates(down)?,
+        latency: latency.finish(cx, path, file.repeat)?,
+        available: available.finish(cx, path, file.repeat)?.map(States::Recorded),
+    })
+}
+
+/// Collects one quantity of the records.
+struct Column<V> {
+    name: &'static str,
+    values: Vec<(Span, V)>,
+    /// The first record without a value.
+    gap: Option<usize>,
+}
+
+impl<V: Copy> Column<V> {
+    fn new(name: &'static str) -> Self {
+        Self { name, values: Vec::new(), gap: None }
+    }
+
+    fn push(&mut self, at: Span, value: Option<V>) {
+        match value {
+            Some(value) => self.values.push((at, value)),
+            None => self.gap = self.gap.or(Some(self.values.len())),
+        }
+    }
+
+    fn finish(self, cx: &Resolver<'_>, path: &str, repeat: bool) -> Result<Option<Recorded<V>>, UserError> {
+        if self.values.is_empty() {
+            return Ok(None);
+        }
+        if let Some(i) = self.gap {
+            let message = format!("no `{}` here, though other records of this trace have one", self.name);
             let next = "set it in every record, or use two traces";
             return Err(cx.source.error(&format!("{path}.records.{i}"), message, "", next));
         }
-        Ok(count > 0)
-    };
-    let fail = |error| cx.source.option_error(path, error);
-    let rates = |name: &str, of: fn(&TraceRecordFile) -> Option<f64>| -> Result<Option<Rates>, UserError> {
-        if !column(name, &|record| of(record).is_some())? {
-            return Ok(None);
-        }
-        let values = file.records.iter().enumerate().filter_map(|(i, record)| Some((at(i), of(record)?)));
-        let records = Recorded::new(values.collect(), file.repeat).map_err(fail)?;
-        if records.values().all(|rate| rate == 0.0) {
-            let message = format!("`{name}` is 0 all the time");
-            return Err(cx.source.error(path, message, "a bandwidth above 0 in at least one record", ""));
-        }
-        Ok(Some(Rates::Recorded(records)))
-    };
-    let mut columns = Columns {
-        rate: rates("rate", |record| record.rate.map(|rate| rate.0))?,
-        up: rates("up", |record| record.up.map(|rate| rate.0))?,
-        down: rates("down", |record| record.down.map(|rate| rate.0))?,
-        ..Columns::default()
-    };
-    if column("latency", &|record| record.latency.is_some())? {
-        let each = file.records.iter().enumerate();
-        let values = each.filter_map(|(i, record)| Some((at(i), record.latency?.0)));
-        columns.latency = Some(Recorded::new(values.collect(), file.repeat).map_err(fail)?);
+        Recorded::new(self.values, repeat).map(Some).map_err(|error| cx.source.option_error(path, error))
     }
-    if column("available", &|record| record.available.is_some())? {
-        let values =
-            file.records.iter().enumerate().filter_map(|(i, record)| Some((at(i), record.available?)));
-        let records = Recorded::new(values.collect(), file.repeat).map_err(fail)?;
-        columns.available = Some(States::Recorded(records));
-    }
-    Ok(columns)
 }
