@@ -21,6 +21,10 @@ pub struct Capabilities<'a> {
     pub grouping: Option<&'a dyn Grouping>,
     /// Predicts classes or values.
     pub inference: Option<&'a dyn Inference>,
+    /// Reports metrics besides loss and accuracy.
+    pub custom_metrics: Option<&'a dyn CustomMetrics>,
+    /// Its jobs are worth running in parallel however few operations they have, as in an interpreter.
+    pub has_slow_jobs: bool,
     /// Plays episodes that a report can show.
     pub episodes: Option<&'a dyn Episodes>,
     /// Measures the success of attacks.
@@ -56,6 +60,12 @@ pub trait Inference {
     fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32>;
     /// The outputs for samples `[n, values of a sample]`; empty unless samples and outputs are plain numbers.
     fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32>;
+}
+
+/// Metrics that a learner defines.
+pub trait CustomMetrics {
+    /// Their values for a model that has been evaluated on the test split.
+    fn of_evaluated(&self, model: &[f32]) -> std::collections::BTreeMap<String, f64>;
 }
 
 /// Episodes of reinforcement learning.

@@ -23,6 +23,12 @@ pub enum Loss {
     MeanSquared,
 }
 
+/// A variant of a [`Loss`] that a model computes itself, such as one with class weights.
+pub trait CustomLoss {
+    /// Returns the mean loss of a batch, and writes its gradient with respect to the outputs.
+    fn apply(&self, outputs: &[f32], targets: &Targets, gradient: &mut [f32]) -> f64;
+}
+
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

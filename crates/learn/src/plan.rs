@@ -51,6 +51,8 @@ pub struct LearningPlan {
     pub drawn: BTreeSet<u32>,
     /// Whether any node sends plain gradients (peers always do): they cannot carry running statistics.
     pub gradients: bool,
+    /// Whether tensors that the model itself freezes stay in the flat vector, as they did in 0.1.0.
+    pub sends_fixed_tensors: bool,
     /// Number of training nodes, hence shards.
     pub shards: usize,
     /// A safetensors file to start from instead of a random initialisation.
@@ -83,6 +85,7 @@ impl LearningPlan {
             poisoned: Vec::new(),
             drawn: BTreeSet::new(),
             gradients: false,
+            sends_fixed_tensors: false,
             shards,
             init_from: None,
             freeze: Vec::new(),

@@ -34,7 +34,7 @@ impl Pretrained {
         let (mut values, mut skipped) = (BTreeMap::new(), Vec::new());
         let (mut has_matrix, mut has_mismatch) = (false, false);
         for (name, shape) in tensors {
-            match file.tensor(name) {
+            match file.tensor(name).or_else(|_| file.tensor(in_module(name))) {
                 Ok(found) if found.shape() == shape => {
                     values.insert(name.clone(), widen(name, &found)?);
                     has_matrix |= shape.len() > 1;
@@ -85,6 +85,11 @@ impl Pretrained {
     }
 }
 
+/// The name of a Python model's tensor in its own state dict.
+fn in_module(name: &str) -> &str {
+    name.strip_prefix("module1.").unwrap_or(name)
+}
+
 /// `message` follows the file's name.
 fn unfit(message: String) -> OptionError {
     OptionError::new("", message, "a model saved from the same network")
@@ -98,7 +103,10 @@ pub(crate) fn listed(label: &str, names: &[String]) -> String {
 /// The file's tensors that the model lacks, apart from PyTorch's batch counters, which are not parameters.
 fn unused(file: &SafeTensors<'_>, tensors: &Tensors) -> Vec<String> {
     let mut names = file.names();
-    names.retain(|name| !name.ends_with("num_batches_tracked") && tensors.iter().all(|(own, _)| own != name));
+    names.retain(|name| {
+        !name.ends_with("num_batches_tracked")
+            && tensors.iter().all(|(own, _)| own != name && in_module(own) != *name)
+    });
     names.sort_unstable();
     names.iter().map(|name| name.escape_debug().to_string()).collect()
 }

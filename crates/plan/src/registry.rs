@@ -87,9 +87,25 @@ pub trait Host: Send + Sync {
     fn thread_begins(&self);
     /// What broke in a thing of its own; every run that goes on then ends as failed.
     fn problem(&self) -> Option<String>;
+    /// Whether a learner of its own follows the scenario's partition and batch settings.
+    fn learner_reads_data(&self, _name: &str) -> bool {
+        false
+    }
+    /// Whether it may interrupt a simulation when it observes an evaluation. The run then waits for each one, so that it
+    /// ends with the evaluated model.
+    fn stops_on_evaluations(&self) -> bool {
+        false
+    }
 }
 
 impl Registry {
+    /// See [`Host::learner_reads_data`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn learner_reads_data(&self, learner: Option<&Choice>) -> bool {
+        self.host.as_ref().zip(learner).is_some_and(|(host, learner)| host.learner_reads_data(&learner.name))
+    }
+
     /// What broke in a thing of the host's.
     #[must_use]
     pub fn problem(&self) -> Option<String> {

@@ -30,6 +30,12 @@ impl<'a> Overview<'a> {
         Self { len: classes.len(), classes: Some(classes), owners: None, places: None }
     }
 
+    /// Of samples of which only the number is known.
+    #[must_use]
+    pub fn of_len(len: usize) -> Self {
+        Self { len, classes: None, owners: None, places: None }
+    }
+
     /// The same, with who the samples come from.
     #[must_use]
     pub fn with_owners(self, owners: &'a Owners) -> Self {

@@ -16,7 +16,8 @@ pub(super) fn apply(
     seed: u64,
     steps: usize,
 ) -> Result<Option<FrozenWeights>, OptionError> {
-    if plan.freeze.is_empty() {
+    let fixed = fixed(plan, network);
+    if plan.freeze.is_empty() && fixed.is_empty() {
         return Ok(None);
     }
     if network.is_only_costed() {
@@ -24,7 +25,7 @@ pub(super) fn apply(
         return Err(OptionError::new("", message, "a model that can be trained"));
     }
     let tensors = network.tensors();
-    let selected = select(&plan.freeze, &network.parameters())?;
+    let selected = select(&plan.freeze, &fixed, &network.parameters())?;
     let layout = Layout::new(selected, &start.complete(&tensors, || network.init(seed)));
     let mut random = Vec::new();
     for ((name, _), is_frozen) in tensors.iter().zip(layout.flags()) {
@@ -42,15 +43,38 @@ pub(super) fn apply(
     Ok(Some(FrozenWeights { layout, tensors, is_seeded: !random.is_empty(), step_share }))
 }
 
-/// The length of each tensor, and whether a pattern names it.
-fn select(patterns: &[String], tensors: &[Tensor]) -> Result<Vec<(usize, bool)>, OptionError> {
+/// The names of the tensors that the model itself freezes. Overlap needs the whole network.
+fn fixed(plan: &LearningPlan, network: &Network) -> Vec<String> {
+    if plan.sends_fixed_tensors || plan.overlap {
+        return Vec::new();
+    }
+    let flags = network.layers().flat_map(|layer| {
+        (0..layer.tensors().len()).map(move |i| layer.fixed_tensors().get(i) == Some(&true))
+    });
+    network
+        .tensors()
+        .into_iter()
+        .zip(flags)
+        .filter_map(|((name, _), is_fixed)| is_fixed.then_some(name))
+        .collect()
+}
+
+/// The length of each tensor, and whether it is fixed or a pattern names it.
+fn select(
+    patterns: &[String],
+    fixed: &[String],
+    tensors: &[Tensor],
+) -> Result<Vec<(usize, bool)>, OptionError> {
     let names: Vec<&str> = tensors.iter().map(|tensor| &*tensor.name).collect();
     if let Some(pattern) = patterns.iter().find(|pattern| !names.iter().any(|name| selects(pattern, name))) {
         let message = format!("`{}` matches no tensor", pattern.escape_debug());
         let hint = "name a tensor or a layer; `*` stands for any text".to_owned();
         return Err(OptionError { hint, ..OptionError::new("", message, names.join(", ")) });
     }
-    let is_frozen = |tensor: &Tensor| patterns.iter().any(|pattern| selects(pattern, &tensor.name));
+    let is_frozen = |tensor: &Tensor| {
+        fixed.iter().any(|name| *name == tensor.name)
+            || patterns.iter().any(|pattern| selects(pattern, &tensor.name))
+    };
     if tensors.iter().all(|tensor| is_frozen(tensor) || matches!(tensor.role, Role::Statistic { .. })) {
         let allowed = format!("some, but not all, of {}", names.join(", "));
         return Err(OptionError::new("", "every weight is frozen, so nothing is left to train", allowed));

@@ -7,13 +7,18 @@ use crate::plan::LearningPlan;
 use crate::slices::Slices;
 use crate::tables::LearnError;
 use hcddl_domain::work::{SliceMade, SliceStep};
-use hcddl_domain::{NodeId, Stream, Tables};
+use hcddl_domain::{NodeId, OptionError, Stream, Tables};
 
 /// The network of a plan in slices.
 pub(super) fn of(plan: &LearningPlan, tables: &dyn Tables, shape: &DataShape) -> Result<Slices, LearnError> {
     let model = tables.of::<Network>().resolve(&plan.model);
     let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, shape));
-    network.map(Slices::new).map_err(|error| LearnError::at("model", error))
+    let network = network.map_err(|error| LearnError::at("model", error))?;
+    if network.layers().any(|layer| layer.custom_loss().is_some()) {
+        let error = OptionError::new("", "the model computes its own loss", "a loss without options");
+        return Err(LearnError::at("overlap", error));
+    }
+    Ok(Slices::new(network))
 }
 
 impl Engine {

@@ -106,6 +106,10 @@ impl Layer for Frozen {
         self.layout.keep_trainable(self.layer.tensors())
     }
 
+    fn custom_loss(&self) -> Option<&dyn crate::loss::CustomLoss> {
+        self.layer.custom_loss()
+    }
+
     fn first(&self, seed: u64) -> Option<Vec<f32>> {
         self.layer.first(seed).map(|whole| self.layout.trainable(&whole).collect())
     }

@@ -177,8 +177,7 @@ pub trait Layer: Any + Send + Sync + Debug {
     /// What a training step does in this layer, forward and backward, added to `all`; `first`: nobody wants the gradient
     /// with respect to its input. Without a count of its own: three matrix products with as many operations as it says.
     fn operations(&self, pass: Pass, _first: bool, all: &mut Vec<Operation>) {
-        let side = (self.forward_flops() / 2.0).sqrt().ceil() as usize;
-        all.push(count::product(Kind::Product, [pass.rows(), side, side], 3));
+        all.push(estimated_operations(self.forward_flops(), pass));
     }
     /// Values of one row that the forward pass reads and writes, besides parameters.
     fn moved_values(&self) -> usize {
@@ -213,6 +212,14 @@ pub trait Layer: Any + Send + Sync + Debug {
     fn mixes_samples(&self) -> bool {
         false
     }
+    /// Which of its tensors training never changes; empty for none. They are frozen as by `training.freeze`.
+    fn fixed_tensors(&self) -> &[bool] {
+        &[]
+    }
+    /// The loss that replaces the network's, if this is its last layer.
+    fn custom_loss(&self) -> Option<&dyn crate::loss::CustomLoss> {
+        None
+    }
     /// Tells before the first pass which tensors are frozen, so that the backward pass may skip their gradients. Returns
     /// the fraction of [`Layer::operations`] that remains.
     fn skip_gradients(&mut self, _frozen: &[bool]) -> f64 {
@@ -222,6 +229,14 @@ pub trait Layer: Any + Send + Sync + Debug {
     fn forward(&self, pass: Pass, params: &[f32], io: Forward<'_>);
     /// Computes all of `gradient` and, unless nobody needs it, of `dx`. May overwrite `dy`.
     fn backward(&self, pass: Pass, params: &[f32], io: Backward<'_>);
+}
+
+/// A training step of a layer of which only the operations of one row's forward pass are known.
+#[doc(hidden)]
+#[must_use]
+pub fn estimated_operations(forward_flops: f64, pass: Pass) -> Operation {
+    let side = (forward_flops / 2.0).sqrt().ceil() as usize;
+    count::product(Kind::Product, [pass.rows(), side, side], 3)
 }
 
 /// What the forward pass of a layer reads and writes.

@@ -278,9 +278,9 @@ impl Network {
         key: u64,
         gradient: &mut [f32],
     ) -> BatchLoss {
-        let (isa, width) = (work.isa, self.chain.output_len());
+        let isa = work.isa;
         self.gradient_under(work, params, batch, key, gradient, |outputs, delta| {
-            self.loss.apply(isa, outputs, &batch.targets, width, delta)
+            self.apply_loss(isa, outputs, batch, delta)
         })
     }
 
@@ -313,9 +313,9 @@ impl Network {
         key: u64,
         (gradient, of_input): (&mut [f32], &mut [f32]),
     ) -> BatchLoss {
-        let (isa, width) = (work.isa, self.chain.output_len());
+        let isa = work.isa;
         self.back(work, params, batch, key, (gradient, Some(of_input)), |outputs, delta| {
-            self.loss.apply(isa, outputs, &batch.targets, width, delta)
+            self.apply_loss(isa, outputs, batch, delta)
         })
     }
 
@@ -377,6 +377,15 @@ impl Network {
         let width = self.chain.output_len();
         let outputs = width * self.chain.after(pass).rows();
         let delta = first(&mut work.delta, outputs);
-        self.loss.apply(pass.isa, &work.outputs[..outputs], &batch.targets, width, delta)
+        self.apply_loss(pass.isa, &work.outputs[..outputs], batch, delta)
+    }
+
+    fn apply_loss(&self, isa: Isa, outputs: &[f32], batch: &Batch, delta: &mut [f32]) -> BatchLoss {
+        // The built-in loss counts the correct predictions in either case.
+        let mut loss = self.loss.apply(isa, outputs, &batch.targets, self.chain.output_len(), delta);
+        if let Some(custom) = self.layers().last().and_then(Layer::custom_loss) {
+            loss.sum = custom.apply(outputs, &batch.targets, delta) * loss.count as f64;
+        }
+        loss
     }
 }

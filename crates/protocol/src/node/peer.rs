@@ -212,8 +212,11 @@ impl PeerState {
 
     /// Starts the gradient of this round at the current model.
     pub(crate) fn start_gradient(&mut self, steps: u64, out: &mut Effects) {
-        let train =
-            Train { cursor: self.cursor, ..Train::new(self.model.clone(), steps, UpdateKind::Gradient) };
+        let train = Train {
+            cursor: self.cursor,
+            opt: self.local.clone(),
+            ..Train::new(self.model.clone(), steps, UpdateKind::Gradient)
+        };
         self.run(Work::Train(train), out);
     }
 

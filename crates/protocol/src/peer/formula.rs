@@ -189,7 +189,8 @@ impl Round<'_> {
 
     /// The mean gradient of the next batches at this model.
     pub fn gradient(&self, model: Params) -> Train {
-        Train { cursor: self.state.cursor, ..Train::new(model, self.setup.steps, UpdateKind::Gradient) }
+        // A learner may keep state of its own with the optimiser's.
+        Train { model, output: UpdateKind::Gradient, ..self.steps(None) }
     }
 
     /// Steps of the configured local optimiser from the peer's model, with terms added to the loss.

@@ -7,6 +7,8 @@ mod choco;
 mod collective;
 #[cfg(test)]
 mod collective_tests;
+#[doc(hidden)]
+pub mod custom;
 mod d2;
 mod d_psgd;
 mod dinno;

@@ -85,6 +85,11 @@ impl Tools {
         self.host.as_ref().and_then(|host| host.problem())
     }
 
+    /// See [`Host::stops_on_evaluations`].
+    pub fn stops_on_evaluations(&self) -> bool {
+        self.host.as_ref().is_some_and(|host| host.stops_on_evaluations())
+    }
+
     /// Asks for the memory that a timing-only job reads of a node.
     pub fn prefetch(&self, node: NodeId) {
         self.batches.get(node.index()).into_iter().for_each(prefetch);

@@ -73,7 +73,7 @@ struct Evaluation {
     spent: Option<(u64, u64, f64)>,
     values: BTreeMap<String, f64>,
     parts: Vec<Measured>,
-    /// The evaluated model, where there is a validation split to judge it by.
+    /// The evaluated model.
     candidate: Option<Params>,
 }
 
@@ -185,7 +185,7 @@ impl<'a> Probe<'a> {
         if self.evaluates {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
-                candidate = Some(model).filter(|_| self.tools.learner.has_validation());
+                candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
                 for (node, model) in models {
@@ -314,7 +314,12 @@ impl<'a> Probe<'a> {
                 values.insert("bytes_per_point".to_owned(), bytes as f64 / (100.0 * accuracy));
             }
             spread(&mut values);
-            if let Some(model) = candidate {
+            if let Some(custom) = self.tools.learner.capabilities().custom_metrics
+                && let Some(model) = candidate.as_ref().and_then(Params::values)
+            {
+                values.extend(custom.of_evaluated(model));
+            }
+            if let Some(model) = candidate.filter(|_| self.tools.learner.has_validation()) {
                 self.judge(version, at, model, &values);
             }
             let reached = self.plan.stop.target_accuracy.zip(values.get("accuracy"));

@@ -190,7 +190,8 @@ impl<R: Runner> Conductor<'_, R> {
             return Promise::Ready(self.core.tools.execute(node, work));
         }
         let tools = Arc::clone(&self.core.tools);
-        let is_small = self.compute.flops(node, &work) < SMALL_FLOPS;
+        let is_small = self.compute.flops(node, &work) < SMALL_FLOPS
+            && !(matches!(work, Work::Train(_)) && tools.learner.capabilities().has_slow_jobs);
         let member = tools.join(&mut self.groups, node, &work);
         let execute = move || tools.execute_in(member.as_ref(), node, work);
         Promise::Running(if is_small { self.pool.later(execute) } else { self.pool.start(execute) })
@@ -301,8 +302,13 @@ impl<R: Runner> Conductor<'_, R> {
         let learner = Arc::clone(&self.core.tools.learner);
         self.probe.begin(&mut self.pool, version, models, &self.core.account, at, learner.as_ref());
         let wait = self.plan.stop.target_accuracy.is_some();
-        self.probe.collect(&mut self.pool, self.observer, wait);
+        let is_watched = self.core.tools.stops_on_evaluations();
+        self.probe.collect(&mut self.pool, self.observer, wait || is_watched);
         let reached = wait && self.probe.state.target_reached.is_some();
+        let is_last = reached || self.plan.stop.rounds.is_some_and(|rounds| version.0 >= rounds);
+        if is_watched && !is_last && self.interrupt.load(std::sync::atomic::Ordering::Relaxed) {
+            self.finished.get_or_insert(Reason::Interrupted);
+        }
         reached.then_some(Reason::Target)
     }
 

@@ -155,10 +155,12 @@ impl<'a> Study<'a> {
             if class == next {
                 let learner = written.learner(&plan, self.registry).map_err(|e| self.at(&cell, e))?;
                 self.check_keep(learner.as_ref())?;
-                if learner.capabilities().frozen.is_some_and(|frozen| frozen.is_seeded()) {
+                // A learner that loads a module draws its frozen weights from the init seed too.
+                let has_module = self.registry.learner_reads_data(plan.learning.learner.as_ref());
+                if has_module || learner.capabilities().frozen.is_some_and(|frozen| frozen.is_seeded()) {
                     seeded.insert(class);
                 }
-                if plan.learning.init_from.is_some() {
+                if has_module || plan.learning.init_from.is_some() {
                     // A file that fits only in part must not pass unnoticed.
                     warnings.extend(learner.notes());
                 }

@@ -98,6 +98,11 @@ const CORRECTIONS: &[Correction] = &[
     },
     Correction {
         until: Revision::SECOND,
+        affects: |plan| plan.learning.sends_fixed_tensors,
+        text: "PyTorch modules apply the options of their loss, seed every random draw, and are costed over a whole step",
+    },
+    Correction {
+        until: Revision::SECOND,
         affects: |plan| plan.hosts.iter().any(|host| host.airtime > 0.0),
         text: "WiFi airtime is charged only in the station's cell, not on other links of the way",
     },

@@ -27,8 +27,11 @@ const SETTINGS: &[(Revision, RestoreSetting)] = &[
     (Revision::SECOND, weak_feddyn_regulariser),
 ];
 
-const PLANS: &[(Revision, RestorePlan)] =
-    &[(Revision::FIRST, wan_bypasses_the_shared_lan), (Revision::SECOND, seeded_noise)];
+const PLANS: &[(Revision, RestorePlan)] = &[
+    (Revision::FIRST, wan_bypasses_the_shared_lan),
+    (Revision::SECOND, seeded_noise),
+    (Revision::SECOND, whole_modules),
+];
 
 pub(super) fn restore_settings(
     revision: Revision,
@@ -131,6 +134,12 @@ fn wan_bypasses_the_shared_lan(file: &ScenarioFile, plan: &mut Plan) {
 
 fn seeded_noise(_: &ScenarioFile, plan: &mut Plan) {
     plan.deploy.settings.noise = NoiseMode::Seeded;
+}
+
+/// Checkpoints hold the frozen parameters and constant buffers of PyTorch modules too.
+fn whole_modules(_: &ScenarioFile, plan: &mut Plan) {
+    plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
+        && hcddl_learn::model::table().get(&plan.learning.model.name).is_err();
 }
 
 fn local_servers(plan: &Plan) -> impl DoubleEndedIterator<Item = (usize, &NodePlan, &TierPlan)> {

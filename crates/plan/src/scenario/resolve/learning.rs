@@ -111,6 +111,7 @@ pub(super) fn resolve(
         rule: rule(cx, tiers, gradients && own_steps.is_none())?,
         split,
         overlap: training.overlap,
+        sends_fixed_tensors: false,
         poisoned: Vec::new(),
         drawn: BTreeSet::new(),
         gradients: match peers {
@@ -149,24 +150,19 @@ fn environment(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
 }
 
 /// What only models and data have.
-const NOT_IN_LEARNERS: [&str; 9] = [
-    "model",
-    "environment",
-    "data",
-    "data_dir",
-    "partition",
-    "training.batch",
-    "training.shuffle",
-    "training.drop_last",
-    "training.shard_limit",
-];
+const NOT_IN_LEARNERS: [&str; 4] = ["model", "environment", "data", "data_dir"];
+/// What only a learner with datasets follows.
+const DATA_SETTINGS: [&str; 5] =
+    ["partition", "training.batch", "training.shuffle", "training.drop_last", "training.shard_limit"];
 
 fn learner(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
     let Some(pick) = &cx.file.learner else { return Ok(None) };
-    for path in NOT_IN_LEARNERS {
+    let learner = cx.named(pick, "learner")?;
+    let reads_data = cx.registry.learner_reads_data(Some(&learner));
+    for path in NOT_IN_LEARNERS.into_iter().chain(DATA_SETTINGS.into_iter().filter(|_| !reads_data)) {
         cx.without_effect(path, "the `learner` replaces the model and data");
     }
-    cx.named(pick, "learner").map(Some)
+    Ok(Some(learner))
 }
 
 /// What computes no gradients does not need these. What decides how long a node's work takes counts as ever: samples, the optimiser, the

@@ -19,7 +19,7 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -
         let text = "`training.drop_last` only rounds down the steps of an epoch: DP-SGD samples each batch independently";
         cx.warnings.push(text.to_owned());
     }
-    if learning.learner.is_some() {
+    if learning.learner.is_some() && !cx.registry.learner_reads_data(learning.learner.as_ref()) {
         for node in cx.file.training.nodes.keys() {
             cx.without_effect(
                 &format!("training.nodes.{node}.batch"),
