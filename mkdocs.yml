@@ -34,6 +34,7 @@ nav:
       - how-to/partition-data.md
       - how-to/fine-tune-a-model.md
       - how-to/use-python.md
+      - how-to/train-a-pytorch-model.md
       - how-to/run-flower-clients.md
       - how-to/import-a-configuration.md
       - how-to/model-a-network.md

@@ -47,6 +47,8 @@ from ._extend import (
 )
 from ._hcddl import Child, Event, RandomStream, Server, Update, Verdict
 from ._hcddl import version as _version
+from ._learner import client_state
+from ._peers import Peer, PeerAlgorithm, peer_algorithm
 from ._results import Exploration, Plot, Run, Study, Summary
 from .scenario import Scenario
 
@@ -61,6 +63,8 @@ __all__ = [
     "HcddlWarning",
     "Learner",
     "Model",
+    "Peer",
+    "PeerAlgorithm",
     "Plot",
     "Policy",
     "RandomStream",
@@ -77,6 +81,7 @@ __all__ = [
     "aggregator",
     "check",
     "check_repeats",
+    "client_state",
     "codec",
     "command",
     "data",
@@ -90,6 +95,7 @@ __all__ = [
     "metric",
     "model",
     "partition",
+    "peer_algorithm",
     "policy",
     "replay",
     "selector",

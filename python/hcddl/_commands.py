@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import json
 import os
+import sys
 import threading
 import warnings
 import weakref
@@ -83,6 +84,17 @@ def _plain(value: Any) -> Any:
     raise TypeError(f"expected a number, a text, a list or a dictionary, found {value!r}")
 
 
+def _store_state_dicts(value: Any, out: Path, path: str = "") -> Any:
+    """Replaces a state dict at `training.init_from` with a file."""
+    if not isinstance(value, Mapping) or path not in ("", ".training", ".training.init_from"):
+        return value
+    if path != ".training.init_from":
+        return {key: _store_state_dicts(item, out, f"{path}.{key}") for key, item in value.items()}
+    from ._torch_weights import save_beside
+
+    return save_beside(out, value)
+
+
 def simulate(
     scenario: Source,
     *,
@@ -98,6 +110,8 @@ def simulate(
     data: Any = None,
     learner: Any = None,
     dataset: Any = None,
+    init_from: Mapping[str, Any] | str | os.PathLike | None = None,
+    on_round: Callable[[dict[str, float]], Any] | None = None,
 ) -> Run:
     """Simulates a scenario in virtual time.
 
@@ -117,7 +131,10 @@ def simulate(
         model: The model: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
         dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
         data: Alias of `dataset`.
-        learner: Custom training that replaces the model and dataset: a name, or a class (`hcddl.Learner`).
+        learner: Custom training that replaces the model and dataset: a name, a class (`hcddl.Learner`) or a `hcddl.torch.learner`.
+        init_from: Initial weights: a safetensors file, or a PyTorch state dict, which is stored beside `out`.
+        on_round: Called with each row of `run.metrics` as a dictionary, after every round unless `evaluation.every` is set. If it
+            returns true, the run stops with that model, as an interrupted run that can be resumed.
 
     Returns:
         The run. Check `run.summary.reason`: a run may also end because training could not continue.
@@ -130,7 +147,8 @@ def simulate(
         if data is not None:
             raise TypeError("`dataset` and `data` are two names for one argument; pass one of them")
         data = dataset
-    source = _source(scenario)
+    if on_round is not None and not callable(on_round):
+        raise TypeError(f"`on_round`: expected a function of the metrics, found {on_round!r}")
     kept = None
     if out is None:
         kept = Kept()
@@ -142,8 +160,12 @@ def simulate(
         "timing_only": bool(timing_only),
         "timeline": bool(timeline),
         "progress": bool(progress),
+        "on_round": on_round,
     }
     changes = dict(set or {})
+    if init_from is not None:
+        changes["training.init_from"] = init_from if isinstance(init_from, Mapping) else os.path.abspath(init_from)
+    source, changes = _source(_store_state_dicts(scenario, Path(out))), _store_state_dicts(changes, Path(out))
     with contextlib.ExitStack() as names:
         for key, kind, thing in (
             ("tiers.global.policy", "policies", policy),
@@ -162,6 +184,9 @@ def simulate(
                 keep(arrays)
             raise
         run = Run(out, kept)
+        if "hcddl.torch" in sys.modules:
+            # The name may stand for another module by the time of `state_dict()`.
+            run._origin = _hcddl.trained_by(run.dir / "plan.yml")
         if arrays is not None:
             # As long as the run is there it can be executed again.
             keep(arrays)

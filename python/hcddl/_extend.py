@@ -214,10 +214,11 @@ class Learner:
         gradient(shard, batch, params, key) -> (gradient, loss, samples)
         train(shard, version, params, steps, key) -> (params, loss, samples)
 
-    Both must depend only on their arguments; seed all randomness with `key`.
+    Both must depend only on their arguments and `hcddl.client_state()`; seed all randomness with `key`.
 
     Attributes:
-        tensors: Name and shape of each tensor in flat order; known after `begin`.
+        tensors: Name and shape of each tensor in flat order; known after `begin`. A third item `True` marks a statistic or extra
+            payload: its entries in the result are values, which servers average.
         batch: Samples in a batch.
         flops: Operations of one sample's forward pass, used to model compute time.
     """
@@ -238,7 +239,8 @@ class Learner:
         raise NotImplementedError
 
     def evaluate(self, params: np.ndarray, shard: int | None) -> tuple[float, float, int]:
-        """Mean loss, accuracy and number of samples: of the test set, or of a node's own samples."""
+        """Mean loss, accuracy and number of samples: of the test set, or of a node's own samples. A fourth item may hold
+        further metrics by name."""
         raise NotImplementedError
 
 

@@ -105,7 +105,7 @@ class WorkerError(Exception):
 def _portable(error: BaseException) -> Any:
     try:
         return pickle.loads(pickle.dumps(error))
-    except Exception:
+    except Exception:  # noqa: BLE001 (pickling runs user code)
         return HcddlError(f"{type(error).__name__}: {error}")
 
 
@@ -128,7 +128,7 @@ def _serve(channel: _Channel, handler: Callable[..., Any]) -> None:
                 result = handler(*arguments)
                 _flush()
                 channel.send((result, None))
-            except BaseException as error:
+            except BaseException as error:  # noqa: BLE001 (the parent raises it)
                 _flush()
                 channel.send((_portable(error), traceback.format_exc()))
 
@@ -242,6 +242,7 @@ class Workers:
         self._free = threading.Semaphore(count) if count and count > 1 else None
         self._is_parallel = self._free is not None
         self._idle: list[Callable[..., Any]] = []
+        self._last: dict[int, Callable[..., Any]] = {}
         self._processes: list[_Process] = []
         self.close = weakref.finalize(self, _close, self._processes)
 
@@ -261,6 +262,10 @@ class Workers:
             if not self._is_parallel and _is_process_idle() and self._local_turn.acquire(blocking=False):
                 return self._local
             self._is_parallel = True
+            # The worker of this thread's last call has its client's data at hand.
+            with contextlib.suppress(KeyError, ValueError):
+                self._idle.remove(last := self._last[threading.get_ident()])
+                return last
             with contextlib.suppress(IndexError):
                 return self._idle.pop()
             if process := self._start():
@@ -273,6 +278,7 @@ class Workers:
         if worker is self._local:
             self._local_turn.release()
         else:
+            self._last[threading.get_ident()] = worker
             self._idle.append(worker)
         if self._free:
             self._free.release()
@@ -280,7 +286,7 @@ class Workers:
     def _start(self) -> _Process | None:
         try:
             process = _Process(self._handler if self._forks and _can_fork() else self._pickled())
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 (pickling runs user code)
             self._count = 1
             message = f"clients run one at a time, because no worker process could be started: {error}"
             warnings.warn(message, HcddlWarning, stacklevel=2)

@@ -19,7 +19,7 @@ import pyarrow.csv
 import pyarrow.parquet
 
 from ._errors import HcddlError
-from ._hcddl import format_problem, report
+from ._hcddl import format_problem, report, trained_by
 
 
 def _remove(directory: str, process: int) -> None:
@@ -102,7 +102,7 @@ class _Directory:
         if self._kept is not None:
             what = type(self).__name__
             raise TypeError(f"the files of this {what} are temporary: give `out`, a directory, to send it to another process")
-        return self.__dict__
+        return {name: value for name, value in vars(self).items() if name != "_origin"}
 
     def report(self, out: str | os.PathLike | None = None) -> Path:
         """Writes figures, tables and statistics as one HTML file, and returns its path."""
@@ -117,6 +117,8 @@ class _Directory:
 
 class Run(_Directory):
     """A run: its summary, its tables and its weights."""
+
+    _origin: Any = None
 
     @cached_property
     def summary(self) -> Summary:
@@ -168,6 +170,14 @@ class Run(_Directory):
     def weights(self) -> dict[str, np.ndarray]:
         """The final model: an array for each tensor, memory-mapped from the file."""
         return _safetensors(self.dir / "model.safetensors")
+
+    def state_dict(self, module: Any = None) -> dict[str, Any]:
+        """The final PyTorch model, for `load_state_dict(..., strict=True)`. Tensors that the run did not store, such as a frozen
+        base, come from `module`, or by default from the registered module that it trained."""
+        from ._torch_weights import state_dict
+
+        origin = self._origin or trained_by(self.dir / "plan.yml")
+        return state_dict(self.weights, origin, self.summary.seeds[1], module)
 
     @property
     def plot(self) -> "Plot":

@@ -42,7 +42,10 @@ def _tensors(value: Any) -> Iterator[torch.Tensor]:
 def _matmul(name: str, args: Sequence[Any], out: Any) -> list[Kernel]:
     left, right = args[1:3] if "add" in name else args[:2]
     rows, columns = left.shape[-2] if left.dim() > 1 else 1, right.shape[-1] if right.dim() > 1 else 1
-    kind = "product" if left.stride(-1) == 1 else "product_left"
+    # The built-in layers store weights as [inputs, outputs], the transpose of PyTorch's.
+    kind = "product_right" if right.stride(-1) == 1 else "product"
+    if left.dim() > 1 and left.stride(-2) == 1:
+        kind, rows, columns = "product_left", columns, rows
     return [Kernel(kind, (rows, columns, left.shape[-1]), math.prod(left.shape[:-2]))]
 
 

@@ -1,186 +1,105 @@
-"""Models written with PyTorch, usable with every policy.
+"""Federated and distributed training of PyTorch modules.
 
-    @hcddl.torch.model
-    class Net(torch.nn.Module): ...
-
-    hcddl.simulate(scenario, model=Net)
-
-PyTorch computes gradients; hcddl applies them (`training.optimizer`), so that momentum, FedProx or SCAFFOLD work with any
-module. Float buffers, such as those of batch normalisation, are sent as running statistics, which servers average.
+`learner` takes your module, loss and datasets as they are. `model` trains a module on the scenario's `dataset`.
 """
 
 from __future__ import annotations
 
 import functools
 import inspect
-import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-import numpy as np
 import torch
 
 from ._data import of_dataset
-from ._extend import Model, _snake, add
-
-_LOSSES = {
-    "CrossEntropyLoss": "cross_entropy",
-    "NLLLoss": "nll",
-    "BCELoss": "binary_cross_entropy",
-    "MSELoss": "mean_squared",
-}
-
-# The generator of PyTorch is one for all threads: whoever draws from it after seeding it must be alone.
-_GENERATOR = threading.RLock()
+from ._extend import _row, _snake, add
+from ._learner import Client, current_client
+from ._torch_learner import GradientLearner, LoopLearner
+from ._torch_model import TorchModel, loss_name
+from ._torch_step import check_flops
+from ._torch_trainer import Task
 
 
-def _loss(loss: Any) -> str:
-    name = loss if isinstance(loss, str) else _LOSSES.get(type(loss).__name__, "")
-    if name not in _LOSSES.values():
-        raise ValueError(f"expected a loss of {', '.join(_LOSSES)} or its name in a scenario, found {loss!r}")
-    return name
+def learner(
+    module: torch.nn.Module | Callable[..., torch.nn.Module],
+    data: Any,
+    *,
+    test: Any = None,
+    loss: Callable[..., Any] | None = None,
+    metrics: Callable[..., Mapping[str, Any]] | None = None,
+    evaluate: Callable[..., Mapping[str, Any]] | None = None,
+    fit: Callable[..., Any] | None = None,
+    collate_fn: Callable[[list[Any]], Any] | None = None,
+    labels: Any = None,
+    payloads: Mapping[str, Any] | None = None,
+    buffers: Sequence[str] = (),
+    device: str | torch.device | None = None,
+    autocast: torch.dtype | None = None,
+    flops: float | str | None = None,
+    threads: int = 1,
+    name: str = "torch",
+) -> Any:
+    """Registers a module with its data, and returns the `learner` argument of `hcddl.simulate`.
+
+    Only parameters with `requires_grad` and buffers that training changes are sent.
+
+    Args:
+        module: A module, whose weights stay unchanged, or a class or function that makes one from the run's seed.
+            Its arguments are options in scenarios.
+        data: One dataset for the scenario's `partition`, a list with one per client, or a function of the client id.
+        test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
+        loss: `loss(model, batch)`, or a loss of `torch.nn` for batches of (inputs, targets). Default: cross-entropy.
+        metrics: `metrics(model, batch)` returns means by name, which are averaged over the test data.
+        evaluate: `evaluate(model, batches)` returns `loss` and other metrics of the whole test data, such as AUROC.
+        fit: `fit(model, batches)` trains for one job and may return the loss. It replaces `training.optimizer` and
+            `training.schedule`.
+        collate_fn: Makes a batch of a list of samples, as in a `DataLoader`.
+        labels: The classes that a non-IID partition uses, or their key in a sample. Default: the targets of pairs.
+        payloads: Initial values of extra tensors, which travel with every model and update and which servers average.
+            Clients read and write them in `client().payloads`.
+        buffers: Names of buffers to send although the first step does not change them.
+        device: Where the module and batches are moved. Off the CPU, clients run one at a time. GPUs are untested.
+        autocast: The dtype of `torch.autocast` around `loss` and evaluation. Gradients are not scaled.
+        flops: Operations of one sample's forward pass, or "measure" to time a step once and store the result in
+            `hcddl-costs.json` (or `$HCDDL_COSTS`). Default: counted over a real step.
+        threads: Number of PyTorch threads per step. It can change the last bits of the results.
+        name: The name used in scenarios: `learner: NAME`.
+    """
+    check_flops(flops)
+    functions = {"module": module, "loss": loss, "metrics": metrics, "evaluate": evaluate, "fit": fit}
+    for key, function in functions.items():
+        if function is not None and not callable(function):
+            raise TypeError(f"`{key}`: expected something callable, found {function!r}")
+    if metrics and evaluate:
+        raise TypeError("`evaluate` replaces `metrics`; pass one of them")
+    if autocast is not None and not isinstance(autocast, torch.dtype):
+        raise TypeError(f"`autocast`: expected a dtype such as torch.bfloat16, found {autocast!r}")
+    if autocast and fit:
+        raise TypeError("`autocast` cannot enclose optimiser steps; use `torch.autocast` inside `fit`")
+    if isinstance(loss, torch.nn.Module) and any(param.requires_grad for param in loss.parameters()):
+        raise ValueError("`loss` has trainable parameters; make them part of the module, or freeze them")
+    make = (lambda: module) if isinstance(module, torch.nn.Module) else module
+    tensors = {key: torch.as_tensor(value).detach().clone() for key, value in (payloads or {}).items()}
+    task = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads)
+    kind, collate = LoopLearner if fit else GradientLearner, collate_fn or torch.utils.data.default_collate
+
+    def build(**options: Any) -> Any:
+        return kind(name, functools.partial(make, **options), task, data, test, labels, collate, flops)
+
+    vars(build).update(_reads_data=True, _module=make)
+    add("learners", name, build, build, "a PyTorch module with its own data", _row(make, False)[2])
+    return build
 
 
-def _draws(module: torch.nn.Module) -> bool:
-    """Whether a forward pass in training takes random numbers."""
-    named = ("Dropout", "RReLU")
-    return any(type(part).__name__.endswith(named) or getattr(part, "dropout", 0.0) for part in module.modules())
+def client() -> Client:
+    """The client that a learner's `loss`, `fit` or module is running for.
 
-
-class _Here:
-    """A thread's own copy of a module, whose parameters lie in one vector."""
-
-    def __init__(self, module: torch.nn.Module, threads: int) -> None:
-        torch.set_num_threads(threads)
-        self.module = module
-        params = list(module.parameters())
-        length = sum(param.numel() for param in params)
-        self.flat, self.gradient = torch.zeros(length), torch.zeros(length)
-        start = 0
-        for param in params:
-            end = start + param.numel()
-            param.data = self.flat[start:end].view(param.shape)
-            param.grad = self.gradient[start:end].view(param.shape)
-            start = end
-        self.buffers = [buffer for buffer in module.buffers() if buffer.is_floating_point()]
-        self.y: torch.Tensor | None = None
-
-    def take(self, params: np.ndarray) -> None:
-        values = torch.from_numpy(params)
-        self.flat.copy_(values[: len(self.flat)])
-        start = len(self.flat)
-        for buffer in self.buffers:
-            buffer.copy_(values[start : start + buffer.numel()].view(buffer.shape))
-            start += buffer.numel()
-
-
-class TorchModel(Model):
-    """A module as a model of the simulator."""
-
-    def __init__(self, make: Callable[[], torch.nn.Module], loss: Any, flops: float | None, threads: int) -> None:
-        self._make, self._flops, self._threads = make, flops, threads
-        self.loss = _loss(loss)
-        # Not `threading.local`: threads of the simulator lose that while they end, when modules cannot be taken apart.
-        self._threads_own: dict[int, _Here] = {}
-        self._frozen: set[str] = set()
-
-    def begin(self, shape: dict[str, Any]) -> None:
-        if shape["sequence"]:
-            raise ValueError("sequence data is not supported for PyTorch modules; use a built-in model")
-        self._image = tuple(shape["image"]) if "image" in shape else None
-        if self._image and self._image[:2] == (1, 1):
-            self._image = self._image[2:]
-        module = self._new(0)
-        params = [(name, list(param.shape), False) for name, param in module.named_parameters()]
-        buffers = [(name, list(b.shape), True) for name, b in module.named_buffers() if b.is_floating_point()]
-        self.tensors = params + buffers
-        self._draws = _draws(module)
-        self._mixes_samples = any(isinstance(part, torch.nn.modules.batchnorm._BatchNorm) for part in module.modules())
-        x = self._samples(np.zeros(int(np.prod(self._image or (1,))), dtype=np.float32), 1)
-        with torch.no_grad():
-            y = module.eval()(x)
-        if y.shape != (1, shape["outputs"]):
-            raise ValueError(f"expected outputs of the shape (1, {shape['outputs']}) for one sample, found {tuple(y.shape)}")
-        self.flops = self._flops or _count(module, x)
-
-    def _new(self, seed: int) -> torch.nn.Module:
-        with _GENERATOR, torch.random.fork_rng(devices=[]):
-            torch.manual_seed(seed)
-            module = self._make()
-        for name, param in module.named_parameters():
-            if name in self._frozen:
-                param.requires_grad_(False)
-        return module
-
-    def _freeze(self, frozen: list[bool]) -> float:
-        """Stops the gradients of these tensors. Returns the fraction of a step's operations that remains."""
-        before = self._step_flops()
-        self._frozen = {tensor[0] for index, tensor in enumerate(self.tensors) if frozen[index]}
-        return self._step_flops() / before if before else 1.0
-
-    def _step_flops(self) -> float:
-        from torch.utils.flop_counter import FlopCounterMode
-
-        module = self._new(0).eval()
-        x = self._samples(np.zeros(int(np.prod(self._image or (1,))), dtype=np.float32), 1)
-        with torch.enable_grad(), FlopCounterMode(display=False) as counter:
-            module(x).sum().backward()
-        return float(counter.get_total_flops())
-
-    def _samples(self, x: np.ndarray, batch: int) -> torch.Tensor:
-        samples = torch.from_numpy(x)
-        return samples.view(batch, *self._image) if self._image else samples.long()
-
-    def _mine(self) -> _Here:
-        thread = threading.get_ident()
-        if thread not in self._threads_own:
-            self._threads_own[thread] = _Here(self._new(0), self._threads)
-        return self._threads_own[thread]
-
-    def first(self, seed: int) -> np.ndarray:
-        module = self._new(seed % 2**63)
-        tensors = [*module.parameters(), *(b for b in module.buffers() if b.is_floating_point())]
-        return torch.cat([tensor.detach().reshape(-1).float() for tensor in tensors]).numpy()
-
-    def forward(self, params: np.ndarray, x: np.ndarray, batch: int, steps: int, training: int | None) -> np.ndarray:
-        here = self._mine()
-        with torch.no_grad():
-            here.take(params)
-        samples = self._samples(x, batch)
-        if training is None:
-            with torch.no_grad():
-                return here.module.eval()(samples).numpy()
-        here.module.train()
-        # Frozen statistics cannot follow the data, so training must normalise with them as evaluation does.
-        for name, part in here.module.named_modules() if self._frozen else ():
-            if {f"{name}.running_mean", f"{name}.running_var"} <= self._frozen:
-                part.eval()
-        if self._draws:
-            with _GENERATOR, torch.random.fork_rng(devices=[]):
-                torch.manual_seed(training % 2**63)
-                here.y = here.module(samples)
-        else:
-            here.y = here.module(samples)
-        return here.y.detach().numpy()
-
-    def backward(self, dy: np.ndarray) -> np.ndarray:
-        here = self._mine()
-        assert here.y is not None, "a forward pass comes first"
-        here.gradient.zero_()
-        here.y.backward(torch.from_numpy(dy).view(here.y.shape))
-        here.y = None
-        if not here.buffers:
-            return here.gradient.numpy()
-        return torch.cat([here.gradient, *(buffer.reshape(-1) for buffer in here.buffers)]).numpy()
-
-
-def _count(module: torch.nn.Module, x: torch.Tensor) -> float:
-    """Operations of one sample's forward pass: counted where PyTorch can, else two for each parameter."""
-    from torch.utils.flop_counter import FlopCounterMode
-
-    with FlopCounterMode(display=False) as counter, torch.no_grad():
-        module(x)
-    return float(counter.get_total_flops()) or 2.0 * sum(param.numel() for param in module.parameters())
+    Returns:
+        An object with the client's `id` (`None` during evaluation), the model `version` that its job started from,
+        its checkpointed `state`, its `payloads`, and the scenario's learning rate `lr`.
+    """
+    return current_client()
 
 
 def model(
@@ -189,8 +108,9 @@ def model(
     *,
     name: str | None = None,
     loss: Any = "cross_entropy",
-    flops: float | None = None,
+    flops: float | str | None = None,
     threads: int = 1,
+    buffers: Sequence[str] = (),
 ) -> Any:
     """Registers a module's class, or a function that makes one; its arguments are options in scenarios.
 
@@ -198,16 +118,20 @@ def model(
         make: The class or function.
         name: The name used in scenarios. Default: its own name in snake case.
         loss: A loss of `torch.nn`, or its name in a scenario: `cross_entropy`, `nll`, `binary_cross_entropy`, `mean_squared`.
-        flops: Operations of one sample's forward pass, used to model compute time. Default: counted automatically.
+        flops: As for `learner`.
         threads: Number of PyTorch threads per step. It can change the last bits of the results.
+        buffers: As for `learner`. Integer buffers are sent only if they are named here.
     """
     if make is None:
-        return functools.partial(model, name=name, loss=loss, flops=flops, threads=threads)
-    name, kind = name or _snake(make.__name__), _loss(loss)
+        return functools.partial(model, name=name, loss=loss, flops=flops, threads=threads, buffers=buffers)
+    name = name or _snake(make.__name__)
+    loss_name(loss)
+    check_flops(flops)
 
     def build(**options: Any) -> TorchModel:
-        return TorchModel(functools.partial(make, **options), kind, flops, threads)
+        return TorchModel(functools.partial(make, **options), loss, flops, threads, buffers)
 
+    vars(build).update(_module=make)
     summary = (inspect.getdoc(make) or "a module of PyTorch").split("\n")[0]
     add("models", name, make, build, summary, list(inspect.signature(make).parameters))
     return make

@@ -1,5 +1,6 @@
 //! The calls of [`hcddl::app`] as Python functions.
 
+use crate::callback;
 use crate::failure::Failure;
 use crate::rows::registry;
 use hcddl::app::{self, Context, Ending, Event, Observer, Scenario};
@@ -36,6 +37,7 @@ pub struct SimulateArguments {
     out: Option<PathBuf>,
     timing_only: bool,
     timeline: bool,
+    on_round: Option<Py<PyAny>>,
     progress: bool,
 }
 
@@ -44,17 +46,21 @@ pub struct SimulateArguments {
 pub fn simulate(
     py: Python<'_>,
     source: Source,
-    given: SimulateArguments,
+    mut given: SimulateArguments,
     stop: Stop<'_>,
 ) -> Outcome<PathBuf> {
-    let mut options = app::SimulateOptions::new(scenario(source));
+    let scenario = scenario(source);
+    if given.on_round.is_some() && !callback::has_interval(&scenario, &given.sets) {
+        given.sets.push("evaluation.every=1".to_owned());
+    }
+    let mut options = app::SimulateOptions::new(scenario);
     options.overrides.sets = given.sets;
     options.overrides.seed = given.seed;
     options.overrides.timing_only = given.timing_only;
     options.threads = given.threads;
     options.out = given.out;
     options.timeline = given.timeline;
-    call(py, stop, given.progress, move |cx| Ok(app::simulate(cx, &options)?.dir))
+    call_with(py, stop, given.progress, given.on_round, move |cx| Ok(app::simulate(cx, &options)?.dir))
 }
 
 #[derive(FromPyObject)]
@@ -137,10 +143,15 @@ struct Listener {
     warnings: Sender<String>,
     progress: bool,
     bars: Bars,
+    on_round: Option<Py<PyAny>>,
+    failure: Arc<Failure>,
 }
 
 impl Observer for Listener {
     fn on(&self, event: Event<'_>) {
+        if let (Event::Evaluation(row), Some(on_round)) = (event, &self.on_round) {
+            callback::on_round(on_round, row, &self.failure);
+        }
         match event {
             Event::Advice(_) if !self.progress => {}
             Event::Warning(text) | Event::Advice(text) => drop(self.warnings.send(text.to_owned())),
@@ -149,7 +160,7 @@ impl Observer for Listener {
     }
 
     fn wants_progress(&self) -> bool {
-        self.bars.wants_progress()
+        self.bars.wants_progress() || self.on_round.is_some()
     }
 }
 
@@ -159,9 +170,22 @@ fn call<T: Send + 'static>(
     progress: bool,
     work: impl FnOnce(&Context<'_>) -> Result<T, app::Error> + Send + 'static,
 ) -> Outcome<T> {
+    call_with(py, stop, progress, None, work)
+}
+
+fn call_with<T: Send + 'static>(
+    py: Python<'_>,
+    stop: Stop<'_>,
+    progress: bool,
+    on_round: Option<Py<PyAny>>,
+    work: impl FnOnce(&Context<'_>) -> Result<T, app::Error> + Send + 'static,
+) -> Outcome<T> {
     let (warnings, received) = channel();
-    let listener = Arc::new(Listener { warnings, progress, bars: Bars::new(progress) });
+    let bars = Bars::new(progress);
     let result = run_in_thread(py, stop, move |interrupt| {
+        let failure = Failure::here();
+        failure.has_callback.store(on_round.is_some(), Ordering::Relaxed);
+        let listener = Arc::new(Listener { warnings, progress, bars, on_round, failure });
         app::select_kernels(None)?;
         work(&Context::new(&registry()).with_observer(listener).with_cancel_token(interrupt.into()))
     })?;

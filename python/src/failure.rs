@@ -15,6 +15,8 @@ pub struct Failure {
     first: Mutex<Option<(PyErr, String)>>,
     /// Ends the run when raised.
     pub interrupt: Arc<AtomicBool>,
+    /// Whether an `on_round` callback may raise it.
+    pub has_callback: AtomicBool,
 }
 
 thread_local! {
@@ -29,7 +31,7 @@ impl Failure {
 
     /// Nothing has gone wrong; this flag ends the run.
     pub fn new(interrupt: Arc<AtomicBool>) -> Self {
-        Self { interrupt, first: Mutex::default() }
+        Self { interrupt, ..Self::default() }
     }
 
     /// Makes it that of everything that `work` builds.
@@ -85,6 +87,14 @@ pub struct Here(pub Arc<Failure>);
 impl Host for Here {
     fn thread_begins(&self) {
         self.0.begin();
+    }
+
+    fn learner_reads_data(&self, name: &str) -> bool {
+        crate::rows::reads_data(name)
+    }
+
+    fn stops_on_evaluations(&self) -> bool {
+        self.0.has_callback.load(Ordering::Relaxed)
     }
 
     fn problem(&self) -> Option<String> {

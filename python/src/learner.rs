@@ -3,34 +3,51 @@
 //! One that has a method `gradient` is asked for the gradient of one batch after another, and the steps are made here: every
 //! policy works with it. One that has `train` makes its steps itself, as clients of other systems do; it sends models.
 
+mod build;
+mod datasets;
+
+pub use build::build;
+
 use crate::failure::Failure;
 use crate::fold::write;
-use crate::rows;
-use hcddl::domain::{Choice, NodeId, OptionError, Params, Stream, Tables};
-use hcddl::learn::capability::{Capabilities, ReportedSizes};
+use crate::{cost, state};
+use hcddl::domain::digest::{Digest, of_bytes, of_values};
+use hcddl::domain::operation::{Kind, Operation};
+use hcddl::domain::{NodeId, Params, Stream};
+use hcddl::learn::capability::{Capabilities, CustomMetrics, DataFingerprint, ReportedSizes};
 use hcddl::learn::kernels::Isa;
-use hcddl::learn::learners::Setting;
-use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, StepLoss, run, skipped};
-use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Split, Train, Trained};
+use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, Statistic, StepLoss, run, skipped};
+use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Operations, Split, Train, Trained, optimizer};
+use hcddl::measure::metrics::Values;
 use hcddl::node::work::UpdateKind;
 use numpy::PyArray1;
 use pyo3::exceptions::PyValueError;
 use pyo3::intern;
 use pyo3::prelude::*;
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+#[derive(Clone, Copy, Debug)]
+struct Shard {
+    samples: usize,
+    batch: usize,
+    /// Batches in an epoch.
+    epoch: u64,
+}
 
 #[derive(Debug)]
 struct InPython {
     name: String,
-    object: Py<PyAny>,
+    /// A `hcddl._learner.Adapter` around the user's object.
+    adapter: Py<PyAny>,
     failure: Arc<Failure>,
     /// Whether it takes gradients and leaves the steps to us.
     gradients: bool,
     rule: LocalRule,
     seed: u64,
     shards: Vec<Option<u32>>,
-    /// Training samples and batches in an epoch of each shard.
-    sizes: Vec<(usize, u64)>,
+    sizes: Vec<Shard>,
     /// Whether `train` returns the size of the shard, and `sizes` are placeholders.
     reports_sizes: bool,
     /// Why reported sizes must all be equal, if they must.
@@ -38,74 +55,15 @@ struct InPython {
     first_size: OnceLock<u64>,
     tensors: Vec<(String, Vec<usize>)>,
     cost: Cost,
-    /// What the mean of the second number of an evaluation is called.
-    score: &'static str,
-}
-
-/// Makes a learner of a class that derives from `hcddl.Learner`.
-pub fn build(
-    choice: &Choice,
-    _: &dyn Tables,
-    setting: &Setting<'_>,
-) -> Result<Arc<dyn Learner>, OptionError> {
-    let shards = setting.shards.iter().flatten().max().map_or(0, |most| *most + 1);
-    let object = rows::make("learners", choice)?;
-    let read = |object: &Bound<'_, PyAny>| -> PyResult<InPython> {
-        object.call_method1("begin", (shards, setting.seeds.data))?;
-        let tensors: Vec<(String, Vec<usize>)> = object.getattr("tensors")?.extract()?;
-        rows::distinct(tensors.iter().map(|(name, _)| name.as_str()))?;
-        let params = tensors.iter().map(|(_, shape)| shape.iter().product::<usize>()).sum();
-        let sizes = (0..shards).map(|shard| object.call_method1("samples", (shard,))?.extract());
-        let sizes: Vec<usize> = sizes.collect::<PyResult<_>>()?;
-        let batch: usize = object.getattr("batch")?.extract()?;
-        Ok(InPython {
-            name: choice.name.clone(),
-            object: object.clone().unbind(),
-            failure: Failure::here(),
-            gradients: object.hasattr("gradient")?,
-            rule: setting.plan.rule.clone(),
-            seed: setting.seeds.data,
-            shards: setting.shards.to_vec(),
-            sizes: sizes.into_iter().map(|size| (size, size.div_ceil(batch.max(1)).max(1) as u64)).collect(),
-            reports_sizes: object.hasattr("_reports_sizes")?,
-            equal_sizes_reason: OnceLock::new(),
-            first_size: OnceLock::new(),
-            tensors,
-            cost: Cost {
-                forward_flops: object.getattr("flops")?.extract()?,
-                activation_bytes: 0.0,
-                params,
-                batch: batch.max(1),
-            },
-            score: "accuracy",
-        })
-    };
-    let learner = Python::attach(|py| read(object.bind(py)).map_err(|error| rows::told(py, &error)));
-    let learner = learner.map_err(|problem| {
-        let message = format!("the learner `{}` failed to initialise: {problem}", choice.name);
-        OptionError::new("", message, "a class that derives from `hcddl.Learner`")
-    })?;
-    if setting.plan.gradients && !learner.gradients {
-        let message =
-            format!("`{}` runs its own training loop, but this policy needs plain gradients", choice.name);
-        let hint = "choose a policy that takes models, as fedavg, fedasync or fedbuff do".to_owned();
-        return Err(OptionError {
-            hint,
-            ..OptionError::new("", message, "a learner with a method `gradient`")
-        });
-    }
-    let rule = &learner.rule;
-    let unused = [("proximal", rule.proximal > 0.0), ("clip_norm", rule.clip_norm.is_some())];
-    if let Some((key, _)) = unused.into_iter().find(|(_, written)| *written && !learner.gradients) {
-        let message =
-            format!("`{}` runs its own training loop, so `training.{key}` does not apply", choice.name);
-        let hint = "leave it out, or do the same in `train`".to_owned();
-        return Err(OptionError {
-            hint,
-            ..OptionError::new("", message, "a learner with a method `gradient`")
-        });
-    }
-    Ok(Arc::new(learner))
+    statistics: Vec<Statistic>,
+    /// The forward and backward pass over `cost.batch` samples, if it was counted.
+    operations: Operations,
+    has_accuracy: bool,
+    has_slow_jobs: bool,
+    notes: Vec<String>,
+    fingerprint: Option<String>,
+    /// The custom metrics of evaluated models, by their digests.
+    metrics: Mutex<BTreeMap<u128, Values>>,
 }
 
 impl InPython {
@@ -113,22 +71,30 @@ impl InPython {
         self.shards.get(node.index()).copied().flatten()
     }
 
-    fn size(&self, node: NodeId) -> (usize, u64) {
-        self.shard(node).map_or((0, 1), |shard| self.sizes[shard as usize])
+    fn size(&self, node: NodeId) -> Shard {
+        self.shard(node).map_or(Shard { samples: 0, batch: self.cost.batch, epoch: 1 }, |shard| {
+            self.sizes[shard as usize]
+        })
     }
 
     /// Gradients from Python, steps from here.
-    fn steps(&self, shard: u32, epoch: u64, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let site =
-            Site { isa: Isa::best(), params_len: self.params_len(), statistics: &[], epoch, threads: 1 };
+    fn steps(
+        &self,
+        running: &Py<PyAny>,
+        shard: u32,
+        job: &Train,
+        go_on: GoOn<'_>,
+    ) -> Result<Trained, String> {
+        let (epoch, statistics) = (self.sizes[shard as usize].epoch, &self.statistics);
+        let site = Site { isa: Isa::best(), params_len: self.params_len(), statistics, epoch, threads: 1 };
         run(site, job, &self.rule, &mut Buffers::default(), go_on, |at, cursor, out| {
             let doing = || {
                 format!("the learner `{}` took the gradient of batch {cursor} of shard {shard}", self.name)
             };
             let key = Stream::new(self.seed, "batch", u64::from(shard), cursor).word();
             let taken = self.failure.call(doing, |py| {
-                let arguments = (shard, cursor, PyArray1::from_slice(py, at), key);
-                let answer = self.object.bind(py).call_method1(intern!(py, "gradient"), arguments)?;
+                let arguments = (cursor, PyArray1::from_slice(py, at), key);
+                let answer = running.bind(py).call_method1(intern!(py, "gradient"), arguments)?;
                 let (gradient, loss, samples): (Bound<'_, PyAny>, f64, u64) = answer.extract()?;
                 write(&gradient, out, "a gradient")?;
                 Ok(StepLoss { loss, samples, empty: samples == 0 })
@@ -138,7 +104,7 @@ impl InPython {
     }
 
     /// Steps from Python.
-    fn whole(&self, shard: u32, job: &Train) -> Result<Trained, String> {
+    fn whole(&self, running: &Py<PyAny>, shard: u32, job: &Train) -> Result<Trained, String> {
         if job.terms.is_some() || !job.around.beside.is_empty() || !job.around.kept.is_empty() {
             return Err(format!(
                 "`{}` runs its own training loop, but this policy corrects each step: it needs a learner \
@@ -153,14 +119,17 @@ impl InPython {
             || format!("the learner `{}` trained on shard {shard}, version {}", self.name, job.version);
         let key = Stream::new(self.seed, "batch", u64::from(shard), job.cursor).word();
         let trained = self.failure.call(doing, |py| {
-            let arguments = (shard, job.version, PyArray1::from_slice(py, model), job.steps, key);
-            let answer = self.object.bind(py).call_method1(intern!(py, "train"), arguments)?;
+            let arguments = (PyArray1::from_slice(py, model), job.steps, key);
+            let answer = running.bind(py).call_method1(intern!(py, "train"), arguments)?;
             let (values, loss, samples): (Bound<'_, PyAny>, f32, u64) = answer.extract()?;
             self.check_size(samples).map_err(PyValueError::new_err)?;
             let mut tensor = vec![0.0; model.len()];
             write(&values, &mut tensor, "a trained model")?;
             if job.output == UpdateKind::Delta {
-                tensor.iter_mut().zip(model).for_each(|(value, before)| *value -= before);
+                // Statistics stay values, which servers average.
+                let mut base = model.to_vec();
+                self.statistics.iter().for_each(|statistic| base[statistic.range.clone()].fill(0.0));
+                tensor.iter_mut().zip(base).for_each(|(value, before)| *value -= before);
             }
             Ok(Trained { loss, ..Trained::new(Params::new(tensor), job.steps, samples) })
         });
@@ -204,7 +173,7 @@ impl Learner for InPython {
         let mut first = vec![0.0; self.params_len()];
         let doing = || format!("the learner `{}` created its initial model", self.name);
         self.failure.call(doing, |py| {
-            let values = self.object.bind(py).call_method1(intern!(py, "first"), (seed,))?;
+            let values = self.adapter.bind(py).call_method1(intern!(py, "first"), (seed,))?;
             write(&values, &mut first, "the first model")
         });
         first
@@ -216,10 +185,27 @@ impl Learner for InPython {
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
         let shard = self.shard(node).ok_or_else(|| format!("{node} trains nothing"))?;
-        match self.gradients {
-            true => self.steps(shard, self.batches_per_epoch(node), job, go_on),
-            false => self.whole(shard, job),
+        let mut job = job.clone();
+        let before = state::detach(&mut job.opt);
+        let doing = || format!("the learner `{}` kept the state of shard {shard}", self.name);
+        let running = self.failure.call(doing, |py| {
+            let encoded =
+                before.as_ref().and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
+            self.adapter.call_method1(py, intern!(py, "start"), (shard, job.version, job.cursor, encoded))
+        });
+        let running = running.ok_or_else(|| self.failed())?;
+        let mut trained = match self.gradients {
+            true => self.steps(&running, shard, &job, go_on)?,
+            false => self.whole(&running, shard, &job)?,
+        };
+        let after = self.failure.call(doing, |py| {
+            state::from_python(&running.into_bound(py).call_method0(intern!(py, "finish"))?)
+        });
+        let after = after.ok_or_else(|| self.failed())?;
+        if let Some(kept) = if trained.skipped.is_some() { before } else { after } {
+            state::attach(&mut trained.opt, kept);
         }
+        Ok(trained)
     }
 
     fn evaluate(&self, model: &[f32], split: Split, _: usize) -> EvalPart {
@@ -230,12 +216,15 @@ impl Learner for InPython {
         let doing = || format!("the learner `{}` evaluated a model", self.name);
         let judged = self.failure.call(doing, |py| {
             let arguments = (PyArray1::from_slice(py, model), shard);
-            self.object
+            self.adapter
                 .bind(py)
                 .call_method1(intern!(py, "evaluate"), arguments)?
-                .extract::<(f64, f64, u64)>()
+                .extract::<(f64, f64, u64, Values)>()
         });
-        let (loss, score, count) = judged.unwrap_or_default();
+        let (loss, score, count, metrics) = judged.unwrap_or_default();
+        if split == Split::Test && !metrics.is_empty() {
+            self.metrics.lock().unwrap_or_else(PoisonError::into_inner).insert(of_values(model).0, metrics);
+        }
         EvalPart { loss_sum: loss * count as f64, correct: score * count as f64, count }
     }
 
@@ -244,11 +233,11 @@ impl Learner for InPython {
     }
 
     fn score(&self) -> Option<&'static str> {
-        Some(self.score)
+        self.has_accuracy.then_some("accuracy")
     }
 
     fn shard_len(&self, node: NodeId) -> usize {
-        self.size(node).0
+        self.size(node).samples
     }
 
     fn capabilities(&self) -> Capabilities<'_> {
@@ -256,19 +245,63 @@ impl Learner for InPython {
         if self.reports_sizes {
             capabilities.reported_sizes = Some(self);
         }
+        if self.fingerprint.is_some() {
+            capabilities.data = Some(self);
+        }
+        capabilities.custom_metrics = Some(self);
+        capabilities.has_slow_jobs = self.has_slow_jobs;
         capabilities
     }
 
     fn batches_per_epoch(&self, node: NodeId) -> u64 {
-        self.size(node).1
+        self.size(node).epoch
     }
 
     fn cost(&self) -> Cost {
         self.cost
     }
 
+    fn batch_of(&self, node: NodeId) -> usize {
+        self.size(node).batch
+    }
+
+    fn operations(&self, batch: usize) -> Operations {
+        let mut all = self.operations.clone();
+        if !all.is_empty() {
+            let (factor, params) = (batch as f64 / self.cost.batch as f64, self.params_len());
+            all.step.iter_mut().for_each(|operation| *operation = cost::scaled(operation, factor));
+            // A training loop of the user's was counted with its optimiser.
+            all.step
+                .extend(self.gradients.then(|| optimizer::operation(self.rule.optimizer.as_ref(), params)));
+            all.job =
+                [Kind::Copy, Kind::Add, Kind::Sum].map(|kind| Operation::new(kind, [params], 1)).to_vec();
+        }
+        all
+    }
+
+    fn statistics(&self) -> Vec<Range<usize>> {
+        self.statistics.iter().map(|statistic| statistic.range.clone()).collect()
+    }
+
+    fn notes(&self) -> Vec<String> {
+        self.notes.clone()
+    }
+
     fn tensors(&self) -> Vec<(String, Vec<usize>)> {
         self.tensors.clone()
+    }
+}
+
+impl CustomMetrics for InPython {
+    fn of_evaluated(&self, model: &[f32]) -> Values {
+        let known = self.metrics.lock().unwrap_or_else(PoisonError::into_inner);
+        known.get(&of_values(model).0).cloned().unwrap_or_default()
+    }
+}
+
+impl DataFingerprint for InPython {
+    fn fingerprint(&self) -> Digest {
+        of_bytes(self.fingerprint.as_deref().unwrap_or_default().as_bytes())
     }
 }
 

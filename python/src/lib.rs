@@ -4,8 +4,10 @@
 //! Each kind of thing that Python may provide has a file: it makes a trait of the simulator out of an object. What goes
 //! wrong in there ends the run ([`failure`]); Python sees its own exception.
 
+mod callback;
 mod calls;
 mod codec;
+mod cost;
 mod data;
 mod door;
 mod failure;
@@ -16,10 +18,12 @@ mod metric;
 mod model;
 mod optimizer;
 mod partition;
+mod peer;
 mod policy;
 mod rows;
 mod selector;
 mod server;
+mod state;
 mod stream;
 mod thread;
 
@@ -33,7 +37,7 @@ mod _hcddl {
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]
-    use super::rows::{forget, is_built_in, names, register};
+    use super::rows::{forget, is_built_in, names, register, trained_by};
     #[pymodule_export]
     use super::server::{Child, Event, Server, Update, Verdict};
     #[pymodule_export]

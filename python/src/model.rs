@@ -4,9 +4,11 @@
 use crate::failure::Failure;
 use crate::fold::write;
 use crate::rows;
+use hcddl::domain::operation::Operation;
 use hcddl::domain::{Choice, OptionError, Tables};
-use hcddl::learn::layer::{Backward, Forward, Layer, Pass, Role, Tensor};
-use hcddl::learn::loss::Loss;
+use hcddl::learn::batch::Targets;
+use hcddl::learn::layer::{Backward, Forward, Layer, Pass, Role, Tensor, estimated_operations};
+use hcddl::learn::loss::{CustomLoss, Loss};
 use hcddl::learn::model::{DataShape, Init, Input, Network, Output};
 use numpy::PyArray1;
 use pyo3::exceptions::PyValueError;
@@ -26,6 +28,9 @@ struct InPython {
     output_len: usize,
     flops: f64,
     mixes_samples: bool,
+    /// Which tensors the model itself never changes; empty if it does not say.
+    fixed: Vec<bool>,
+    has_custom_loss: bool,
 }
 
 /// Makes a model of a class that derives from `hcddl.Model`; it is told what the samples look like.
@@ -87,8 +92,29 @@ fn read(object: &Bound<'_, PyAny>, name: &str, shape: &DataShape) -> PyResult<(I
         output_len: shape.output_len(),
         flops: object.getattr("flops")?.extract()?,
         mixes_samples: object.getattr("_mixes_samples").and_then(|mixes| mixes.is_truthy()).unwrap_or(false),
+        fixed: object.getattr("_fixed_tensors").and_then(|fixed| fixed.extract()).unwrap_or_default(),
+        has_custom_loss: object.getattr("_has_custom_loss").and_then(|has| has.is_truthy()).unwrap_or(false),
     };
     Ok((layer, loss))
+}
+
+impl CustomLoss for InPython {
+    fn apply(&self, outputs: &[f32], targets: &Targets, gradient: &mut [f32]) -> f64 {
+        let doing = || format!("the model `{}` computed its loss", self.name);
+        let loss = self.failure.call(doing, |py| {
+            let targets = match targets {
+                Targets::Classes(classes) => PyArray1::from_slice(py, classes).into_any(),
+                Targets::Values(values) => PyArray1::from_slice(py, values).into_any(),
+            };
+            let answer = self
+                .object
+                .bind(py)
+                .call_method1("_apply_loss", (PyArray1::from_slice(py, outputs), targets))?;
+            write(&answer.get_item(1)?, gradient, "the gradient of the loss")?;
+            answer.get_item(0)?.extract()
+        });
+        loss.unwrap_or_default()
+    }
 }
 
 impl Layer for InPython {
@@ -124,6 +150,26 @@ impl Layer for InPython {
 
     fn forward_flops(&self) -> f64 {
         self.flops
+    }
+
+    fn operations(&self, pass: Pass, _: bool, all: &mut Vec<Operation>) {
+        let doing = || format!("the model `{}` counted the cost of a step", self.name);
+        let counted = self.failure.call(doing, |py| match self.object.bind(py).getattr("_count_kernels") {
+            Ok(count) => crate::cost::operations(&count.call1((pass.rows(),))?),
+            Err(_) => Ok(Vec::new()),
+        });
+        match counted.filter(|counted| !counted.is_empty()) {
+            Some(counted) => all.extend(counted),
+            None => all.push(estimated_operations(self.flops, pass)),
+        }
+    }
+
+    fn fixed_tensors(&self) -> &[bool] {
+        &self.fixed
+    }
+
+    fn custom_loss(&self) -> Option<&dyn CustomLoss> {
+        self.has_custom_loss.then_some(self)
     }
 
     fn skip_gradients(&mut self, frozen: &[bool]) -> f64 {

@@ -12,6 +12,7 @@ use pyo3::types::PyDict;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 /// Something of Python's.
@@ -27,7 +28,8 @@ struct Thing {
 static THINGS: Mutex<BTreeMap<(&str, &str), Thing>> = Mutex::new(BTreeMap::new());
 
 /// Kinds that can be registered, in the words of `hcddl list`.
-const KINDS: [&str; 11] = [
+const KINDS: [&str; 12] = [
+    "peers",
     "policies",
     "folds",
     "optimizers",
@@ -114,6 +116,32 @@ pub fn is_built_in(kind: &str, name: &str) -> bool {
 pub fn names(kind: &str) -> Vec<&'static str> {
     let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
     things.values().zip(things.keys()).filter(|(_, key)| key.0 == kind).map(|(thing, _)| thing.name).collect()
+}
+
+/// Whether a learner follows the scenario's data settings.
+pub fn reads_data(learner: &str) -> bool {
+    Python::attach(|py| {
+        let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
+        let make = things.get(&("learners", learner)).map(|thing| thing.make.clone_ref(py));
+        drop(things);
+        make.is_some_and(|make| make.getattr(py, "_reads_data").is_ok())
+    })
+}
+
+/// The constructor, its options as JSON, and `training.init_from`.
+type Origin = (Py<PyAny>, String, Option<PathBuf>);
+
+/// The learner or model of a run's `plan.yml`, if Python has registered it.
+#[pyfunction]
+pub fn trained_by(py: Python<'_>, plan: PathBuf) -> Option<Origin> {
+    let (file, registry) = (hcddl::scenario::load::load(&plan, &[]).ok()?.file, registry());
+    let (kind, choice) = match &file.learner {
+        Some(learner) => ("learners", learner.resolve(&registry).ok()?.1),
+        None => ("models", file.model.resolve(&registry).ok()?.1),
+    };
+    let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let make = things.get(&(kind, choice.name.as_str()))?.make.clone_ref(py);
+    Some((make, serde_json::to_string(&choice.options).ok()?, file.training.init_from))
 }
 
 /// Makes the object that a choice names.
@@ -204,6 +232,7 @@ pub fn registry() -> Registry {
         }
         match *kind {
             "policies" => add!(registry.policies, crate::policy::build),
+            "peers" => add!(registry.peers, crate::peer::build),
             "folds" => add!(registry.folds, crate::fold::build),
             "optimizers" => add!(registry.optimizers, crate::optimizer::build),
             "selectors" => add!(registry.selectors, crate::selector::build),

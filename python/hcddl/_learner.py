@@ -1,0 +1,165 @@
+"""A `hcddl.Learner` as the simulator calls it: with defaults for what is optional, and with each client's state."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import pickle
+import threading
+import warnings
+import zlib
+from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._errors import HcddlError, HcddlWarning
+from ._extend import _COLUMNS, Learner
+from ._state import State, Vector, from_floats, to_floats
+
+
+@dataclass
+class Client:
+    """The client whose job is running.
+
+    Attributes:
+        id: Its number, from 0; `None` during evaluation.
+        version: The version of the server's model that the job started from.
+        step: The number of batches that it trained on before this job.
+        state: As `hcddl.client_state()`.
+        payloads: The extra tensors that it received, and sends back with its changes.
+        lr: The scenario's `training.optimizer.lr`, for a training loop of your own.
+    """
+
+    id: int | None = None
+    version: int = 0
+    step: int = 0
+    state: State = field(default_factory=dict)
+    payloads: dict[str, Any] = field(default_factory=dict)
+    lr: float = 0.0
+
+
+_current: ContextVar[Client] = ContextVar("client")
+
+
+def run_as(client: Client, function: Callable[..., Any], *arguments: Any) -> Any:
+    token = _current.set(client)
+    try:
+        return function(*arguments)
+    finally:
+        _current.reset(token)
+
+
+def current_client() -> Client:
+    try:
+        return _current.get()
+    except LookupError:
+        raise HcddlError("no client is training; call this inside `train`, `gradient`, `loss` or `fit`") from None
+
+
+def client_state() -> dict[Any, Any]:
+    """The dictionary that the training client keeps from job to job and in checkpoints.
+
+    It starts empty and is never sent. It may hold numbers, strings, bytes, arrays, tensors and containers of them.
+    """
+    return current_client().state
+
+
+def _checksum(value: Any) -> int:
+    buffers: list[pickle.PickleBuffer] = []
+    try:
+        body = pickle.dumps(value, protocol=5, buffer_callback=buffers.append)
+    except Exception:  # noqa: BLE001 (a user's object may raise anything)
+        return id(value)
+    return zlib.crc32(body) + sum(zlib.crc32(buffer.raw()) for buffer in buffers)
+
+
+class _ResumeWatch:
+    """Warns if a learner of a resumed run changes its attributes, whose earlier values no checkpoint holds."""
+
+    # Attributes may be whole datasets, so they are compared only a few times.
+    _AFTER_JOBS = (1, 4, 16, 64)
+
+    def __init__(self, learner: Any, name: str) -> None:
+        self._learner, self._name = learner, name
+        self._lock, self._jobs = threading.Lock(), 0
+        self._shards: set[int] = set()
+        self._before: dict[str, int] | None = None
+        self._is_done = getattr(learner, "_is_pure", False)
+
+    def _checksums(self) -> dict[str, int]:
+        return {name: _checksum(value) for name, value in dict(getattr(self._learner, "__dict__", {})).items()}
+
+    def started(self, shard: int, step: int) -> None:
+        with self._lock:
+            if step and shard not in self._shards and self._before is None and not self._is_done:
+                self._before = self._checksums()
+            self._shards.add(shard)
+
+    def finished(self) -> None:
+        with self._lock:
+            if self._before is None or self._is_done:
+                return
+            self._jobs += 1
+            if self._jobs in self._AFTER_JOBS and (changed := self._checksums().items() - self._before.items()):
+                self._is_done = True
+                names = ", ".join(f"`self.{name}`" for name, _ in sorted(changed))
+                message = (
+                    f"the learner `{self._name}` keeps state in {names}, which the resumed run has not restored; "
+                    "keep it in `hcddl.client_state()`, which is checkpointed"
+                )
+                warnings.warn(message, HcddlWarning, stacklevel=1)
+
+
+@dataclass
+class _Job:
+    learner: Any
+    client: Client
+    watch: _ResumeWatch
+
+    def gradient(self, batch: int, params: Vector, key: int) -> Any:
+        return run_as(self.client, self.learner.gradient, self.client.id, batch, params, key)
+
+    def train(self, params: Vector, steps: int, key: int) -> Any:
+        return run_as(self.client, self.learner.train, self.client.id, self.client.version, params, steps, key)
+
+    def finish(self) -> Vector | None:
+        self.watch.finished()
+        return to_floats(self.client.state)
+
+
+class Adapter:
+    """Wraps a learner whose `begin` has run. `python/src/learner/build.rs` reads the attributes."""
+
+    def __init__(self, learner: Any, name: str, ignores_init_from: bool) -> None:
+        self._learner, self._watch = learner, _ResumeWatch(learner, name)
+        self.tensors = [(tensor[0], tensor[1]) for tensor in learner.tensors]
+        ranges = itertools.pairwise(itertools.accumulate((math.prod(shape) for _, shape in self.tensors), initial=0))
+        self.averaged = list(itertools.compress(ranges, (any(tensor[2:]) for tensor in learner.tensors)))
+        self.kernels, self.working_set = getattr(learner, "_counted_step", ([], 0))
+        self.has_accuracy = bool(getattr(learner, "_has_accuracy", True))
+        self.is_parallel = bool(getattr(learner, "_parallel", False))
+        self.fingerprint = getattr(learner, "_data_fingerprint", None)
+        self.notes = list(getattr(learner, "_notes", []))
+        # Identity tells the inherited default from a 0 that was written.
+        if learner.flops is Learner.flops:
+            self.notes.append(
+                f"the cost of the learner `{name}` is unknown, so its steps take almost no virtual time; set its "
+                "`flops` to the operations of one sample's forward pass, or to 0 if the devices have a `step_time`"
+            )
+        if ignores_init_from:
+            self.notes.append(f"`training.init_from` has no effect: the learner `{name}` creates its initial model")
+
+    def first(self, seed: int) -> Any:
+        return self._learner.first(seed)
+
+    def start(self, shard: int, version: int, step: int, state: Vector | None) -> _Job:
+        self._watch.started(shard, step)
+        return _Job(self._learner, Client(shard, version, step, from_floats(state)), self._watch)
+
+    def evaluate(self, params: Vector, shard: int | None) -> tuple[float, float, int, dict[str, float]]:
+        loss, accuracy, samples, *more = self._learner.evaluate(params, shard)
+        metrics = dict(*more)
+        if taken := sorted(metrics.keys() & {*_COLUMNS, "loss", "accuracy"}):
+            raise ValueError(f"every evaluation already has a column {taken[0]!r}; give your metric another name")
+        return loss, accuracy, samples, metrics

@@ -1,0 +1,163 @@
+"""The learner behind `hcddl.torch.learner`: prepares module and data, and hands jobs to workers."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+
+from ._jobs import Workers, seed_of, seeded
+from ._learner import Client, current_client, run_as
+from ._state import Vector
+from ._torch_data import Data, Settings, checked, class_labels, hold_out, is_per_client, subsets
+from ._torch_replica import Replica, build, use_threads
+from ._torch_step import Trial
+from ._torch_trainer import Task, Trainer
+from ._torch_weights import PAYLOAD, pretrained
+
+
+@dataclass
+class _TorchLearner:
+    name: str
+    make: Callable[[], torch.nn.Module]
+    task: Task
+    data: Any
+    test: Any
+    labels: Any
+    collate: Any
+    given_flops: float | str | None
+
+    _parallel = True
+    _is_pure = True
+
+    def _configure(self, given: dict[str, Any]) -> int | None:
+        """Receives the scenario's settings. Returns the number of samples to partition, if there are any."""
+        settings = self._settings = Settings(**given)
+        self._notes: list[str] = []
+        if not is_per_client(self.data):
+            return len(checked(self.data, "`data`"))
+        if settings.partition != "iid" or settings.test_fraction is not None or self.labels is not None:
+            self._notes.append("`partition` and `labels` have no effect: `data` has a dataset for each client")
+        return None
+
+    def _labels(self) -> list[int] | None:
+        if self._settings.partition == "iid":
+            return None
+        with seeded(self._settings.data_seed):
+            return class_labels(self.data, self.labels)
+
+    def _assign(self, shards: list[list[int]]) -> None:
+        if (fraction := self._settings.test_fraction) is not None:
+            if self.test is not None:
+                raise ValueError("both `test` and `partition.test_share` provide test data; remove one of them")
+            shards, held = hold_out(shards, fraction, self._settings.data_seed)
+            self.test = subsets(self.data, held)
+        self.data = subsets(self.data, shards)
+
+    def begin(self, shards: int, seed: int) -> None:
+        if self.test is None:
+            self._notes.append("the reported metrics are those of the training data; pass `test=` for held-out data")
+        with seeded(seed):
+            use_threads(self.task.threads)
+            trainer = self._trainer = self._new_trainer()
+            self._try_step(trainer)
+            self._first = trainer.first()
+            self._try_evaluation(trainer)
+            self._data_fingerprint = f"{trainer.data.sizes} {_frozen_checksum(trainer.replica)}"
+        replica = trainer.replica
+        self.tensors = [(name, list(replica.tensors[name].shape), name in replica.buffers) for name in replica.names]
+        self.tensors += [(PAYLOAD + name, list(tensor.shape), True) for name, tensor in trainer.payloads.items()]
+        is_on_cpu = replica.parameter_values()[0].is_cpu
+        self._workers = Workers(trainer, count=None if is_on_cpu else 1, fork=self.task.threads == 1)
+
+    def _new_trainer(self) -> Trainer:
+        settings, device = self._settings, self.task.device
+        data = Data(self.data, self.test, settings, self.collate, device)
+        module = build(self.make, settings.init_seed)
+        trainer = Trainer(self.task, Replica(module if device is None else module.to(device)), data, settings.lr)
+        if settings.init_from:
+            payloads = {PAYLOAD + name: tensor for name, tensor in trainer.payloads.items()}
+            loaded, notes = pretrained(settings.init_from, module, payloads)
+            trainer.payloads = {name: loaded.pop(PAYLOAD + name, own) for name, own in trainer.payloads.items()}
+            trainer.replica.overrides = loaded
+            self._notes += notes
+        return trainer
+
+    def _try_step(self, trainer: Trainer) -> None:
+        replica, sizes = trainer.replica, trainer.data.sizes
+        largest = sizes.index(max(sizes))
+        batches, first = trainer.data.training(largest, 0, 1), trainer.first()
+        self.batch = batches.sizes[0]
+        trial = Trial(
+            replica,
+            lambda: (trainer.load(first, Client(largest)), list(batches)),
+            lambda given: run_as(given[0], trainer.run, given[1]),
+            self.batch,
+        )
+        self.flops = trial.forward_flops(self.given_flops, self.name)
+        self._notes += trial.cost_warnings(self.given_flops, self.name)
+        if self.given_flops is None:
+            weights = sum(tensor.numel() * tensor.element_size() for tensor in replica.tensors.values())
+            self._counted_step = (trial.kernels, weights + 4 * replica.size + trial.activation_bytes)
+        for name in trial.changed_parameters:
+            if name not in replica.trainable:
+                raise ValueError(f"training changes the frozen parameter `{name}`; register it as a buffer")
+            if not self.task.fit:
+                self._notes.append(f"in-place changes of `{name}` are lost after each step; `fit=` keeps them")
+        replica.changing = trial.changed_buffers | replica.known_buffers(self.task.buffers)
+        replica.select(replica.trainable + [name for name in replica.buffers if name in replica.changing])
+
+    def _try_evaluation(self, trainer: Trainer) -> None:
+        batches = trainer.data.evaluation(None)
+        # Metrics of a whole set, such as AUROC, may be undefined on one batch.
+        if not self.task.evaluate:
+            del batches.places[1:]
+        self._has_accuracy = "accuracy" in trainer.score(self._first, batches)
+
+    def samples(self, shard: int) -> int:
+        return self._trainer.data.sizes[shard]
+
+    def first(self, seed: int) -> Vector:
+        # The module was built from this seed: a study makes a learner for each.
+        return self._first
+
+    def evaluate(self, params: Vector, shard: int | None) -> tuple[float, float, int, dict[str, float]]:
+        seed = seed_of(self._settings.data_seed, "evaluation", str(shard))
+        metrics, samples = self._workers.call(seed, "evaluate", params, shard)
+        return metrics.pop("loss"), metrics.pop("accuracy", 0.0), samples, metrics
+
+    def _run(self, params: Vector, first: int, count: int, key: int) -> tuple[Vector, float, int]:
+        client = current_client()
+        # The state stays encoded between steps, so it is copied alike with and without worker processes.
+        job, state = (client.id, client.version, client.step), client.state.pop("encoded", b"")
+        values, loss, samples, state = self._workers.call(key, "train", job, state, params, first, count)
+        if state:
+            client.state["encoded"] = state
+        return values, loss, samples
+
+
+def _frozen_checksum(replica: Replica) -> int:
+    """No checkpoint holds the frozen weights, so a resumed run must notice other ones."""
+    checksum = 0
+    for name, param in replica.parameters.items():
+        if not param.requires_grad:
+            values = replica.initial(name).detach().cpu().contiguous().reshape(-1)
+            checksum = zlib.crc32(values.view(torch.uint8).numpy().data, checksum)
+    return checksum
+
+
+class GradientLearner(_TorchLearner):
+    """The simulator takes the steps, so every policy works."""
+
+    def gradient(self, shard: int, batch: int, params: Vector, key: int) -> tuple[Vector, float, int]:
+        return self._run(params, batch, 1, key)
+
+
+class LoopLearner(_TorchLearner):
+    """The user's `fit` takes the steps."""
+
+    def train(self, shard: int, version: int, params: Vector, steps: int, key: int) -> tuple[Vector, float, int]:
+        return self._run(params, current_client().step, steps, key)
