@@ -73,7 +73,7 @@ fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBu
     let source = Source::read(&options.dir)?;
     let out = options.out.as_deref().unwrap_or(&options.dir);
     let files = match (options.format, &source) {
-        (ExportFormat::Parquet, _) => tables(&options.dir)?,
+        (ExportFormat::Parquet, _) => tables(&options.dir, &source)?,
         (ExportFormat::Tensorboard, Source::Run(run)) => events(run)?,
         (ExportFormat::Jsonl, Source::Run(run)) => {
             vec![("run.jsonl".to_owned(), jsonl::lines(run)?.into_bytes())]
@@ -134,14 +134,17 @@ fn hips(dir: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
 }
 
 /// Every CSV file of a directory, in order of their names.
-fn tables(dir: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+fn tables(dir: &Path, source: &Source) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let entries = std::fs::read_dir(dir).with_context(|| format!("cannot read `{}`", dir.display()))?;
     let mut paths: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "csv"));
     paths.sort();
+    let axes = if let Source::Study(study) = source { &study.head.axes[..] } else { &[] };
+    let labels: Vec<&str> =
+        axes.iter().filter(|axis| !axis.is_numeric()).map(|axis| axis.name.as_str()).collect();
     let table = |path: PathBuf| {
         let name = path.file_stem().map_or(String::new(), |stem| stem.to_string_lossy().into_owned());
-        let sheet = Sheet::of_csv(&name, &Csv::read_if_there(&path)?);
+        let sheet = Sheet::of_csv_with_labels(&name, &Csv::read_if_there(&path)?, &labels);
         Ok((format!("{name}.parquet"), parquet::file(&sheet)))
     };
     paths.into_iter().map(table).collect()

@@ -1,7 +1,12 @@
 //! Numbers behind figures and tables, as CSV and Parquet.
 
 use super::read::csv::Csv;
+use hcddl_runtime::record::cell::escape;
 use std::io::{self, Write};
+
+/// Columns of names and digests, which stay text even if they look like numbers.
+const TEXT_COLUMNS: [&str; 9] =
+    ["node", "contributors", "host", "from", "to", "through", "predictions", "trace_digest", "weight_digest"];
 
 /// Values of a column; `None` where there is none.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,10 +53,18 @@ impl Sheet {
     /// The columns of a CSV file, each of the narrowest type that holds its fields.
     #[must_use]
     pub fn of_csv(name: &str, csv: &Csv) -> Self {
+        Self::of_csv_with_labels(name, csv, &[])
+    }
+
+    /// As [`Sheet::of_csv`], but the columns named in `labels` stay text.
+    #[must_use]
+    pub fn of_csv_with_labels(name: &str, csv: &Csv, labels: &[&str]) -> Self {
         let columns = (0..csv.header.len()).map(|column| {
             let fields: Vec<Option<&str>> =
                 csv.texts(column).map(|field| Some(field).filter(|field| !field.is_empty())).collect();
-            (csv.header[column].clone(), typed(&fields))
+            let name = csv.header[column].as_str();
+            let is_text = labels.contains(&name) || TEXT_COLUMNS.contains(&name);
+            (name.to_owned(), if is_text { texts(&fields) } else { typed(&fields) })
         });
         Self { name: name.to_owned(), columns: columns.collect() }
     }
@@ -68,7 +81,7 @@ impl Sheet {
     /// Those of the writer.
     pub fn write_csv(&self, to: impl Write) -> io::Result<()> {
         let mut to = csv::Writer::from_writer(to);
-        to.write_record(self.columns.iter().map(|(name, _)| name))?;
+        to.write_record(self.columns.iter().map(|(name, _)| escape(name).into_owned()))?;
         for row in 0..self.rows() {
             to.write_record(self.columns.iter().map(|(_, values)| values.field(row)))?;
         }
@@ -106,7 +119,7 @@ impl Values {
         match self {
             Self::Float(values) => values[row].map_or(String::new(), |value| value.to_string()),
             Self::Whole(values) => values[row].map_or(String::new(), |value| value.to_string()),
-            Self::Text(values) => values[row].clone().unwrap_or_default(),
+            Self::Text(values) => escape(values[row].as_deref().unwrap_or_default()).into_owned(),
         }
     }
 }
@@ -118,8 +131,12 @@ fn typed(fields: &[Option<&str>]) -> Values {
     } else if all(|field| field.parse::<f64>().is_ok()) {
         Values::Float(fields.iter().map(|field| field.and_then(|text| text.parse().ok())).collect())
     } else {
-        Values::Text(fields.iter().map(|field| field.map(str::to_owned)).collect())
+        texts(fields)
     }
+}
+
+fn texts(fields: &[Option<&str>]) -> Values {
+    Values::Text(fields.iter().map(|field| field.map(str::to_owned)).collect())
 }
 
 #[cfg(test)]

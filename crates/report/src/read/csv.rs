@@ -1,6 +1,7 @@
 //! CSV files with a header; every mistake has its line.
 
 use hcddl_core::error::UserError;
+use hcddl_runtime::record::cell::unescape;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -65,7 +66,8 @@ impl Csv {
             line: error.position().map(|position| position.line() as usize),
             ..UserError::in_file(&file, format!("is damaged: {error}"), NEXT_STEP)
         };
-        let names = reader.headers().map_err(|error| damaged(&error))?.iter().map(str::to_owned);
+        let names =
+            reader.headers().map_err(|error| damaged(&error))?.iter().map(unescape).map(str::to_owned);
         let header: Vec<String> = names.collect();
         let mut row = Self { file: file.clone(), header, ..Self::default() };
         let mut record = ::csv::StringRecord::new();
@@ -73,7 +75,7 @@ impl Csv {
             row.text.clear();
             row.ends.clear();
             for field in &record {
-                row.text.push_str(field);
+                row.text.push_str(unescape(field));
                 row.ends.push(row.text.len());
             }
             take(&row)?;

@@ -4,6 +4,7 @@ use super::csv::Csv;
 use hcddl_core::error::UserError;
 use hcddl_core::stats::crossed::Design;
 use hcddl_core::stats::kaplan_meier::Outcome;
+use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::dir::{StudyDir, file, read_json};
 use serde::Deserialize;
@@ -50,6 +51,17 @@ pub struct StudyAxis {
     pub name: String,
     /// Its values, as labels.
     pub levels: Vec<String>,
+}
+
+impl StudyAxis {
+    /// Whether its levels are numeric values of a scenario key, as opposed to labels such as `1.10` or `007`.
+    #[must_use]
+    pub fn is_numeric(&self) -> bool {
+        let is_value = |level: &String| {
+            level.parse::<serde_json::Number>().is_ok_and(|number| number.to_string() == *level)
+        };
+        self.name.contains('.') && self.levels.iter().all(is_value)
+    }
 }
 
 /// One run of a study.
@@ -310,6 +322,9 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
         for axis in &head.axes {
             let column = csv.column(&axis.name)?;
             let level = axis.levels.iter().position(|level| *level == csv.text(row, column));
+            // 0.1.0 did not escape labels, so an apostrophe in its files is the user's own.
+            let level = level
+                .or_else(|| axis.levels.iter().position(|level| unescape(level) == csv.text(row, column)));
             let level = level.ok_or_else(|| csv.mistake(row, column, &axis.levels.join(", ")))?;
             setting = setting * axis.levels.len() + level;
         }

@@ -6,6 +6,7 @@ use super::outcome::{Finished, Point};
 use csv::Writer;
 use hcddl_files::atomic::Replacement;
 use hcddl_plan::measure::outcome::TimeSplit;
+use hcddl_runtime::record::cell::escape;
 use hcddl_runtime::record::table::seconds;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -27,7 +28,7 @@ impl Csv {
 
     fn row(&mut self, cells: impl IntoIterator<Item = String>) -> Result<(), StudyError> {
         let io = |error: csv::Error| StudyError::io("write", &self.path)(std::io::Error::other(error));
-        self.writer.write_record(cells).map_err(io)
+        self.writer.write_record(cells.into_iter().map(|cell| escape(&cell).into_owned())).map_err(io)
     }
 
     fn close(self) -> Result<(), StudyError> {
