@@ -82,6 +82,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
             "halves",
             "invert",
             "slices",
+            "tally",
             "capability",
             "columns",
             "plan",
@@ -109,7 +110,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
     (
         "crates/report",
         &[
-            "figure", "carbon", "read", "sheet", "export", "terminal", "explain", "memory", "page",
+            "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "memory", "page",
             "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
         ],
     ),

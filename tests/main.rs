@@ -12,6 +12,7 @@ mod deploy;
 mod determinism;
 mod device;
 mod energy;
+mod evaluation;
 mod explore;
 mod faults;
 mod frozen;

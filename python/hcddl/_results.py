@@ -8,6 +8,7 @@ import os
 import shutil
 import tempfile
 import weakref
+from collections.abc import Iterable
 from functools import cached_property
 from pathlib import Path
 from types import SimpleNamespace
@@ -15,9 +16,9 @@ from typing import Any
 
 import numpy as np
 import pyarrow as pa
-import pyarrow.csv
 import pyarrow.parquet
 
+from ._cells import has_labels, read_csv
 from ._errors import HcddlError
 from ._hcddl import format_problem, report, trained_by
 
@@ -66,12 +67,13 @@ class Summary(SimpleNamespace):
     weight_digest: str
     seeds: list[int]
     kernels: str
+    evaluation: dict[str, Any] | None = None
 
 
-def _table(path: Path) -> pa.Table:
+def _table(path: Path, text: Iterable[str] = ()) -> pa.Table:
     if not path.is_file():
         raise HcddlError(f"`{path.parent}` has no {path.name}")
-    return pa.csv.read_csv(path)
+    return read_csv(path, text)
 
 
 def _safetensors(path: Path) -> dict[str, np.ndarray]:
@@ -142,6 +144,27 @@ class Run(_Directory):
     def metrics(self) -> pa.Table:
         """A row for each evaluation: version, virtual time in seconds, updates, bytes, joules and the metrics."""
         return _table(self.dir / "metrics.csv")
+
+    def _evaluation(self, key: str, hint: str) -> Any:
+        if found := (self.summary.evaluation or {}).get(key):
+            return found
+        raise HcddlError(f"this run has no {key.replace('_', ' ')}: {hint}")
+
+    @cached_property
+    def confusion_matrix(self) -> np.ndarray:
+        """Test samples by true class (rows) and predicted class (columns), in the order of `summary.evaluation["classes"]`."""
+        return np.array(self._evaluation("confusion_matrix", "add `confusion_matrix` to `evaluation.metrics`"))
+
+    @cached_property
+    def sites(self) -> pa.Table:
+        """A row for each site: its sizes and final metrics. Baselines add columns such as `alone_accuracy` and `pooled_accuracy`."""
+        sites = self._evaluation("sites", "set `sites` or `evaluation.baselines` in the scenario")
+        columns = {key: [site[key] for site in sites] for key in ("name", "node", "train_samples", "test_samples")}
+        for model in ("metrics", "alone", "alone_overall", "pooled"):
+            prefix = "" if model == "metrics" else f"{model}_"
+            for metric in sorted({metric for site in sites for metric in site[model]}):
+                columns[prefix + metric] = [site[model].get(metric) for site in sites]
+        return pa.table(columns)
 
     @cached_property
     def commits(self) -> pa.Table:
@@ -225,7 +248,9 @@ class Study(_Directory):
     @cached_property
     def runs(self) -> pa.Table:
         """A row for each run: the levels, the seeds and the results."""
-        return _table(self.dir / "runs.csv")
+        head = self.dir / "study.json"
+        axes = json.loads(head.read_text(encoding="utf-8"))["axes"] if head.is_file() else []
+        return _table(self.dir / "runs.csv", [axis["name"] for axis in axes if has_labels(axis)])
 
     @cached_property
     def curves(self) -> pa.Table:

@@ -137,7 +137,8 @@ impl Session<'_> {
     /// A missing or damaged file, too few samples, with the key concerned.
     pub fn learner(&self) -> Result<Arc<dyn Learner>, UserError> {
         let learner = self.written.learner(&self.plan, self.cx.registry)?;
-        learner.notes().iter().for_each(|note| self.cx.warn(note));
+        let clients = hcddl_plan::measure::evaluation::clients_warning(&self.plan, learner.as_ref());
+        learner.notes().iter().chain(&clients).for_each(|note| self.cx.warn(note));
         Ok(learner)
     }
 

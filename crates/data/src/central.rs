@@ -9,7 +9,7 @@ use super::partition::{PartitionOptions, Partitioner};
 use super::shape::{DataShape, Input, Output};
 use super::source::Partitioned;
 use hcddl_domain::{Choice, OptionError, Stream, Tables, math};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
 /// Options of every data set besides its own, with their defaults.
@@ -302,12 +302,31 @@ fn deal(
             return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
         }
         (data.test, held) = test_of(share_of("test_share", share)?, &mut shards, &data.train, seed)?;
+    } else if choice.name == "natural" {
+        held = test_by_owner(data, &shards, plan.drawn);
     }
     if data.test.is_empty() {
         let hint = "`partition.test_share` holds out a fraction of every shard".to_owned();
         return Err(OptionError { hint, ..OptionError::new("", "there are no test samples", "") });
     }
     Ok((shards, held))
+}
+
+/// Gives each test sample to the shard that trains on its owner's samples. Owners are matched by name.
+fn test_by_owner(data: &DataSet, shards: &[Vec<u32>], drawn: &BTreeSet<u32>) -> PerShard {
+    let Some((train, test)) = data.train.owners().zip(data.test.owners()) else { return Vec::new() };
+    let mut shard_of = vec![None; train.names.len()];
+    for (samples, shard) in shards.iter().zip(0..).filter(|(_, shard)| !drawn.contains(shard)) {
+        samples.iter().for_each(|sample| shard_of[train.of[*sample as usize] as usize] = Some(shard));
+    }
+    let by_name: BTreeMap<&String, Option<u32>> = train.names.iter().zip(shard_of).collect();
+    let mut held = vec![Vec::new(); shards.len()];
+    for (owner, sample) in test.of.iter().zip(0..) {
+        if let Some(Some(shard)) = by_name.get(&test.names[*owner as usize]) {
+            held[*shard as usize].push(sample);
+        }
+    }
+    held
 }
 
 /// Takes a share of each shard away, at random: of n samples, the whole part of (1 - share) n stay to train on

@@ -58,6 +58,16 @@ impl DataSource {
         Self::part(data, Vec::new(), &[], size)
     }
 
+    /// A source with the training samples of all these; `None` unless one dataset stores them all.
+    #[must_use]
+    pub fn pooled(sources: &[Self]) -> Option<Self> {
+        let data = &sources.first()?.data;
+        let train: Vec<u32> = sources.iter().flat_map(Self::train_indexes).copied().collect();
+        let size = train.len() as u32;
+        let is_here = |source: &Self| Arc::ptr_eq(&source.data, data) && source.local_size == source.size;
+        sources.iter().all(is_here).then(|| Self::part(Arc::clone(data), train, &[], size))
+    }
+
     fn part(data: Arc<DataSet>, mut train: Vec<u32>, test: &[u32], size: u32) -> Self {
         let local_size = train.len() as u32;
         train.reserve_exact(test.len());

@@ -7,6 +7,7 @@ use crate::environment::Body;
 pub use crate::frozen::FrozenWeights;
 use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
+use crate::tally::{Statistics, Tally, Task};
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
 use hcddl_domain::NodeId;
 use hcddl_domain::digest::Digest;
@@ -25,6 +26,8 @@ pub struct Capabilities<'a> {
     pub custom_metrics: Option<&'a dyn CustomMetrics>,
     /// Its jobs are worth running in parallel however few operations they have, as in an interpreter.
     pub has_slow_jobs: bool,
+    /// Supports AUROC, F1 and similar metrics, and evaluation at the sites.
+    pub scoring: Option<&'a dyn Scoring>,
     /// Plays episodes that a report can show.
     pub episodes: Option<&'a dyn Episodes>,
     /// Measures the success of attacks.
@@ -66,6 +69,27 @@ pub trait Inference {
 pub trait CustomMetrics {
     /// Their values for a model that has been evaluated on the test split.
     fn of_evaluated(&self, model: &[f32]) -> std::collections::BTreeMap<String, f64>;
+}
+
+/// Runs a training job on the samples of all nodes together.
+pub type PooledTrainer<'a> = Box<dyn Fn(&Train) -> Result<Trained, String> + 'a>;
+
+/// Evaluation beyond loss and accuracy.
+pub trait Scoring {
+    /// What the model predicts.
+    fn task(&self) -> Task;
+    /// As [`crate::Learner::evaluate`], with the wanted statistics too.
+    fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally;
+    /// Number of a node's own test samples that this process holds.
+    fn test_len(&self, node: NodeId) -> usize;
+    /// The name of a node's site, if it is one.
+    fn site_name(&self, _node: NodeId) -> Option<&str> {
+        None
+    }
+    /// Trains on all nodes' samples, if this process holds them.
+    fn pooled(&self) -> Option<PooledTrainer<'_>> {
+        None
+    }
 }
 
 /// Episodes of reinforcement learning.

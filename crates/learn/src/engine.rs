@@ -13,6 +13,7 @@ mod jobs;
 mod notes;
 mod outputs;
 mod private;
+mod scoring;
 mod sliced;
 
 use super::augment::Pipeline;
@@ -330,7 +331,7 @@ impl Learner for Engine {
     }
 
     fn evaluate(&self, model: &[f32], split: Split, part: usize) -> EvalPart {
-        self.evaluated(model, split, part)
+        self.evaluated(model, split, part, |_, _| {})
     }
 
     fn classes(&self) -> Option<usize> {
@@ -349,6 +350,7 @@ impl Learner for Engine {
         Capabilities {
             grouping: Some(self),
             inference: Some(self),
+            scoring: Some(self),
             attacks: Some(self),
             split_learning: Some(self),
             overlap: Some(self),

@@ -40,6 +40,7 @@ pub mod schedule;
 pub mod slices;
 pub mod split;
 pub mod tables;
+pub mod tally;
 pub mod team;
 
 use capability::Capabilities;

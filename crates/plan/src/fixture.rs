@@ -148,6 +148,8 @@ fn plan(name: &str, mut nodes: Vec<NodePlan>, tiers: Vec<TierPlan>) -> Plan {
             before_round: false,
             keep_models: false,
             fine_tune: 0,
+            detailed: Vec::new(),
+            baselines: false,
             best: BestBy::ValLoss,
         },
         network: NetworkPlan {
@@ -234,5 +236,6 @@ pub fn summary() -> Summary {
         best: None,
         kernels: "portable".to_owned(),
         privacy: BTreeMap::new(),
+        evaluation: None,
     }
 }

@@ -14,6 +14,7 @@ pub mod page;
 pub mod progress;
 pub mod read;
 pub mod run;
+mod scores;
 pub mod sheet;
 pub mod study;
 pub mod terminal;

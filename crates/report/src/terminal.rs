@@ -1,6 +1,9 @@
 //! The final table on stdout.
 
+use crate::scores::{self, Grid, METRICS};
 use comfy_table::{CellAlignment, Table, presets};
+use hcddl_core::domain::text::in_cell;
+use hcddl_plan::measure::evaluation::EvaluationSummary;
 use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
 use std::collections::BTreeMap;
 
@@ -11,7 +14,34 @@ pub fn table(summary: &Summary) -> String {
     if !summary.time_split.is_empty() {
         text.push_str(&format!("{}\n", split(&summary.time_split)));
     }
+    text.extend(summary.evaluation.iter().map(|details| evaluation(summary, details)));
     text
+}
+
+/// Rows of a table of sites; the report has all.
+const ROWS_SHOWN: usize = 24;
+
+fn evaluation(summary: &Summary, details: &EvaluationSummary) -> String {
+    let grids = [
+        scores::confusion("Confusion matrix", &details.classes, &details.confusion_matrix),
+        scores::sites(details),
+        METRICS.into_iter().find_map(|metric| scores::baselines_by_site(details, metric)),
+        scores::baselines_overall(details, &summary.metrics),
+    ];
+    let caveats = details.caveats(summary.commits).into_iter().map(|caveat| format!("note: {caveat}\n"));
+    grids.iter().flatten().map(grid).chain(caveats).collect()
+}
+
+fn grid(Grid { caption, header, rows }: &Grid) -> String {
+    let shown = |cells: &Vec<String>| cells.iter().map(|cell| in_cell(cell, 32)).collect::<Vec<_>>();
+    let mut table = Table::new();
+    table.load_style(presets::UTF8_BORDERS_ONLY);
+    table.set_header(shown(header)).add_rows(rows.iter().take(ROWS_SHOWN).map(shown));
+    if rows.len() > ROWS_SHOWN {
+        table.add_row([format!("and {} more", rows.len() - ROWS_SHOWN)]);
+    }
+    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    format!("{caption}\n{table}\n")
 }
 
 fn results(summary: &Summary) -> Table {

@@ -74,6 +74,17 @@ fn warn_of_what_is_left_out(target: &Target, cx: &Context<'_>) {
     for name in metrics.iter().filter(is_of_all) {
         cx.warn(&format!("the metric `{name}` is left out: only a simulation sees all nodes"));
     }
+    let plan = &target.session.plan;
+    if plan.evaluation.baselines && plan.learning.sites.is_none() {
+        cx.warn(
+            "`evaluation.baselines` has no effect on devices without `sites`; simulate the run to get them",
+        );
+    }
+    if plan.stop.target_accuracy.is_some() && plan.peers.is_some() && plan.learning.sites.is_some() {
+        cx.warn(
+            "the first peer that reaches `training.target_accuracy` on its own test samples ends the run",
+        );
+    }
     if target.session.plan.evaluation.keep_models {
         cx.warn(
             "`evaluation.keep_models` has no effect on devices; `hcddl replay RUN_DIR --out DIR` writes the models afterwards",

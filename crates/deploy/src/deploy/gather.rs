@@ -3,6 +3,7 @@
 //! of peers are each by its own.
 
 mod peers;
+mod sites;
 mod tables;
 
 use super::energy;
@@ -73,7 +74,8 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
         (0..plan.nodes.len()).filter(|i| super::node::evaluates(plan, NodeId(*i as u32))).collect();
     let observed = Observed::read(run, plan);
     warnings.extend(traces::write(run, plan, &observed)?);
-    tables::write(run, plan, &lives, &tops, &observed, &mut warnings)?;
+    let at_peers = sites::PeerEvaluations::read(plan, learner, &lives, &mut warnings);
+    tables::write(run, plan, &lives, &tops, &observed, &at_peers.rounds, &mut warnings)?;
     let last: Vec<&PathBuf> = tops.iter().filter_map(|top| lives[*top].last()).collect();
     copy_models(run, last.first().copied())?;
     let weight_digest = match (&tops[..], learner) {
@@ -97,6 +99,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     energy::write(run, plan, &nodes, &hosts)?;
     let bytes_by_tier = traces::bytes_by_tier(plan, &links);
     let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
+    at_peers.complete(&mut told);
     add_former_lives(&mut told, plan, learner, &observed, &bytes_by_tier);
     warnings.extend(super::ledger::report(run, plan, &mut told));
     let summary = Summary {
@@ -259,6 +262,7 @@ fn summary(
         trace_digest: trace_digest(run, plan)?,
         weight_digest: weight_digest.unwrap_or_default(),
         best: root.best.clone(),
+        evaluation: root.evaluation.clone(),
         kernels: root.kernels.clone(),
         ..Summary::of(plan, reason, metrics)
     })

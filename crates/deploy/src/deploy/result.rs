@@ -4,11 +4,23 @@ use crate::transport::links::Traffic;
 use hcddl_core::domain::{NodeId, Params, Span, Time, Version, digest};
 use hcddl_core::node::Reason;
 use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteReport};
 use hcddl_plan::measure::outcome::{Best, Staleness};
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_runtime::run::probe::Probe;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// The file in which a peer that is a site keeps one [`PeerReport`] per line.
+pub(crate) const PEER_REPORTS: &str = "evaluations.jsonl";
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PeerReport {
+    pub version: Version,
+    /// Whether it is about the model that the peer trained alone.
+    pub is_baseline: bool,
+    pub report: SiteReport,
+}
 
 /// See the module. Times are seconds of the node's own clock, which starts with it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -67,6 +79,9 @@ pub struct NodeResult {
     pub best: Option<Best>,
     /// Seconds until the target accuracy was first reached.
     pub time_to_target_s: Option<f64>,
+    /// The details of its last evaluation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evaluation: Option<EvaluationSummary>,
 }
 
 impl NodeResult {
@@ -109,6 +124,7 @@ impl NodeResult {
         self.metrics.extend(probe.state.last.clone());
         self.best = probe.state.best.as_ref().map(|(best, _)| best.clone());
         self.time_to_target_s = probe.state.target_reached.map(Time::seconds);
+        self.evaluation = probe.state.summary.clone();
         self.version = version.0;
         if self.kind != "worker" {
             self.weight_digest = model.values().map(|values| digest::of_values(values).to_string());

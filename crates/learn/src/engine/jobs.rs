@@ -6,6 +6,7 @@ use crate::group::{Asked, Groups, Joint, Member};
 use crate::local::{Site, StepLoss, run};
 use crate::team::{self, Sharing};
 use crate::{GoOn, Learner};
+use hcddl_data::DataSource;
 use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::rng::derived;
 use hcddl_domain::work::{Train, Trained};
@@ -27,9 +28,21 @@ impl Engine {
         member: Option<&Member>,
         source: &NoiseSource,
     ) -> Result<Trained, String> {
-        let Some((index, shard)) = self.shard(node).filter(|(_, shard)| shard.local_size() > 0) else {
+        let Some(shard) = self.shard(node).filter(|(_, shard)| shard.local_size() > 0) else {
             return Err(format!("{node} holds no training samples"));
         };
+        self.fit_on(shard, job, go_on, member, source)
+    }
+
+    /// Runs a job on a source's samples, with the settings and random streams of shard `index`.
+    pub(super) fn fit_on(
+        &self,
+        (index, shard): (u32, &DataSource),
+        job: &Train,
+        go_on: GoOn<'_>,
+        member: Option<&Member>,
+        source: &NoiseSource,
+    ) -> Result<Trained, String> {
         let (mut work, mut sharing) = (WORK.take(), *self.sharing());
         let threads = sharing.threads();
         let Work { network, buffers, batch, image, alone, members } = &mut work;

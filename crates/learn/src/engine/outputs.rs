@@ -9,8 +9,14 @@ use crate::{EvalPart, Learner, Split};
 use hcddl_domain::poison::Poison;
 
 impl Engine {
-    /// See [`Learner::evaluate`].
-    pub(super) fn evaluated(&self, model: &[f32], split: Split, part: usize) -> EvalPart {
+    /// See [`Learner::evaluate`]. `inspect` sees the outputs and targets of each batch.
+    pub(super) fn evaluated(
+        &self,
+        model: &[f32],
+        split: Split,
+        part: usize,
+        mut inspect: impl FnMut(&[f32], &Targets),
+    ) -> EvalPart {
         let (samples, own) = self.split(split);
         let len = own.map_or(samples.len(), <[u32]>::len);
         let (size, by_batch) = match self.data.average {
@@ -27,6 +33,11 @@ impl Engine {
                 let picked = range.map(|i| own.map_or(i, |own| own[i] as usize));
                 samples.gather(network.isa, picked, batch);
                 let loss = self.network.evaluate(network, model, batch);
+                let rows = match &batch.targets {
+                    Targets::Classes(classes) => classes.len(),
+                    Targets::Values(values) => values.len() / self.data.shape.output_len(),
+                };
+                inspect(self.network.outputs(network, rows), &batch.targets);
                 if by_batch {
                     result.loss_sum += loss.mean();
                     result.correct += loss.correct as f64 / loss.count.max(1) as f64;

@@ -50,12 +50,27 @@ impl Pluggable for Metric {
     const LIST: &'static str = "metrics";
 }
 
+fn row(name: &'static str, summary: &'static str, build: Metric) -> Row<Metric> {
+    Row { name, summary, example: name, positional: &[], options: options::<NoOptions>, build }
+}
+
+/// The metrics that [`super::evaluation`] computes from a model's predictions.
+fn detailed() -> [Row<Metric>; 6] {
+    [
+        ("auroc", "area under the ROC curve; with more than two classes, the one-versus-rest macro average"),
+        ("f1", "F1 score of the second of two classes; with more classes, the macro average"),
+        ("balanced_accuracy", "mean recall of the classes"),
+        ("confusion_matrix", "test samples by true and predicted class, in the summary and the report"),
+        ("mae", "mean absolute error of a regression, in the target's units"),
+        ("r2", "coefficient of determination (R squared) of a regression"),
+    ]
+    .map(|(name, summary)| row(name, summary, Metric::Evaluated))
+}
+
 /// All metrics.
 #[must_use]
 pub fn table() -> Table<Metric> {
-    let options = options::<NoOptions>;
-    let row = |name, summary, build| Row { name, summary, example: name, positional: &[], options, build };
-    Table::new::<Metric>(vec![
+    let mut rows = vec![
         row("accuracy", "fraction of the test set classified correctly", Metric::Evaluated),
         row(
             "reward",
@@ -102,7 +117,7 @@ pub fn table() -> Table<Metric> {
         row("energy", "joules of all hosts so far, idle included", Metric::OfAll(&energy)),
         row(
             "clients",
-            "per-client accuracy and loss on local data (held out by `partition.test_share`, otherwise \
+            "per-client accuracy and loss on local data (a client's own test samples if there are any, otherwise \
              training data), with mean, variance, worst 10 % and time to target (simulated only)",
             Metric::Clients,
         ),
@@ -128,7 +143,9 @@ pub fn table() -> Table<Metric> {
         ),
         row("goodput", "committed samples per second", Metric::Computed(&goodput)),
         row("utilisation", "fraction of the time that clients spent computing", Metric::OfAll(&utilisation)),
-    ])
+    ];
+    rows.extend(detailed());
+    Table::new::<Metric>(rows)
 }
 
 fn one(name: &str, value: f64) -> Values {

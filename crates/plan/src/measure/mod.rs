@@ -2,6 +2,7 @@
 //! staleness, time, energy), [`metrics`] (the open set of figures that a scenario can ask for).
 
 pub mod account;
+pub mod evaluation;
 pub mod fairness;
 mod joules;
 #[doc(hidden)]

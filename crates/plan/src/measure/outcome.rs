@@ -1,5 +1,6 @@
 //! What a run reports, while it runs and at its end. Pure data: the record and report modules take it.
 
+use super::evaluation::EvaluationSummary;
 use crate::plan::Plan;
 use hcddl_core::domain::{NodeId, Params, Span, Time, Version};
 use hcddl_core::node::{Contribution, Effect, Event, Reason};
@@ -200,6 +201,9 @@ pub struct Summary {
     /// What each epsilon among the metrics means, by its name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub privacy: BTreeMap<String, PrivacyTerms>,
+    /// The confusion matrix, the results of each site and the baselines, where the run has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evaluation: Option<EvaluationSummary>,
 }
 
 /// The conditions under which an epsilon holds.
@@ -266,6 +270,7 @@ impl Summary {
             best: None,
             kernels: String::new(),
             privacy: BTreeMap::new(),
+            evaluation: None,
         }
     }
 }

@@ -276,6 +276,10 @@ pub struct EvaluationPlan {
     pub keep_models: bool,
     /// Steps that a client trains the common model before the metric `clients` looks at it.
     pub fine_tune: u64,
+    /// The built-in metrics beyond loss and accuracy that are reported if they fit the model.
+    pub detailed: Vec<&'static str>,
+    /// Whether the result is compared with models trained at each site alone and on the pooled samples.
+    pub baselines: bool,
     /// Which model counts as the best, where there is a validation split.
     pub best: BestBy,
 }

@@ -1,6 +1,7 @@
 //! The learner of a scenario, its errors with file and line.
 
 use super::Written;
+use crate::measure::evaluation::misfit;
 use crate::plan::{BestBy, Plan, TierPlan};
 use crate::registry::Registry;
 use hcddl_core::domain::{Choice, Tables};
@@ -41,6 +42,7 @@ impl Written {
     pub fn learner(&self, plan: &Plan, registry: &Registry) -> Result<Arc<dyn Learner>, UserError> {
         let shards: Vec<Option<u32>> = plan.nodes.iter().map(|node| node.shard).collect();
         if let Some(learner) = self.without_data(plan, registry, &shards)? {
+            self.check_evaluation(plan, learner.as_ref())?;
             if plan.learning.learner.is_some() {
                 self.check_model(plan, learner.as_ref())?;
             }
@@ -63,7 +65,24 @@ impl Written {
             ));
         }
         self.check_model(plan, learner.as_ref())?;
+        self.check_evaluation(plan, learner.as_ref())?;
         Ok(learner)
+    }
+
+    /// Refuses metrics and baselines that the learner cannot provide.
+    fn check_evaluation(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
+        for (i, name) in plan.evaluation.metrics.iter().enumerate() {
+            if plan.evaluation.detailed.contains(&name.as_str())
+                && let Some(message) = misfit(name, learner)
+            {
+                return Err(self.source.error(&format!("evaluation.metrics.{i}"), message, "", "remove it"));
+            }
+        }
+        if plan.evaluation.baselines && learner.capabilities().scoring.is_none() {
+            let message = "baselines need a `model` and a `dataset`";
+            return Err(self.source.error("evaluation.baselines", message, "", "remove it"));
+        }
+        Ok(())
     }
 
     /// Refuses what the rest of the scenario wants of the model and it does not have.

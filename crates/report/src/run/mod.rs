@@ -3,6 +3,7 @@
 //! | file | section |
 //! |---|---|
 //! | `results` | how it ended; learning curves |
+//! | `evaluation` | results by site and class; baselines |
 //! | `episode` | what the final policy does in its environment |
 //! | `side_by_side` | several runs in the same figures |
 //! | `time` | where each node's time went; who did what when |
@@ -15,6 +16,7 @@
 
 mod devices;
 mod episode;
+mod evaluation;
 pub mod inverted;
 pub mod path;
 pub mod peers;
@@ -53,7 +55,9 @@ pub fn part(
     let mut cx = Cx { run, carbon, prefix, sheets: Vec::new() };
     let mut sections = vec![results::section(&mut cx)?];
     sections.extend(episode::section(&mut cx)?);
-    let others: [fn(&mut Cx<'_>) -> Option<Section>; 8] = [
+    let others: [fn(&mut Cx<'_>) -> Option<Section>; 10] = [
+        evaluation::section,
+        evaluation::baselines,
         peers::section,
         time::section,
         path::section,

@@ -13,8 +13,12 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
     for (x, label, quantity) in
         [("virtual_time_s", cx.run.time_label(), Quantity::Seconds), ("version", "commits", Quantity::Count)]
     {
-        for (y, of) in [("accuracy", Quantity::Share), ("reward", Quantity::Plain), ("loss", Quantity::Plain)]
-        {
+        for (y, of) in [
+            ("accuracy", Quantity::Share),
+            ("reward", Quantity::Plain),
+            ("r2", Quantity::Plain),
+            ("loss", Quantity::Plain),
+        ] {
             let points = cx.run.curve(x, y)?;
             if points.len() > 1 {
                 panels.push(Panel {
@@ -30,11 +34,19 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
     if !panels.is_empty() {
         let columns = panels.len().div_ceil(2);
         let time = cx.run.time_label();
-        let score = if summary.accuracy.is_some() { "accuracy" } else { "reward" };
+        let score = if summary.accuracy.is_some() {
+            "accuracy"
+        } else if summary.metrics.contains_key("r2") {
+            "R²"
+        } else {
+            "reward"
+        };
         let title = format!("{score} and loss against {time} and commits");
         let drawing = Plot { title, panels, columns, keys: Vec::new(), height: 210.0 }.draw();
+        let at_sites = summary.evaluation.as_ref().is_some_and(|evaluation| evaluation.samples.is_some());
+        let peers = if at_sites { "each one's own" } else { "their mean model" };
         let caption = format!(
-            "Test {score} and loss of the root's model (with peers, their mean model), against {time} and against commits."
+            "Test {score} and loss of the root's model (with peers, {peers}), against {time} and against commits."
         );
         section.figure(&cx.name("curves"), drawing, caption);
     }
@@ -48,6 +60,17 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     let mut say = |subject: &str, text: String| facts.push((subject.to_owned(), text));
     if let Some(accuracy) = summary.accuracy {
         say("final accuracy", Quantity::Share.text(accuracy));
+    }
+    for (metric, label) in [
+        ("auroc", "AUROC"),
+        ("f1", "F1"),
+        ("balanced_accuracy", "balanced accuracy"),
+        ("mae", "MAE"),
+        ("r2", "R²"),
+    ] {
+        if let Some(value) = summary.metrics.get(metric) {
+            say(&format!("final {label}"), Quantity::Plain.text(*value));
+        }
     }
     if let Some(reward) = summary.metrics.get("reward") {
         say("final reward", Quantity::Plain.text(*reward));

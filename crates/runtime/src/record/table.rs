@@ -6,6 +6,7 @@ use super::RecordError;
 use super::sink::Sink;
 use hcddl_core::domain::{NodeId, Time};
 use hcddl_files::columns::Splitter;
+use hcddl_plan::measure::evaluation::CONFUSION_MATRIX;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow};
 use hcddl_plan::plan::Plan;
 use std::collections::BTreeMap;
@@ -33,7 +34,7 @@ impl MetricsFile {
     /// [`RecordError::Io`].
     pub fn create(path: PathBuf, plan: &Plan) -> Result<Self, RecordError> {
         let mut columns = vec!["accuracy".to_owned(), "loss".to_owned()];
-        for name in &plan.evaluation.metrics {
+        for name in plan.evaluation.metrics.iter().filter(|name| *name != CONFUSION_MATRIX) {
             if !columns.contains(name) && !FIXED.contains(&name.as_str()) {
                 columns.push(name.clone());
             }

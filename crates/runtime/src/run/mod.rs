@@ -1,6 +1,7 @@
 //! What carriers of nodes share, whatever decides their time: the simulator, the process of a deployment, the replay.
 
 pub mod actors;
+pub mod baselines;
 pub mod carrier;
 pub mod compute;
 pub mod execute;
@@ -9,6 +10,7 @@ pub mod pool;
 mod privacy;
 pub mod probe;
 pub mod rules;
+pub mod scoring;
 
 use hcddl_core::domain::{NodeId, OptionError};
 

@@ -1,21 +1,27 @@
 //! The probe: evaluates models beside the run. It takes no virtual time and no node knows of it.
 
+mod clients;
+mod sites;
+
 use super::execute::Tools;
 use super::pool::{Handle, Pool};
+use super::scoring::Evaluator;
 use hcddl_core::domain::{NodeId, Params, Table, Time, Version};
 use hcddl_core::node::Commit;
-use hcddl_core::node::work::{Train, Trained, UpdateKind};
+use hcddl_core::node::work::Trained;
 use hcddl_learn::local::NotFinite;
-use hcddl_learn::{EvalPart, Learner, Split};
+use hcddl_learn::tally::Tally;
+use hcddl_learn::{Learner, Split};
 use hcddl_plan::measure::account::Account;
-use hcddl_plan::measure::fairness::{self, CLIENT};
-use hcddl_plan::measure::metrics::{MOVING_DECAY, Metric, MetricView};
+use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport};
+use hcddl_plan::measure::fairness;
+use hcddl_plan::measure::metrics::{MOVING_DECAY, Metric, MetricView, Values};
 use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
 use hcddl_plan::measure::privacy::Budget;
 use hcddl_plan::plan::{BestBy, Plan};
 use serde::{Deserialize, Serialize};
+use sites::Reports;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 use thin_vec::ThinVec;
 
 /// What the probe remembers from one evaluation to the next.
@@ -46,12 +52,17 @@ pub struct ProbeState {
     pub best: Option<(Best, Params)>,
     /// The first version whose evaluation had a loss that is not finite, and when that was.
     not_finite: Option<(Version, Time)>,
+    /// The details of the last finished evaluation.
+    #[serde(default)]
+    pub summary: Option<EvaluationSummary>,
 }
 
 /// See the module.
 pub struct Probe<'a> {
     plan: &'a Plan,
     tools: Tools,
+    evaluator: Evaluator,
+    own_reports: Vec<(Version, SiteReport)>,
     metrics: Vec<Metric>,
     evaluates: bool,
     /// Whether clients are evaluated, each by itself.
@@ -75,6 +86,19 @@ struct Evaluation {
     parts: Vec<Measured>,
     /// The evaluated model.
     candidate: Option<Params>,
+    /// With sites, their reports take the place of the test split.
+    sites: Option<Reports>,
+}
+
+impl Evaluation {
+    fn is_awaited(&self) -> bool {
+        matches!(self.sites, Some(Reports::Awaited(_)))
+    }
+
+    fn is_done(&self) -> bool {
+        self.parts.iter().all(|measured| measured.handles.iter().all(Handle::is_done))
+            && !self.sites.as_ref().is_some_and(Reports::is_computing)
+    }
 }
 
 /// A model on a split.
@@ -83,7 +107,7 @@ struct Measured {
     prefix: &'static str,
     /// What stands behind it.
     suffix: String,
-    handles: Vec<Handle<EvalPart>>,
+    handles: Vec<Handle<Tally>>,
 }
 
 /// Evaluations that may be under way before the event loop waits for the first.
@@ -94,12 +118,26 @@ impl<'a> Probe<'a> {
         let metric = |name: &String| table.get(name).ok().map(|row| row.build);
         let metrics: Vec<Metric> = plan.evaluation.metrics.iter().filter_map(metric).collect();
         let evaluated = metrics.iter().any(|m| matches!(m, Metric::Evaluated | Metric::Clients));
-        let evaluates = !plan.timing_only && (evaluated || plan.stop.target_accuracy.is_some());
+        let evaluates = !plan.timing_only
+            && (evaluated || plan.evaluation.baselines || plan.stop.target_accuracy.is_some());
         let (running, state) = (VecDeque::new(), ProbeState::default());
         let asks_clients = evaluates && metrics.iter().any(|metric| matches!(metric, Metric::Clients));
         let moves = plan.evaluation.metrics.iter().any(|name| name == "moving_loss");
         let budget = Budget::new(plan, tools.learner.as_ref());
-        Self { plan, tools, metrics, evaluates, asks_clients, moves, sees_all: false, budget, running, state }
+        Self {
+            plan,
+            evaluator: Evaluator::new(plan, &tools.learner),
+            own_reports: Vec::new(),
+            tools,
+            metrics,
+            evaluates,
+            asks_clients,
+            moves,
+            sees_all: false,
+            budget,
+            running,
+            state,
+        }
     }
 
     /// A probe that is shown the books of all nodes, as only the simulator can.
@@ -181,10 +219,11 @@ impl<'a> Probe<'a> {
         }
         self.state.evaluated = Some(version);
         let mut parts = Vec::new();
-        let mut candidate = None;
+        let (mut candidate, mut sites) = (None, None);
         if self.evaluates {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
+                sites = self.plan.learning.sites.is_some().then(|| self.start_sites(pool, models, &model));
                 candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
@@ -200,63 +239,25 @@ impl<'a> Probe<'a> {
         let account = view.account;
         let joules = || account.joules(view.now);
         let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
-        self.running.push_back(Evaluation { version, at: view.now, spent, values, parts, candidate });
+        self.running.push_back(Evaluation { version, at: view.now, spent, values, parts, candidate, sites });
     }
 
     /// Starts the evaluation of a model on the test split, and on the validation split if there is one.
     fn measure(&self, pool: &mut Pool, model: &Params, suffix: &str, to: &mut Vec<Measured>) {
         let validation = self.tools.learner.has_validation().then_some(("val_", Split::Validation));
-        for (prefix, split) in [("", Split::Test)].into_iter().chain(validation) {
+        let is_central = self.plan.learning.sites.is_none() || !suffix.is_empty();
+        for (prefix, split) in is_central.then_some(("", Split::Test)).into_iter().chain(validation) {
             let handles = self.parts(pool, model, split);
             to.push(Measured { prefix, suffix: suffix.to_owned(), handles });
         }
     }
 
-    /// Starts the evaluation of each client's model (of a server's clients: the server's) on its own samples.
-    fn measure_clients(&self, pool: &mut Pool, models: &BTreeMap<NodeId, Params>, to: &mut Vec<Measured>) {
-        let Some(common) = mean(models) else { return };
-        for (i, node) in self.plan.nodes.iter().enumerate().filter(|(_, node)| node.shard.is_some()) {
-            let id = NodeId(i as u32);
-            if self.tools.learner.shard_len(id) > 0 {
-                let own = self.state.kept.get(&id).and_then(|kept| self.tools.own_model(id, &common, kept));
-                let model = models.get(&id).or(own.as_ref()).unwrap_or(&common);
-                let handles = match self.plan.evaluation.fine_tune {
-                    steps if steps > 0 && self.plan.peers.is_none() => {
-                        vec![self.fitted(pool, id, model, steps)]
-                    }
-                    _ => self.parts(pool, model, Split::Shard(id)),
-                };
-                to.push(Measured { prefix: CLIENT, suffix: format!("[{}]", node.name), handles });
-            }
-        }
-    }
-
-    fn parts(&self, pool: &mut Pool, model: &Params, split: Split) -> Vec<Handle<EvalPart>> {
+    fn parts(&self, pool: &mut Pool, model: &Params, split: Split) -> Vec<Handle<Tally>> {
         let part = |part| {
-            let (learner, model) = (Arc::clone(&self.tools.learner), model.clone());
-            pool.start(move || {
-                model.values().map_or_else(EvalPart::default, |m| learner.evaluate(m, split, part))
-            })
+            let (evaluator, model) = (self.evaluator.clone(), model.clone());
+            pool.start(move || evaluator.part(&model, split, part))
         };
         (0..self.tools.learner.eval_parts(split)).map(part).collect()
-    }
-
-    /// Starts the evaluation of a client's model on its own samples after some steps on these. A client that cannot train keeps
-    /// the model as it is.
-    fn fitted(&self, pool: &mut Pool, node: NodeId, model: &Params, steps: u64) -> Handle<EvalPart> {
-        let (learner, model) = (Arc::clone(&self.tools.learner), model.clone());
-        pool.start(move || {
-            let trained = learner.train(node, &Train::new(model.clone(), steps, UpdateKind::Model));
-            let fitted = trained.map_or(model, |trained| trained.tensor);
-            let Some(values) = fitted.values() else { return EvalPart::default() };
-            let split = Split::Shard(node);
-            let parts = (0..learner.eval_parts(split)).map(|part| learner.evaluate(values, split, part));
-            parts.fold(EvalPart::default(), |sum, part| EvalPart {
-                loss_sum: sum.loss_sum + part.loss_sum,
-                correct: sum.correct + part.correct,
-                count: sum.count + part.count,
-            })
-        })
     }
 
     /// Keeps a model if it is the best so far; the first one of equals.
@@ -281,31 +282,54 @@ impl<'a> Probe<'a> {
         }
     }
 
-    /// Hands finished evaluations to the observer, in order; all of them if `wait`.
+    /// Waits for the tallies of an evaluation and returns their metrics.
+    fn scores(
+        &mut self,
+        pool: &mut Pool,
+        version: Version,
+        at: Time,
+        parts: Vec<Measured>,
+        sites: Option<Reports>,
+    ) -> Values {
+        let (scorer, mut values) = (Scorer::new(self.plan, self.tools.learner.as_ref()), Values::new());
+        let mut check = |tally: &Tally| {
+            if tally.sums().count > 0 && !tally.sums().loss_sum.is_finite() {
+                self.state.not_finite.get_or_insert((version, at));
+            }
+        };
+        for Measured { prefix, suffix, handles } in parts {
+            let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
+            check(&tally);
+            if tally.sums().count > 0 || sites.is_none() {
+                let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
+                values.extend(scorer.values(&tally).into_iter().map(named));
+            }
+            if prefix.is_empty() && suffix.is_empty() {
+                self.state.summary =
+                    Some(scorer.summary(version, &tally)).filter(|it| !it.classes.is_empty());
+            }
+        }
+        if let Some(reports) = sites.map(|sites| sites.wait(pool)) {
+            reports.values().flat_map(|report| [&report.test, &report.validation]).for_each(check);
+            let (combined, summary) = scorer.combine(version, &reports);
+            values.extend(combined);
+            self.state.summary = Some(summary);
+            if self.plan.peers.is_some() && !self.sees_all {
+                self.own_reports.extend(reports.into_values().map(|report| (version, report)));
+            }
+        }
+        values
+    }
+
+    /// Hands finished evaluations to the observer, in order. `wait` waits for this process's work, but never for other sites.
     pub fn collect(&mut self, pool: &mut Pool, observer: &mut dyn Observer, wait: bool) {
         while let Some(first) = self.running.front() {
-            let done = first.parts.iter().all(|measured| measured.handles.iter().all(Handle::is_done));
-            if !done && !wait && self.running.len() <= RUNNING_MAX {
+            if first.is_awaited() || !first.is_done() && !wait && self.running.len() <= RUNNING_MAX {
                 return;
             }
-            let Evaluation { version, at, spent, mut values, parts, candidate } =
+            let Evaluation { version, at, spent, mut values, parts, candidate, sites } =
                 self.running.pop_front().expect("just seen");
-            for Measured { prefix, suffix, handles } in parts {
-                let mut sum = EvalPart::default();
-                for part in handles.into_iter().map(|handle| pool.wait(handle)) {
-                    sum.loss_sum += part.loss_sum;
-                    sum.correct += part.correct;
-                    sum.count += part.count;
-                }
-                if sum.count > 0 && !sum.loss_sum.is_finite() {
-                    self.state.not_finite.get_or_insert((version, at));
-                }
-                let count = sum.count.max(1) as f64;
-                if let Some(score) = self.tools.learner.score() {
-                    values.insert(format!("{prefix}{score}{suffix}"), sum.correct / count);
-                }
-                values.insert(format!("{prefix}loss{suffix}"), sum.loss_sum / count);
-            }
+            values.extend(self.scores(pool, version, at, parts, sites));
             fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
             if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
                 && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
@@ -319,7 +343,7 @@ impl<'a> Probe<'a> {
             {
                 values.extend(custom.of_evaluated(model));
             }
-            if let Some(model) = candidate.filter(|_| self.tools.learner.has_validation()) {
+            if let Some(model) = candidate.filter(|_| values.contains_key("val_loss")) {
                 self.judge(version, at, model, &values);
             }
             let reached = self.plan.stop.target_accuracy.zip(values.get("accuracy"));

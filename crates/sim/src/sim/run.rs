@@ -16,12 +16,14 @@ use hcddl_learn::Learner;
 use hcddl_learn::group::Groups;
 use hcddl_learn::kernels::Isa;
 use hcddl_plan::factory::{Begin, Delivery, Factory};
+use hcddl_plan::measure::evaluation::EvaluationSummary;
 use hcddl_plan::measure::outcome::{Clock, Observer, SimOptions, Summary};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::{Fault, Plan};
 use hcddl_plan::registry::Registry;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::actors::Actors;
+use hcddl_runtime::run::baselines;
 use hcddl_runtime::run::carrier::{Core, Direct, Runner};
 use hcddl_runtime::run::compute::Compute;
 use hcddl_runtime::run::execute::Tools;
@@ -355,6 +357,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         metrics.extend(last.clone());
         let reason = self.finished.clone().expect("the run is over");
         let mut summary = Summary {
+            evaluation: self.evaluation_summary(&models),
             time_to_target_s: self.probe.state.target_reached.map(Time::seconds),
             virtual_time_s: self.now.seconds(),
             wall_time_s: started.elapsed().as_secs_f64(),
@@ -387,6 +390,24 @@ impl<'a, R: Runner> Conductor<'a, R> {
         privacy::report_clients(&mut summary, self.plan, &self.core.account.ledgers);
         let best = self.probe.state.best.take().map(|(_, model)| model);
         Ok(RunResult { summary, model, models: self.models, best })
+    }
+
+    /// The details of the last evaluation. A complete run trains its baselines here, outside virtual time.
+    fn evaluation_summary(&mut self, models: &BTreeMap<NodeId, Params>) -> Option<EvaluationSummary> {
+        let mut summary = self.probe.state.summary.take();
+        if self.plan.evaluation.baselines && self.finished.as_ref().is_some_and(Reason::is_complete) {
+            let summary = summary.get_or_insert_default();
+            summary.version = self.probe.state.evaluated.unwrap_or_default();
+            baselines::simulate(
+                self.plan,
+                &self.core.tools.learner,
+                models,
+                &mut self.pool,
+                &self.interrupt,
+                summary,
+            );
+        }
+        summary
     }
 
     /// Updates that were sent, but are neither committed, dropped by a policy, waiting nor on their way.

@@ -95,6 +95,7 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
     (Revision::FIRST, "[]", &["attacks", "traces"]),
     (Revision::FIRST, "0", &["evaluation.fine_tune"]),
     (Revision::FIRST, "\"metropolis\"", &["peers.mixing"]),
+    (Revision::SECOND, "false", &["evaluation.baselines"]),
     (Revision::SECOND, "\"secret\"", &["deploy.noise"]),
 ];
 

@@ -3,7 +3,7 @@
 //! nodes and nothing more; what the controller itself has written (`deploy.json`, `plan.yml`) never comes from a device.
 
 use crate::deploy::node_file;
-use crate::deploy::result::NodeResult;
+use crate::deploy::result::{NodeResult, PEER_REPORTS};
 use crate::deploy::trace;
 use hcddl_core::domain::name::is_name;
 use hcddl_runtime::record::rundir::file;
@@ -41,8 +41,16 @@ const OF_NODE: [&str; 9] = [
     node_file::FROZEN,
 ];
 /// Files in the directory of a life of a node.
-const OF_LIFE: [&str; 7] =
-    [NodeResult::FILE, file::METRICS, file::COMMITS, file::SUMMARY, trace::FILE, file::MODEL, file::BEST];
+const OF_LIFE: [&str; 8] = [
+    NodeResult::FILE,
+    file::METRICS,
+    file::COMMITS,
+    file::SUMMARY,
+    trace::FILE,
+    file::MODEL,
+    file::BEST,
+    PEER_REPORTS,
+];
 
 impl Expected<'_> {
     /// Whether a file of this path may come: `Some(false)` for one of its own nodes that is of no use here, such as one

@@ -32,8 +32,13 @@ pub(super) fn together(nodes: &BTreeMap<&str, Values>, per_node: bool) -> Values
     all
 }
 
-/// One row for each round, of the peers that finished it, at the time when the last of them did.
-pub(super) fn by_round<'a>(peers: impl Iterator<Item = (&'a str, Table)>, per_node: bool) -> Table {
+/// One row for each round, of the peers that finished it, at the time when the last of them did. `combined` replaces the
+/// means where the peers are sites.
+pub(super) fn by_round<'a>(
+    peers: impl Iterator<Item = (&'a str, Table)>,
+    per_node: bool,
+    combined: &BTreeMap<u64, Values>,
+) -> Table {
     let mut rounds: BTreeMap<u64, (f64, BTreeMap<&str, Values>)> = BTreeMap::new();
     let mut csv = Splitter::new(b',');
     for (peer, table) in peers {
@@ -48,8 +53,11 @@ pub(super) fn by_round<'a>(peers: impl Iterator<Item = (&'a str, Table)>, per_no
             said.insert(peer, values.collect());
         }
     }
-    let rounds: Vec<_> =
+    let mut rounds: Vec<_> =
         rounds.into_iter().map(|(round, (at, said))| (round, at, together(&said, per_node))).collect();
+    for (round, _, values) in &mut rounds {
+        values.extend(combined.get(round).cloned().unwrap_or_default());
+    }
     let first = ["accuracy", "loss"];
     let names: BTreeSet<&str> = rounds.iter().flat_map(|round| round.2.keys()).map(String::as_str).collect();
     let others = names.into_iter().filter(|name| !first.contains(name) && !FIXED.contains(name));
@@ -78,7 +86,7 @@ mod tests {
         };
         let fast = table(&[(1.0, "1,1,,,,0.25,4,1"), (2.0, "2,2,,,,1,1,2")]);
         let slow = table(&[(3.0, "1,3,,,,0.75,=cmd,3"), (4.0, "x,4,,,,0,0,0")]);
-        let both = by_round([("a", fast), ("b", slow)].into_iter(), false);
+        let both = by_round([("a", fast), ("b", slow)].into_iter(), false, &BTreeMap::new());
         let text: String = both.rows.into_iter().map(|(_, line)| line).collect();
         assert_eq!((both.header, text.as_str()), (header, "1,3,,,,0.5,4,3\n2,3,,,,1,1,2\n"));
     }

@@ -7,10 +7,11 @@ use crate::deploy::undone;
 use anyhow::Context;
 use hcddl_core::domain::Time;
 use hcddl_files::columns::Splitter;
+use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::table::{COMMIT_COLUMNS, FIXED};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// Columns of a table of a device at most.
@@ -63,6 +64,7 @@ pub(super) fn write(
     lives: &[Vec<PathBuf>],
     tops: &[usize],
     observed: &Observed,
+    combined: &BTreeMap<u64, Values>,
     warnings: &mut Vec<String>,
 ) -> anyhow::Result<()> {
     let kept: Vec<Vec<u64>> = plan
@@ -82,7 +84,7 @@ pub(super) fn write(
     };
     let mut metrics = if plan.peers.is_some() {
         let each = tops.iter().map(|peer| (plan.nodes[*peer].name.as_str(), read(&[*peer])));
-        peers::by_round(each, plan.evaluation.per_node)
+        peers::by_round(each, plan.evaluation.per_node, combined)
     } else {
         read(tops)
     };
@@ -99,7 +101,7 @@ fn merge<'a>(
     observed: &Observed,
     warnings: &mut Vec<String>,
 ) -> Table {
-    let (mut header, mut rows) = (String::new(), Vec::new());
+    let (mut header, mut rows) = (Vec::new(), Vec::new());
     let mut evaluated = BTreeSet::new();
     let mut csv = Splitter::new(b',');
     for (life, dir, last) in dirs {
@@ -112,10 +114,9 @@ fn merge<'a>(
             warnings.push(format!("`{}` has different columns and is skipped", dir.join(name).display()));
             continue;
         }
-        // A life with more columns has all that others have: columns are only ever added at the end.
-        if first.len() > header.len() {
-            first.clone_into(&mut header);
-        }
+        // commits.csv has fixed columns, and one device must not widen the rows of all others.
+        let width = if name == file::METRICS { names.len() } else { expected.split(',').count() };
+        let places = places(&mut header, &names[..width]);
         let column = names.iter().position(|name| *name == "virtual_time_s").unwrap_or(0);
         let version = names.iter().position(|name| *name == "version");
         for line in lines {
@@ -128,17 +129,37 @@ fn merge<'a>(
                 continue;
             }
             let own: f64 = fields[column].parse().unwrap_or(0.0);
-            match traces::on_one_clock(observed, life, own) {
-                // Times of the root are the run's already, to the last digit.
-                Some(time) if life != (0, 0) => {
-                    rows.push((time, with_field(&mut csv, line, column, &time.to_string())))
-                }
-                _ => rows.push((own, line.to_owned())),
-            }
+            // Times of the root are the run's already, to the last digit.
+            let time = traces::on_one_clock(observed, life, own).filter(|_| life != (0, 0));
+            let moved = time.map(|time| time.to_string());
+            let field = |place: &Option<usize>| match (place, &moved) {
+                (Some(place), Some(time)) if *place == column => time.as_str(),
+                _ => place.map_or("", |place| fields[place]),
+            };
+            rows.push((
+                time.unwrap_or(own),
+                places.len(),
+                places.iter().map(field).collect::<Vec<_>>().join(","),
+            ));
         }
     }
     rows.sort_by(|a, b| a.0.total_cmp(&b.0));
-    Table { header, rows }
+    let rows = rows
+        .into_iter()
+        .map(|(time, width, line)| (time, line + &",".repeat(header.len() - width) + "\n"))
+        .collect();
+    Table { header: if header.is_empty() { String::new() } else { header.join(",") + "\n" }, rows }
+}
+
+/// Adds a file's new columns to the header, and returns where the file has each column of the header. A metric gets its
+/// column when it first has a value, so the order differs between incarnations.
+fn places(header: &mut Vec<String>, names: &[&str]) -> Vec<Option<usize>> {
+    for name in names {
+        if header.len() < COLUMNS_MAX && !header.iter().any(|known| known == name) {
+            header.push((*name).to_owned());
+        }
+    }
+    header.iter().map(|column| names.iter().position(|name| name == column)).collect()
 }
 
 /// A line of CSV with another value in a column.
@@ -152,6 +173,20 @@ mod tests {
     use super::*;
     use crate::deploy::trace::observed::{Job, Sent};
     use hcddl_core::domain::NodeId;
+
+    #[test]
+    fn columns_of_incarnations_are_matched_by_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let dirs = ["0", "1"].map(|name| folder.path().join(name));
+        for (dir, text) in dirs.iter().zip(["b\n1,1,7\n", "a,b\n2,2,5,8\n"]) {
+            std::fs::create_dir(dir).unwrap();
+            std::fs::write(dir.join(file::METRICS), format!("version,virtual_time_s,{text}")).unwrap();
+        }
+        let dirs = dirs.iter().map(|dir| ((0, 0), dir, u64::MAX));
+        let table = merge(file::METRICS, "version", dirs, &Observed::default(), &mut Vec::new());
+        assert_eq!(table.header, "version,virtual_time_s,b,a\n");
+        assert_eq!(table.rows, [(1.0, "1,1,7,\n".to_owned()), (2.0, "2,2,8,5\n".to_owned())]);
+    }
 
     #[test]
     fn evaluations_tell_the_work_so_far_until_a_trace_is_full() {

@@ -1,6 +1,8 @@
 //! What a deployed node writes down: its commits and evaluations in the files of a run directory, with measured instead
 //! of modelled times; its jobs and messages (`super::super::trace`), and where it stands.
 
+mod sites;
+
 use super::checkpoint::Saved;
 use super::ending::End;
 use super::jobs::Running;
@@ -14,6 +16,7 @@ use hcddl_core::node::work::Trained;
 use hcddl_core::node::{Commit, Reason};
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::evaluation::SiteReports;
 use hcddl_plan::measure::outcome::{CommitRow, Observer, Progress};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::Plan;
@@ -32,10 +35,10 @@ use std::time::{Duration, SystemTime};
 pub(super) struct Books<'a> {
     place: Place,
     plan: &'a Plan,
-    probe: Probe<'a>,
+    pub probe: Probe<'a>,
     tools: Tools,
     /// Evaluates beside the node.
-    pool: Pool,
+    pub pool: Pool,
     recorder: Recorder,
     trace: Writer,
     dir: RunDir,
@@ -47,6 +50,10 @@ pub(super) struct Books<'a> {
     /// The node's last committed model.
     model: Params,
     version: Version,
+    /// When training ended at a root that still waits for its sites. The wait is not part of the run's time.
+    pub training_ended: Option<Time>,
+    /// The sites' reports on the models that they trained alone.
+    pub baselines: SiteReports,
 }
 
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
@@ -80,6 +87,8 @@ impl<'a> Books<'a> {
             round_trips: BTreeMap::new(),
             model: init,
             version: Version(0),
+            training_ended: None,
+            baselines: SiteReports::new(),
         })
     }
 
@@ -214,7 +223,7 @@ impl<'a> Books<'a> {
         if top {
             self.probe.state.committed = now;
             self.probe.note_loss(commit);
-            if self.probe.is_due(commit.version.0) {
+            if self.probe.is_due(commit.version.0) && !self.sites_lag() {
                 ends = self.evaluate(now, account).then_some(Reason::Target);
             }
         }
@@ -241,9 +250,20 @@ impl<'a> Books<'a> {
         wait && self.probe.state.target_reached.is_some()
     }
 
+    /// Evaluates the last whole model unless that has begun, and returns its version.
+    pub fn evaluate_last(&mut self, account: &Account) -> Version {
+        let last = self.version;
+        self.version = self.plan.last_whole(last);
+        if !self.probe.has_evaluated(self.version) {
+            self.evaluate(self.probe.state.committed, account);
+        }
+        std::mem::replace(&mut self.version, last)
+    }
+
     /// Collects evaluations and says where the node stands, now and then.
     pub fn look(&mut self, now: Time) -> anyhow::Result<()> {
         self.probe.collect(&mut self.pool, &mut self.recorder, false);
+        self.write_peer_reports()?;
         self.recorder.progress(&Progress::default());
         if self.trace_pace.due() {
             self.trace.flush();
@@ -276,13 +296,16 @@ impl<'a> Books<'a> {
         account: &mut Account,
     ) -> anyhow::Result<()> {
         let top = super::evaluates(self.plan, self.place.me);
-        let last = self.version;
-        self.version = self.plan.last_whole(last);
-        if top && over.is_good && !self.probe.has_evaluated(self.version) {
-            self.evaluate(self.probe.state.committed, account);
+        let now = self.training_ended.unwrap_or(now);
+        if top && over.is_good {
+            self.evaluate_last(account);
         }
-        self.version = last;
+        self.probe.abandon();
         self.probe.collect(&mut self.pool, &mut self.recorder, true);
+        self.write_peer_reports()?;
+        if over.reason.is_complete() {
+            self.finish_baselines()?;
+        }
         let not_finite = self.probe.not_finite().filter(|_| top);
         let good = over.is_good && not_finite.is_none();
         let reason = not_finite.map_or_else(|| over.reason.clone(), Reason::Failed);

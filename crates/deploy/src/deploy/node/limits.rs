@@ -26,5 +26,9 @@ pub(super) fn of(plan: &Plan, learner: &dyn Learner) -> Limits {
     });
     let limits = Limits::for_model(params.max(outputs));
     let frame_bytes = limits.frame_bytes.max(HEAD_BYTES + BODY_HEAD_BYTES + shares.max().unwrap_or(0));
-    Limits { frame_bytes, ..limits }
+    let scoring = learner.capabilities().scoring.filter(|_| plan.learning.sites.is_some());
+    // A site's report holds one full tally, and less than that besides.
+    let report =
+        scoring.map_or(0, |scoring| HEAD_BYTES + BODY_HEAD_BYTES + 2 * scoring.task().tally_bytes_max());
+    Limits { frame_bytes: frame_bytes.max(report), ..limits }
 }

@@ -9,6 +9,7 @@ mod books;
 pub mod checkpoint;
 mod effects;
 mod ending;
+mod evaluation;
 mod inputs;
 mod jobs;
 mod late;

@@ -5,6 +5,7 @@
 use super::books::Books;
 use super::checkpoint::Saved;
 use super::ending::{AGAIN, End, Farewell, Notice};
+use super::evaluation::SiteEvaluation;
 use super::jobs::Jobs;
 use super::late::Late;
 use super::timers::Timers;
@@ -61,6 +62,7 @@ pub struct Stage<'a, W: World> {
     /// What injections delay.
     late: Late<'a>,
     pub(super) books: Books<'a>,
+    pub(super) evaluation: SiteEvaluation,
     /// Messages sent to each neighbour in this life.
     pub(super) ordinals: BTreeMap<NodeId, u64>,
     pub(super) lost: BTreeSet<NodeId>,
@@ -145,6 +147,7 @@ impl<'a, W: World> Stage<'a, W> {
             rules: Chain::new(plan, None),
             late: Late::new(plan, me),
             books,
+            evaluation: SiteEvaluation::new(plan, me),
             ordinals: BTreeMap::new(),
             lost: BTreeSet::new(),
             orphan_since: None,
@@ -184,6 +187,14 @@ impl<'a, W: World> Stage<'a, W> {
             self.say_it_again();
             return Ok(());
         }
+        if self.evaluates_at_sites() {
+            self.handle_with_sites(happening).await
+        } else {
+            self.handle(happening).await
+        }
+    }
+
+    pub(super) async fn handle(&mut self, happening: Happening) -> anyhow::Result<()> {
         match happening {
             Happening::Input(input) => self.heard(input).await?,
             Happening::Job(done) => self.job_result(done).await?,
@@ -211,7 +222,7 @@ impl<'a, W: World> Stage<'a, W> {
             self.world.saved(true)?;
             self.checkpoint(self.now()).await?;
         }
-        self.say_farewell()
+        if self.awaits_last_evaluation() { Ok(()) } else { self.say_farewell() }
     }
 
     /// When it wants to be woken, by its own clock, if nothing happens before.
@@ -221,7 +232,7 @@ impl<'a, W: World> Stage<'a, W> {
         }
         let held = self.held.keys().next().map(|(at, _)| *at);
         let due = self.timers.next().into_iter().chain(held).chain(self.late.next()).min();
-        due.map_or(self.next_look, |due| due.min(self.next_look))
+        self.evaluation_wake(due.map_or(self.next_look, |due| due.min(self.next_look)))
     }
 
     /// What the links bring.
@@ -362,7 +373,7 @@ impl<'a, W: World> Stage<'a, W> {
         Ok(())
     }
 
-    fn look_around(&mut self) -> anyhow::Result<()> {
+    pub(super) fn look_around(&mut self) -> anyhow::Result<()> {
         if self.now() >= self.next_ping {
             self.next_ping = self.now() + PING_EVERY;
             let ping = Notice::Ping(self.now()).encode();

@@ -137,7 +137,8 @@ pub struct EvaluationFile {
     pub every: u64,
     /// Whether the untrained model is evaluated too.
     pub at_start: bool,
-    /// The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss.
+    /// The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss. With sites or the
+    /// dataset `table`, the default adds AUROC, F1, balanced accuracy and the confusion matrix, or MAE and R squared.
     #[schemars(with = "Vec<Name<Metric>>")]
     pub metrics: Vec<String>,
     /// Also evaluate each peer's model, and report the minimum, mean and maximum.
@@ -150,6 +151,9 @@ pub struct EvaluationFile {
     /// Personalisation: local fine-tuning steps that each client applies to a copy of the global model before the
     /// `clients` metric evaluates it. Does not affect training.
     pub fine_tune: u64,
+    /// After the run, train a model at each site alone and compare it with the federated one. A simulation also trains
+    /// one on the pooled samples.
+    pub baselines: bool,
     /// How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
     /// `val_accuracy`.
     pub best: BestBy,
@@ -165,6 +169,7 @@ impl Default for EvaluationFile {
             before_round: false,
             keep_models: false,
             fine_tune: 0,
+            baselines: false,
             best: BestBy::ValLoss,
         }
     }

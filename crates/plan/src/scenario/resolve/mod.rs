@@ -3,6 +3,7 @@
 mod attacks;
 mod compatibility;
 mod deploy;
+mod evaluation;
 mod faults;
 mod injections;
 mod learning;
@@ -82,7 +83,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     // What is injected acts on top of recorded latencies.
     injections.extend(injections::resolve(&cx, &names, &nodes, seeds)?);
     let deploy = deploy::resolve(&mut cx, &names)?;
-    let plan = Plan {
+    let mut plan = Plan {
         name: written.file.name.clone().unwrap_or_else(|| "scenario".to_owned()),
         seeds,
         nodes,
@@ -104,6 +105,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
         codecs: std::mem::take(&mut cx.codecs),
         warnings: Vec::new(),
     };
+    evaluation::complete(&mut cx, &mut plan)?;
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;
     unused::warn(&mut cx, &plan, &servers)?;

@@ -95,6 +95,8 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         before_round: file.before_round,
         keep_models: file.keep_models && !cx.file.timing_only,
         fine_tune: file.fine_tune,
+        detailed: Vec::new(),
+        baselines: file.baselines && !cx.file.timing_only,
         best: file.best,
     })
 }

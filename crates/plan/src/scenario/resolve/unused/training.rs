@@ -34,7 +34,10 @@ fn local_steps(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -> Re
     let learning = &plan.learning;
     let above_workers = || servers.iter().filter(|server| server.clients.workers > 0);
     let optimizers = cx.local_optimizers(plan)?;
-    if plan.peers.is_none() && above_workers().all(|server| server.tier.update == UpdateKind::Gradient) {
+    if !plan.evaluation.baselines
+        && plan.peers.is_none()
+        && above_workers().all(|server| server.tier.update == UpdateKind::Gradient)
+    {
         let paths = optimizers.iter().map(|(path, _)| path.as_str());
         for path in paths.chain(["training.schedule", "training.proximal"]) {
             cx.without_effect(

@@ -1,0 +1,76 @@
+//! Adds up the evaluations of peers that are sites. A mean of their metrics would ignore their sizes.
+
+use super::read_bounded;
+use crate::deploy::result::{PEER_REPORTS, PeerReport};
+use hcddl_core::domain::{NodeId, Version};
+use hcddl_learn::Learner;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReports};
+use hcddl_plan::measure::metrics::Values;
+use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::plan::Plan;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+#[derive(Default)]
+pub(super) struct PeerEvaluations {
+    /// The combined metrics of each evaluated round.
+    pub rounds: BTreeMap<u64, Values>,
+    last: Option<(Values, EvaluationSummary)>,
+}
+
+impl PeerEvaluations {
+    /// Reads the directories of each node's incarnations. Later ones replace the rounds that they repeat.
+    pub fn read(
+        plan: &Plan,
+        learner: Option<&dyn Learner>,
+        incarnations: &[Vec<PathBuf>],
+        warnings: &mut Vec<String>,
+    ) -> Self {
+        if plan.peers.is_none() || plan.learning.sites.is_none() {
+            return Self::default();
+        }
+        let Some(learner) = learner else {
+            warnings.push(
+                "the data's schema is not available, so the metrics are unweighted means over the peers"
+                    .to_owned(),
+            );
+            return Self::default();
+        };
+        let scorer = Scorer::new(plan, learner);
+        let mut rounds = BTreeMap::<Version, SiteReports>::new();
+        let (mut latest, mut baselines) = (BTreeMap::new(), SiteReports::new());
+        for (dirs, node) in incarnations.iter().zip((0..).map(NodeId)) {
+            let reports = dirs.iter().flat_map(|dir| {
+                let text = read_bounded(&dir.join(PEER_REPORTS)).unwrap_or_default();
+                // A killed peer may leave a torn line.
+                text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect::<Vec<PeerReport>>()
+            });
+            for PeerReport { version, is_baseline, report } in reports.filter(|it| scorer.accepts(&it.report))
+            {
+                if is_baseline {
+                    baselines.insert(node, report);
+                } else {
+                    latest.insert(node, version);
+                    rounds.entry(version).or_default().insert(node, report);
+                }
+            }
+        }
+        let last = latest.values().min().map(|oldest| {
+            let reports =
+                latest.iter().map(|(node, version)| (*node, rounds[version][node].clone())).collect();
+            let (values, mut summary) = scorer.combine(*oldest, &reports);
+            scorer.add_baselines(&mut summary, &baselines);
+            (values, summary)
+        });
+        let rounds = rounds.iter().map(|(version, reports)| (version.0, scorer.combine(*version, reports).0));
+        Self { rounds: rounds.collect(), last }
+    }
+
+    /// Puts every peer's last evaluation into the run's summary.
+    pub fn complete(self, summary: &mut Summary) {
+        let Some((values, evaluation)) = self.last else { return };
+        (summary.accuracy, summary.loss) = (values.get("accuracy").copied(), values.get("loss").copied());
+        summary.metrics.extend(values);
+        summary.evaluation = Some(evaluation);
+    }
+}

@@ -1,0 +1,71 @@
+//! The engine's detailed evaluation, and training on all shards together.
+
+use super::Engine;
+use crate::Split;
+use crate::batch::{IGNORE, Targets};
+use crate::capability::{PooledTrainer, Scoring};
+use crate::model::Output;
+use crate::tally::{Statistics, Tally, Task};
+use hcddl_data::DataSource;
+use hcddl_domain::NodeId;
+use hcddl_domain::noise::NoiseSource;
+
+impl Engine {
+    fn count_batch(&self, tally: &mut Tally, wanted: Statistics, outputs: &[f32], targets: &Targets) {
+        let width = self.data.shape.output_len();
+        match (targets, self.task()) {
+            (Targets::Classes(classes), _) => {
+                for (logits, class) in outputs.chunks_exact(width).zip(classes).filter(|(_, c)| **c != IGNORE)
+                {
+                    tally.add_logits(wanted, logits, *class as usize);
+                }
+            }
+            (Targets::Values(values), Task::Classification(_)) => {
+                for (output, value) in outputs.iter().zip(values) {
+                    tally.add_probability(wanted, *output, *value >= 0.5);
+                }
+            }
+            (Targets::Values(values), Task::Regression(_)) if wanted.residuals => {
+                let scaled = self.data.table_schema().map_or(&[][..], |schema| &schema.targets);
+                for ((output, value), target) in outputs.iter().zip(values).zip((0..width).cycle()) {
+                    // Errors are reported in the user's units. The offset cancels in every metric.
+                    let unit = scaled.get(target).map_or(1.0, |target| target.std);
+                    tally.add_number(target, f64::from(*output) * unit, f64::from(*value) * unit);
+                }
+            }
+            (Targets::Values(_), Task::Regression(_)) => {}
+        }
+    }
+}
+
+impl Scoring for Engine {
+    fn task(&self) -> Task {
+        match self.data.shape.output {
+            Output::Classes(classes) | Output::Tags(classes) => Task::Classification(classes),
+            Output::Probabilities(_) => Task::Classification(2),
+            Output::Numbers(targets) => Task::Regression(targets),
+        }
+    }
+
+    fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally {
+        let mut tally = Tally::default();
+        let sums = self.evaluated(model, split, part, |outputs, targets| {
+            self.count_batch(&mut tally, wanted, outputs, targets);
+        });
+        tally.merge(&sums.into());
+        tally
+    }
+
+    fn test_len(&self, node: NodeId) -> usize {
+        self.shard(node).map_or(0, |(_, source)| source.test_indexes().len())
+    }
+
+    fn site_name(&self, node: NodeId) -> Option<&str> {
+        self.site_names().get(self.shard(node)?.0 as usize).map(String::as_str)
+    }
+
+    fn pooled(&self) -> Option<PooledTrainer<'_>> {
+        let source = DataSource::pooled(&self.sources)?;
+        Some(Box::new(move |job| self.fit_on((0, &source), job, &|| true, None, &NoiseSource::default())))
+    }
+}

@@ -1,0 +1,261 @@
+//! Sums and histograms of a model's predictions. Tallies of disjoint samples add up to the tally of their union, so sites
+//! can be evaluated together without sharing a sample. The metrics follow scikit-learn's definitions.
+
+use crate::EvalPart;
+use hcddl_domain::math;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The largest number of classes for which confusion matrices and histograms are kept.
+pub const CLASSES_MAX: usize = 256;
+/// Bins of one class's score histogram.
+const BINS: usize = 1024;
+
+/// What a model predicts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Task {
+    /// One of this many classes.
+    Classification(usize),
+    /// This many numbers.
+    Regression(usize),
+}
+
+/// Which statistics to collect besides loss and accuracy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Statistics {
+    /// The confusion matrix.
+    pub confusion: bool,
+    /// Histograms of the predicted probabilities.
+    pub histograms: bool,
+    /// Regression errors, and the mean and variance of the targets.
+    pub residuals: bool,
+}
+
+/// The statistics of some predictions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Tally {
+    loss_sum: f64,
+    correct: f64,
+    count: u64,
+    /// Keyed by true class * `CLASSES_MAX` + predicted class.
+    confusion: BTreeMap<u32, u64>,
+    /// Negatives and positives, keyed by class * `BINS` + bin.
+    histograms: BTreeMap<u32, [u64; 2]>,
+    /// One for each target.
+    residuals: Vec<Residuals>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Residuals {
+    count: f64,
+    absolute: f64,
+    squared: f64,
+    target_mean: f64,
+    /// Sum of squared deviations from the mean. A plain sum of squares would cancel for targets far from zero.
+    target_scatter: f64,
+}
+
+impl Residuals {
+    fn merge(&mut self, other: &Self) {
+        let count = self.count + other.count;
+        let (shift, weight) = (other.target_mean - self.target_mean, other.count / count.max(1.0));
+        self.target_scatter += other.target_scatter + shift * shift * self.count * weight;
+        self.target_mean += shift * weight;
+        self.absolute += other.absolute;
+        self.squared += other.squared;
+        self.count = count;
+    }
+}
+
+impl From<EvalPart> for Tally {
+    fn from(EvalPart { loss_sum, correct, count }: EvalPart) -> Self {
+        Self { loss_sum, correct, count, ..Self::default() }
+    }
+}
+
+impl<T: std::borrow::Borrow<Tally>> std::iter::Sum<T> for Tally {
+    fn sum<I: Iterator<Item = T>>(tallies: I) -> Self {
+        let mut total = Self::default();
+        tallies.for_each(|tally| total.merge(tally.borrow()));
+        total
+    }
+}
+
+impl Tally {
+    /// The sums of loss and accuracy.
+    #[must_use]
+    pub fn sums(&self) -> EvalPart {
+        EvalPart { loss_sum: self.loss_sum, correct: self.correct, count: self.count }
+    }
+
+    /// Adds the tally of other samples. Counts saturate, because they may come from another device.
+    pub fn merge(&mut self, other: &Self) {
+        let add = |to: &mut u64, count: u64| *to = to.saturating_add(count);
+        self.loss_sum += other.loss_sum;
+        self.correct += other.correct;
+        add(&mut self.count, other.count);
+        for (key, count) in &other.confusion {
+            add(self.confusion.entry(*key).or_default(), *count);
+        }
+        for (key, counts) in &other.histograms {
+            self.histograms.entry(*key).or_default().iter_mut().zip(counts).for_each(|(to, n)| add(to, *n));
+        }
+        self.residuals.resize(self.residuals.len().max(other.residuals.len()), Residuals::default());
+        self.residuals.iter_mut().zip(&other.residuals).for_each(|(own, other)| own.merge(other));
+    }
+
+    /// Counts a classification from its logits or log-probabilities. The first of equal logits is the prediction.
+    pub fn add_logits(&mut self, wanted: Statistics, logits: &[f32], truth: usize) {
+        let best = (0..logits.len()).fold(0, |best, i| if logits[i] > logits[best] { i } else { best });
+        if wanted.confusion {
+            self.add_prediction(truth, best);
+        }
+        if !wanted.histograms {
+            return;
+        }
+        let relative = |class: usize| f64::from(logits[class]) - f64::from(logits[best]);
+        // Without the best class's 1, which would round the others away when the model is confident.
+        let rest: f64 = (0..logits.len()).filter(|i| *i != best).map(|i| math::exp(relative(i))).sum();
+        // With two classes, the first one's histogram would only mirror the second's.
+        for class in usize::from(logits.len() == 2)..logits.len() {
+            let others = if class == best { rest } else { 1.0 + rest - math::exp(relative(class)) };
+            self.add_score(class, relative(class) - math::ln(others), class == truth);
+        }
+    }
+
+    /// Counts a binary classification from the probability of the positive class.
+    pub fn add_probability(&mut self, wanted: Statistics, probability: f32, is_positive: bool) {
+        if wanted.confusion {
+            self.add_prediction(usize::from(is_positive), usize::from(probability >= 0.5));
+        }
+        if wanted.histograms {
+            let probability = f64::from(probability).clamp(0.0, 1.0);
+            self.add_score(1, math::ln(probability / (1.0 - probability)), is_positive);
+        }
+    }
+
+    /// Counts the prediction of one regression target.
+    pub fn add_number(&mut self, target: usize, predicted: f64, truth: f64) {
+        self.residuals.resize(self.residuals.len().max(target + 1), Residuals::default());
+        let absolute = (predicted - truth).abs();
+        let squared = absolute * absolute;
+        self.residuals[target].merge(&Residuals {
+            count: 1.0,
+            absolute,
+            squared,
+            target_mean: truth,
+            target_scatter: 0.0,
+        });
+    }
+
+    fn add_prediction(&mut self, truth: usize, predicted: usize) {
+        *self.confusion.entry((truth * CLASSES_MAX + predicted) as u32).or_default() += 1;
+    }
+
+    /// Bins are spaced by log-odds. Even bins of probability would put all confident predictions in the first or last.
+    fn add_score(&mut self, class: usize, log_odds: f64, is_positive: bool) {
+        let log_odds = log_odds.clamp(-1e6, 1e6);
+        let bin = ((1.0 + log_odds / (2.0 + log_odds.abs())) * (BINS / 2) as f64) as usize;
+        self.histograms.entry((class * BINS + bin) as u32).or_default()[usize::from(is_positive)] += 1;
+    }
+
+    fn cells(&self) -> impl Iterator<Item = (usize, usize, u64)> {
+        self.confusion.iter().map(|(key, n)| (*key as usize / CLASSES_MAX, *key as usize % CLASSES_MAX, *n))
+    }
+
+    /// Whether a model of this task can have produced the tally.
+    #[must_use]
+    pub fn fits(&self, task: Task) -> bool {
+        let (classes, targets) = task.sizes();
+        (0.0..=self.count as f64).contains(&self.correct)
+            && self.cells().all(|(truth, predicted, _)| truth.max(predicted) < classes)
+            && self.histograms.keys().all(|key| (*key as usize) < classes * BINS)
+            && self.residuals.len() <= targets
+    }
+
+    /// A row for each true class and a column for each predicted one; empty if it was not collected.
+    #[must_use]
+    pub fn confusion_matrix(&self, classes: usize) -> Vec<Vec<u64>> {
+        let size = if self.confusion.is_empty() { 0 } else { classes };
+        let cell = |key: usize| self.confusion.get(&(key as u32)).copied().unwrap_or(0);
+        (0..size)
+            .map(|truth| (0..size).map(|predicted| cell(truth * CLASSES_MAX + predicted)).collect())
+            .collect()
+    }
+
+    /// Hits, true samples and predictions of each class that occurs in either.
+    fn margins(&self) -> BTreeMap<usize, [f64; 3]> {
+        let mut margins = BTreeMap::<usize, [f64; 3]>::new();
+        for (truth, predicted, count) in self.cells() {
+            let row = margins.entry(truth).or_default();
+            row[0] += if truth == predicted { count as f64 } else { 0.0 };
+            row[1] += count as f64;
+            margins.entry(predicted).or_default()[2] += count as f64;
+        }
+        margins
+    }
+
+    /// F1 of the second of two classes, otherwise the macro average over the classes that occur.
+    #[must_use]
+    pub fn f1(&self, classes: usize) -> Option<f64> {
+        let margins = self.margins().into_iter().filter(|(class, _)| classes != 2 || *class == 1);
+        mean(margins.map(|(_, [hits, samples, predictions])| 2.0 * hits / (samples + predictions)))
+    }
+
+    /// Mean recall of the classes that have samples.
+    #[must_use]
+    pub fn balanced_accuracy(&self) -> Option<f64> {
+        mean(self.margins().into_values().map(|[hits, samples, _]| hits / samples))
+    }
+
+    /// One-versus-rest macro average over the classes with positives and negatives. Scores in one bin count as ties.
+    #[must_use]
+    pub fn auroc(&self) -> Option<f64> {
+        let mut classes = BTreeMap::<usize, [f64; 3]>::new();
+        for (key, counts) in &self.histograms {
+            let [negative, positive] = counts.map(|count| count as f64);
+            let [ordered_pairs, negatives, positives] = classes.entry(*key as usize / BINS).or_default();
+            *ordered_pairs += positive * (*negatives + negative / 2.0);
+            *negatives += negative;
+            *positives += positive;
+        }
+        mean(classes.into_values().map(|[pairs, negatives, positives]| pairs / (negatives * positives)))
+    }
+
+    /// Mean absolute error, averaged over the targets.
+    #[must_use]
+    pub fn mae(&self) -> Option<f64> {
+        mean(self.residuals.iter().map(|target| target.absolute / target.count))
+    }
+
+    /// Coefficient of determination, averaged over the targets that are not constant.
+    #[must_use]
+    pub fn r2(&self) -> Option<f64> {
+        mean(self.residuals.iter().map(|target| 1.0 - target.squared / target.target_scatter))
+    }
+}
+
+impl Task {
+    /// Tallied classes, and regression targets.
+    fn sizes(self) -> (usize, usize) {
+        match self {
+            Self::Classification(classes) => (classes.min(CLASSES_MAX), 0),
+            Self::Regression(targets) => (0, targets),
+        }
+    }
+
+    /// An upper bound on the binary encoding of a tally.
+    #[must_use]
+    pub fn tally_bytes_max(self) -> u64 {
+        let (classes, targets) = self.sizes();
+        (48 + 12 * classes * classes + 20 * classes * BINS + size_of::<Residuals>() * targets) as u64
+    }
+}
+
+/// The mean of the values that are defined.
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (sum, count) = values.filter(|v| v.is_finite()).fold((0.0, 0.0), |(sum, n), v| (sum + v, n + 1.0));
+    (count > 0.0).then(|| sum / count)
+}

@@ -1,0 +1,46 @@
+//! The parts of `evaluation` that depend on the rest of the plan.
+
+use super::Resolver;
+use crate::measure::evaluation::DETAILED;
+use crate::measure::metrics::Metric;
+use crate::measure::privacy::adds_noise;
+use crate::plan::Plan;
+use hcddl_core::error::UserError;
+
+pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+    let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";
+    let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
+    let is_wanted = |name: &&str| wants_all || plan.evaluation.metrics.iter().any(|metric| metric == name);
+    // A user's metric of the same name replaces the built-in one.
+    let is_built_in =
+        |name: &&str| cx.registry.metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated));
+    plan.evaluation.detailed = DETAILED.into_iter().filter(is_wanted).filter(is_built_in).collect();
+    if plan.evaluation.baselines {
+        check_baselines(cx, plan)?;
+    }
+    Ok(())
+}
+
+fn check_baselines(cx: &mut Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
+    for (applies, message) in [
+        (adds_noise(plan), "baselines would use the training samples outside the privacy budget"),
+        (!plan.learning.poisoned.is_empty(), "baselines would be trained on the attackers' poisoned samples"),
+        (plan.learning.split.is_some(), "in split learning, no client can train the model alone"),
+    ] {
+        if applies {
+            return Err(cx.source.error(
+                "evaluation.baselines",
+                message,
+                "",
+                "measure the baselines in a separate run",
+            ));
+        }
+    }
+    let takes_steps = plan.peers.as_ref().map_or(!plan.learning.gradients, |peers| peers.local_steps);
+    if !takes_steps && !cx.source.has("training.optimizer") {
+        let text = "`evaluation.baselines` trains with `training.optimizer`, but in this run the server or the peer algorithm \
+                    takes the steps; for a fair comparison, give `training.optimizer` the same learning rate";
+        cx.warnings.push(text.to_owned());
+    }
+    Ok(())
+}

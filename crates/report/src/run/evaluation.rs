@@ -1,0 +1,71 @@
+//! Results by site and by class, and the comparison with models that were not federated.
+
+use super::Cx;
+use crate::page::{Block, Section, Table};
+use crate::scores::{self, Grid, METRICS};
+use crate::sheet::Sheet;
+use hcddl_plan::measure::evaluation::EvaluationSummary;
+
+/// With more sites, their confusion matrices are left to summary.json.
+const MATRICES_SHOWN: usize = 12;
+
+fn block(Grid { caption, header, rows }: Grid) -> Block {
+    Block::Table(Table { caption, header, rows, words: 1 })
+}
+
+pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
+    let summary = &cx.run.summary;
+    let evaluation = summary.evaluation.as_ref()?;
+    let mut section = Section::new("Evaluation");
+    evaluation.caveats(summary.commits).iter().for_each(|caveat| section.text(format!("Note: {caveat}.")));
+    let matrix = |caption: &str, counts: &[Vec<u64>]| scores::confusion(caption, &evaluation.classes, counts);
+    let mut grids = vec![scores::sites(evaluation), matrix("Confusion matrix", &evaluation.confusion_matrix)];
+    for site in evaluation.sites.iter().filter(|_| evaluation.sites.len() <= MATRICES_SHOWN) {
+        grids.push(matrix(&format!("Confusion matrix at {}", site.name), &site.confusion_matrix));
+    }
+    section.blocks.extend(grids.into_iter().flatten().map(block));
+    if !evaluation.sites.is_empty() {
+        cx.sheet(sheet(evaluation));
+    }
+    (!section.blocks.is_empty()).then_some(section)
+}
+
+pub(super) fn baselines(cx: &mut Cx<'_>) -> Option<Section> {
+    let summary = &cx.run.summary;
+    let evaluation = summary.evaluation.as_ref()?;
+    let mut section = Section::new("Was federating worth it?");
+    section.text(
+        "Each site also trained a model alone, from the same initial weights and for the same number of rounds. A \
+         simulation adds a pooled model, trained on all samples in one place. Differences on few test samples may be chance.",
+    );
+    let by_site = METRICS.into_iter().filter_map(|metric| scores::baselines_by_site(evaluation, metric));
+    section.blocks.extend(
+        scores::baselines_overall(evaluation, &summary.metrics).into_iter().chain(by_site).map(block),
+    );
+    (section.blocks.len() > 1).then_some(section)
+}
+
+/// A row for each site and model.
+fn sheet(evaluation: &EvaluationSummary) -> Sheet {
+    let mut rows = Vec::new();
+    for site in &evaluation.sites {
+        let models = [
+            ("federated", &site.metrics),
+            ("alone", &site.alone),
+            ("alone_overall", &site.alone_overall),
+            ("pooled", &site.pooled),
+        ];
+        rows.extend(
+            models
+                .into_iter()
+                .filter(|(_, values)| !values.is_empty())
+                .map(|(model, values)| (site, model, values)),
+        );
+    }
+    let sheet = Sheet::new("sites")
+        .text("site", rows.iter().map(|(site, ..)| site.name.clone()))
+        .text("model", rows.iter().map(|(_, model, _)| (*model).to_owned()));
+    METRICS.into_iter().fold(sheet, |sheet, metric| {
+        sheet.float(metric, rows.iter().map(|(.., values)| values.get(metric).copied().unwrap_or(f64::NAN)))
+    })
+}

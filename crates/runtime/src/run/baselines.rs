@@ -1,0 +1,121 @@
+//! The models that a federated one is compared with: each site's own, and one trained on the pooled samples.
+
+use super::pool::Pool;
+use super::probe::mean;
+use super::scoring::Evaluator;
+use hcddl_core::domain::{NodeId, Params};
+use hcddl_core::node::work::{Train, Trained, UpdateKind};
+use hcddl_learn::{GoOn, Learner, Split};
+use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, clients};
+use hcddl_plan::plan::{LocalWork, Plan, Push};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The training of one baseline. It follows from the plan and the commits, so restarts and timing do not change it.
+#[derive(Clone, Copy)]
+pub struct Baseline {
+    seed: u64,
+    jobs: u64,
+    steps: u64,
+}
+
+impl Baseline {
+    /// The work of a node that takes part in each of the root's commits.
+    pub fn new(plan: &Plan, learner: &dyn Learner, node: NodeId, commits: u64) -> Self {
+        let parent = |node: &NodeId| plan.nodes[node.index()].parent;
+        let servers = std::iter::successors(parent(&node), parent);
+        let tiers: Vec<_> =
+            servers.filter_map(|id| Some(&plan.tiers[plan.nodes[id.index()].role.tier()?])).collect();
+        let jobs =
+            tiers.iter().filter_map(|tier| tier.uplink).fold(commits, |jobs, uplink| match uplink.push {
+                Push::Every(local_commits) => jobs.saturating_mul(local_commits),
+                Push::OnRequest => jobs,
+            });
+        let steps = match plan.learning.local_of(plan.nodes[node.index()].shard.unwrap_or(0)) {
+            LocalWork::Steps(steps) => steps,
+            LocalWork::Epochs(epochs) => epochs * learner.batches_per_epoch(node),
+        };
+        Self {
+            seed: plan.seeds.init,
+            jobs,
+            steps: tiers.first().and_then(|tier| tier.steps).unwrap_or(steps),
+        }
+    }
+
+    /// `None` if training failed or was stopped. The federated result stands either way.
+    fn train(
+        self,
+        learner: &dyn Learner,
+        go_on: GoOn<'_>,
+        run: impl Fn(&Train) -> Result<Trained, String>,
+    ) -> Option<Params> {
+        let mut job = Train::new(Params::new(learner.init(self.seed)), self.steps, UpdateKind::Model);
+        for _ in 0..self.jobs {
+            if !go_on() {
+                return None;
+            }
+            let trained =
+                run(&job).inspect_err(|why| tracing::warn!("a baseline is left out: {why}")).ok()?;
+            (job.model, job.opt) = (trained.tensor, trained.opt);
+            job.cursor += self.steps;
+        }
+        Some(job.model)
+    }
+
+    fn alone(self, learner: &dyn Learner, node: NodeId, go_on: GoOn<'_>) -> Option<Params> {
+        self.train(learner, go_on, |job| learner.train(node, job))
+    }
+
+    /// Trains and evaluates a deployed site's own model, which never leaves it.
+    pub fn at_site(self, evaluator: &Evaluator, node: NodeId) -> Option<SiteReport> {
+        Some(evaluator.site(node, &self.alone(evaluator.learner.as_ref(), node, &|| true)?))
+    }
+}
+
+/// Adds all baselines to the last evaluation of a simulation that ended with these models.
+pub fn simulate(
+    plan: &Plan,
+    learner: &Arc<dyn Learner>,
+    models: &BTreeMap<NodeId, Params>,
+    pool: &mut Pool,
+    interrupt: &Arc<AtomicBool>,
+    summary: &mut EvaluationSummary,
+) {
+    let (evaluator, scorer) = (Evaluator::new(plan, learner), Scorer::new(plan, learner.as_ref()));
+    let present = clients(plan).filter(|node| plan.peers.is_none() || models.contains_key(node));
+    let baselines: Vec<_> =
+        present.map(|node| (node, Baseline::new(plan, learner.as_ref(), node, summary.version.0))).collect();
+    let start = |&(node, baseline): &(NodeId, Baseline)| {
+        let (evaluator, interrupt) = (evaluator.clone(), Arc::clone(interrupt));
+        pool.start(move || {
+            let model =
+                baseline.alone(evaluator.learner.as_ref(), node, &|| !interrupt.load(Ordering::Relaxed))?;
+            Some((evaluator.site(node, &model).test, evaluator.split(&model, Split::Test)))
+        })
+    };
+    let alone: Vec<_> = baselines.iter().map(start).collect();
+    let pooled = pooled(learner.as_ref(), &baselines, &|| !interrupt.load(Ordering::Relaxed));
+    let Some(common) = mean(models) else { return };
+    summary.sites.clear();
+    for ((node, _), alone) in baselines.into_iter().zip(alone) {
+        let mut site = scorer.site(node, &evaluator.site(node, models.get(&node).unwrap_or(&common)));
+        if let Some((own, overall)) = pool.wait(alone) {
+            (site.alone, site.alone_overall) = (scorer.defined_values(&own), scorer.defined_values(&overall));
+        }
+        if let Some(model) = &pooled {
+            site.pooled = scorer.defined_values(&evaluator.site(node, model).test);
+        }
+        summary.sites.push(site);
+    }
+    if let Some(model) = &pooled {
+        summary.pooled = scorer.defined_values(&evaluator.split(model, Split::Test));
+    }
+}
+
+/// One model that takes the steps of all sites together.
+fn pooled(learner: &dyn Learner, sites: &[(NodeId, Baseline)], go_on: GoOn<'_>) -> Option<Params> {
+    let each = sites.iter().map(|(_, baseline)| *baseline);
+    let all = each.reduce(|a, b| Baseline { jobs: a.jobs.max(b.jobs), steps: a.steps + b.steps, ..a })?;
+    all.train(learner, go_on, learner.capabilities().scoring?.pooled()?)
+}
