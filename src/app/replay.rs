@@ -173,6 +173,7 @@ fn execute(options: &ReplayOptions, cx: &Context<'_>) -> anyhow::Result<Replay> 
     let mut result = Replay::new(Ending::Done);
     result.state = replayed.state.as_ref().map(state_text);
     result.divergence.clone_from(&replayed.divergence);
+    note_torn_logs(&mut result, &options.dir, plan, &logs);
     report(&mut result, plan, &replayed, logs.end().seconds(), started.elapsed().as_secs_f64());
     Ok(result.judged(&session, replayed.divergence.is_none()))
 }
@@ -193,6 +194,20 @@ pub(super) fn parse_event(option: &str, text: &str, plan: &Plan) -> Result<Until
             "{option}: expected a node of the run and a number of inputs, as in `global:120`, found `{text}`"
         ))
     })
+}
+
+fn note_torn_logs(result: &mut Replay, dir: &Path, plan: &Plan, logs: &Logs) {
+    for (node, entries) in plan.nodes.iter().zip(&logs.0) {
+        let path = dir.join("nodes").join(&node.name).join(hcddl_deploy::deploy::node_file::ORDER);
+        let used = (entries.len() + 1) * hcddl_runtime::record::order::RECORD_BYTES;
+        let skipped = path.metadata().map_or(0, |file| file.len().saturating_sub(used as u64));
+        if skipped > 0 {
+            result.note(
+                "torn log",
+                format!("skipped {skipped} bytes that {} had not finished writing", node.name),
+            );
+        }
+    }
 }
 
 fn report(result: &mut Replay, plan: &Plan, replayed: &Replayed, real: f64, took: f64) {

@@ -70,15 +70,30 @@ impl Logs {
     /// # Errors
     /// [`ReplayError::Log`] when one is missing or damaged, [`ReplayError::OtherNode`].
     pub fn read(run: &Path, plan: &Plan) -> Result<Self, ReplayError> {
-        let read = |(i, node): (usize, &hcddl_plan::plan::NodePlan)| {
+        let (mut logs, mut missing) = (Vec::new(), Vec::new());
+        for (i, node) in plan.nodes.iter().enumerate() {
             let path = run.join("nodes").join(&node.name).join(hcddl_deploy::deploy::node_file::ORDER);
-            let (found, entries) = order::read(&path)?;
-            if found.index() != i {
-                return Err(ReplayError::OtherNode { path, found, name: node.name.to_string() });
-            }
-            Ok(entries)
-        };
-        plan.nodes.iter().enumerate().map(read).collect::<Result<_, _>>().map(Self)
+            logs.push(match order::read(&path) {
+                Ok((found, entries)) if found.index() == i => entries,
+                Ok((found, _)) => {
+                    return Err(ReplayError::OtherNode { path, found, name: node.name.to_string() });
+                }
+                Err(error) if !path.exists() => {
+                    missing.push((i, error));
+                    Vec::new()
+                }
+                Err(error) => return Err(error.into()),
+            });
+        }
+        let logs = Self(logs);
+        // A place that stayed vacant has no log.
+        let needed = missing.into_iter().find(|(node, _)| logs.is_empty() || logs.has_message_from(*node));
+        needed.map_or(Ok(logs), |(_, error)| Err(error.into()))
+    }
+
+    fn has_message_from(&self, node: usize) -> bool {
+        let mut entries = self.0.iter().flatten();
+        entries.any(|entry| matches!(entry.what, order::What::Received { from, .. } if from.index() == node))
     }
 
     /// Inputs and checks in all logs.

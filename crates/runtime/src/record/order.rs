@@ -211,7 +211,7 @@ impl OrderLog {
     }
 }
 
-/// Reads a node's log; an unfinished record at its end is left out.
+/// Reads a node's log; the torn end of an incarnation is left out.
 ///
 /// # Errors
 /// [`RecordError::Order`] when the file is not an order log or holds a record without meaning; [`RecordError::Io`].
@@ -244,10 +244,40 @@ pub fn parse(path: &Path, bytes: &[u8]) -> Result<(NodeId, Vec<Entry>), RecordEr
         return Err(damaged(format!("has format {}, this program reads {ORDER_VERSION}", word(16))));
     }
     let node = NodeId(u32::from_le_bytes(head[12..16].try_into().expect("four bytes")));
-    let entries = records.iter().enumerate().map(|(i, record)| {
-        Entry::decode(record).ok_or_else(|| damaged(format!("is damaged: record {} has no meaning", i + 1)))
-    });
-    Ok((node, entries.collect::<Result<_, _>>()?))
+    let entries =
+        decode_all(records).map_err(|i| damaged(format!("is damaged: record {} has no meaning", i + 1)))?;
+    Ok((node, entries))
+}
+
+/// Decodes the records behind the head, or returns the position of a damaged one. A power cut leaves zeros or stale
+/// bytes at the end of an incarnation; these are skipped.
+fn decode_all(records: &[[u8; RECORD_BYTES]]) -> Result<Vec<Entry>, usize> {
+    let mut entries: Vec<Entry> = Vec::with_capacity(records.len());
+    let mut torn_at = None;
+    for (i, record) in records.iter().enumerate() {
+        // The padding tells stale bytes from a record.
+        match (Entry::decode(record).filter(|_| record[9..12] == [0; 3]), torn_at) {
+            (Some(entry @ Entry { what: What::Born { .. }, .. }), _) | (Some(entry), None) => {
+                torn_at = None;
+                entries.push(entry);
+            }
+            (None, None) => {
+                torn_at = Some(i);
+                entries.pop_if(|last| may_be_torn(last, i * RECORD_BYTES));
+            }
+            // Sectors reach the disk in any order, so records may follow a hole of zeros.
+            (Some(_), Some(first)) if records[first][8..] != [0; 32] => return Err(first),
+            (_, Some(_)) => {}
+        }
+    }
+    Ok(entries)
+}
+
+/// Whether the record at this offset of the file may have lost its end with the next sector.
+fn may_be_torn(entry: &Entry, offset: usize) -> bool {
+    const SECTOR_BYTES: usize = 512;
+    // A checkpoint that is used later was written after its record had been synchronised.
+    offset % SECTOR_BYTES + RECORD_BYTES > SECTOR_BYTES && !matches!(entry.what, What::Checkpoint { .. })
 }
 
 #[cfg(test)]
