@@ -20,12 +20,15 @@ use std::time::Duration;
 mod controller;
 mod frozen;
 mod hostile;
+mod joined;
 mod led;
 mod observed;
 mod privacy;
 mod resumed;
 mod rows;
+mod site;
 mod strangers;
+mod unattended;
 
 /// A scenario with its plan and a directory in which its nodes run.
 struct Run {

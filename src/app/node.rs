@@ -4,7 +4,7 @@ use crate::app::{Context, Ending, Usage};
 use anyhow::Context as _;
 use hcddl_deploy::deploy;
 use hcddl_deploy::deploy::inventory::is_host_name;
-use hcddl_deploy::deploy::join::{Token, serve};
+use hcddl_deploy::deploy::join::{Terms, Token, serve_on};
 use std::path::Path;
 
 /// Runs one node of a deployment.
@@ -14,9 +14,26 @@ pub fn run(cx: &Context<'_>, dir: &Path, node: &str) -> anyhow::Result<Ending> {
 }
 
 /// Registers with a controller and serves its runs until the call is cancelled.
-pub fn join(cx: &Context<'_>, address: &str, token: &Path, name: Option<&str>) -> anyhow::Result<()> {
-    let identity = Token::read(token, "device")?.identity();
-    let name = match name {
+pub fn join(
+    cx: &Context<'_>,
+    address: &str,
+    token: &Path,
+    name: Option<&str>,
+    mut terms: Terms,
+) -> anyhow::Result<()> {
+    let token = Token::read(token, "device")?;
+    if let Some((given, own)) = name.zip(token.name()).filter(|(given, own)| given != own) {
+        return Err(
+            Usage(format!("--name {given}: the token was issued for `{own}`; leave --name out")).into()
+        );
+    }
+    if let Some(dir) = &mut terms.data_dir {
+        if !dir.is_dir() {
+            return Err(Usage(format!("--data-dir: there is no directory `{}`", dir.display())).into());
+        }
+        *dir = std::path::absolute(&dir)?;
+    }
+    let name = match name.or(token.name()) {
         Some(name) => name.to_owned(),
         None => host_name().context("cannot determine this device's host name; set --name")?,
     };
@@ -32,7 +49,7 @@ pub fn join(cx: &Context<'_>, address: &str, token: &Path, name: Option<&str>) -
         return Err(Usage(text).into());
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    runtime.block_on(serve(address, &identity, &name, cx.interrupt()));
+    runtime.block_on(serve_on(&terms, address, &token.identity(), &name, cx.interrupt()));
     runtime.shutdown_background();
     Ok(())
 }

@@ -26,6 +26,13 @@ pub fn raised() -> Arc<AtomicBool> {
     Arc::clone(FLAG.get_or_init(Arc::default))
 }
 
+static NOTE: OnceLock<&str> = OnceLock::new();
+
+/// Replaces the note that Ctrl-C prints, for a command that stops no training.
+pub(super) fn announce_as(note: &'static str) {
+    NOTE.get_or_init(|| note);
+}
+
 fn install() {
     let raised = raised();
     let installed = ctrlc::set_handler(move || {
@@ -34,7 +41,9 @@ fn install() {
         }
         super::output::note(
             "interrupted",
-            "finishing running jobs and saving results; press Ctrl-C again to stop immediately",
+            NOTE.get().unwrap_or(
+                &"finishing running jobs and saving results; press Ctrl-C again to stop immediately",
+            ),
         );
     });
     if let Err(error) = installed {

@@ -20,8 +20,9 @@ pub fn to_stderr(verbose: u8, node: Option<&str>) {
         2 => "debug",
         _ => "trace",
     };
+    let progress = if node.is_some() { ",progress=info" } else { "" };
     let filter = tracing_subscriber::EnvFilter::try_from_env("HCDDL_LOG")
-        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new(level.to_owned() + QUIET));
+        .unwrap_or_else(|_| tracing_subscriber::EnvFilter::new(level.to_owned() + QUIET + progress));
     // A log on a full disk must not end the program, as a failed note about it would.
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)

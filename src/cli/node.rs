@@ -4,6 +4,7 @@ use crate::app;
 use crate::cli::terminal::context;
 use crate::cli::{Ending, Usage};
 use clap::Args;
+use hcddl_deploy::deploy::join::Terms;
 use hcddl_plan::registry::Registry;
 use std::path::PathBuf;
 
@@ -21,9 +22,15 @@ pub struct NodeArgs {
     /// This device's token (`hcddl deploy token`)
     #[arg(long, value_name = "FILE", requires = "join")]
     token: Option<PathBuf>,
-    /// Name of this device [default: its host name]
+    /// Name of this device [default: the name in its token, else its host name]
     #[arg(long, value_name = "NAME", requires = "join")]
     name: Option<String>,
+    /// Run only this installed program: refuse the controller's programs and scripts
+    #[arg(long, requires = "join")]
+    own_program: bool,
+    /// This device's data, for `deploy.data: local`; with --own-program, runs on other data are refused
+    #[arg(long, value_name = "DIR", requires = "join")]
+    data_dir: Option<PathBuf>,
 }
 
 impl NodeArgs {
@@ -35,7 +42,8 @@ impl NodeArgs {
 
 pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
     if let (Some(address), Some(token)) = (&args.join, &args.token) {
-        app::node::join(&context(registry), address, token, args.name.as_deref())?;
+        let terms = Terms { own_program: args.own_program, data_dir: args.data_dir.clone() };
+        app::node::join(&context(registry), address, token, args.name.as_deref(), terms)?;
         return Ok(Ending::Interrupted);
     }
     let (Some(dir), Some(node)) = (&args.dir, &args.node) else {

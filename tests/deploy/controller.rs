@@ -146,10 +146,12 @@ fn ctrl_c_stops_fetches_and_cleans() {
     assert!(!alive(pid(&status["pid"])));
 }
 
-/// The others outlive the root; `--resume` starts it again beside them.
+/// Without restarts the others outlive the root; `--resume` starts it again beside them.
 #[test]
 fn a_root_that_was_killed_is_started_again() {
     let site = Site::new(10_000);
+    let scenario = fs::read_to_string(site.path("s.yml")).unwrap();
+    fs::write(site.path("s.yml"), scenario.replace("lease:", "restarts: 0, lease:")).unwrap();
     let child = site.start();
     let status = site.wait_until_running();
     let nodes = status["nodes"].as_array().unwrap();

@@ -7,4 +7,5 @@ mod nodes;
 mod real_hosts;
 mod rendered;
 mod runs;
+mod spares;
 mod stand_ins;

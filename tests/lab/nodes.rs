@@ -134,8 +134,8 @@ fn secure_aggregation_goes_on_without_two_of_seven_hosts() {
         ),
     );
     let (good, said) = lab.strike("secure.yml", 10, |lab| {
-        lab.signal("h4", "worker3", "-KILL");
-        lab.signal("h6", "worker5", "-KILL");
+        lab.lab(&["crash", "h4"]);
+        lab.lab(&["crash", "h6"]);
     });
     assert_eq!(lab.summary("run", "commits"), 40, "{said}");
     assert!(!good && said.contains("worker3 left no result"), "{said}");

@@ -184,10 +184,13 @@ fn scenario(stream: &mut Stream) -> (String, u32, u64) {
     let text = format!(
         "name: storm\ntopology: {topology}\nmodel: {model}\n{how}\n\
          training: {{rounds: {}, batch: 8, local: {{steps: {steps}}}, overlap: {overlaps}}}\nevaluation: {{every: 1000000}}\n\
-         deploy: {{detection: {detection}ms, heartbeat: {}ms, start_timeout: 10s, checkpoint_every: {}}}\n",
+         deploy: {{detection: {detection}ms, heartbeat: {}ms, start_timeout: 10s, checkpoint_every: {}, \
+         checkpoint_interval: {}ms}}\n",
         5 + stream.below(60),
         detection / 10,
         pick(stream, &[0u64, 1, 5]),
+        // No draw of its own, so that a seed keeps its faults.
+        if detection == 1000 { 200 } else { 0 },
     );
     (text, nodes, detection)
 }

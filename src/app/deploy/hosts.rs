@@ -1,11 +1,10 @@
 //! The hosts of a deployment.
 
-use crate::app::{Context, Usage};
+use crate::app::Usage;
 use hcddl_deploy::deploy::inventory::{AnsibleConfig, Format, Host, Pool};
-use hcddl_deploy::deploy::join::{Desk, Joined, Token};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Where the nodes run.
 #[derive(Clone, Debug)]
@@ -33,12 +32,7 @@ impl Hosts {
                     let text = "--join works only with `hcddl deploy run`";
                     return Err(Usage(text.to_owned()).into());
                 }
-                let host = |device: &Joined| Host {
-                    name: device.name.clone(),
-                    reached_at: Some(device.address.to_string()),
-                    ..Host::default()
-                };
-                Ok(Pool::new(format!("--join {address}"), joined.iter().map(host).collect()))
+                Ok(Pool::new(format!("--join {address}"), joined.clone()))
             }
             Self::Inventory(options) => {
                 let mut warnings = Vec::new();
@@ -92,7 +86,7 @@ pub struct JoinOptions {
     pub devices: Option<usize>,
     /// How long to wait for them. Default: 10 minutes.
     pub patience: Duration,
-    pub(crate) joined: Vec<Joined>,
+    pub(crate) joined: Vec<Host>,
 }
 
 impl JoinOptions {
@@ -106,41 +100,5 @@ impl JoinOptions {
             patience: Duration::from_secs(600),
             joined: Vec::new(),
         }
-    }
-
-    /// Waits for the devices. They are reachable as long as the returned endpoint is open.
-    pub(super) async fn wait_for_devices(&mut self, cx: &Context<'_>, nodes: usize) -> anyhow::Result<Desk> {
-        let address = self.address;
-        let identity = Token::read(&self.token, "controller")?.identity();
-        let desk = Desk::open(address, &identity).await;
-        let desk = desk.map_err(|error| Usage(format!("--join {address}: cannot listen: {error}")))?;
-        let count = self.devices.unwrap_or(nodes);
-        if count == 0 {
-            return Err(Usage("devices: expected at least 1, found 0".to_owned()).into());
-        }
-        let reached = match address.ip().is_unspecified() {
-            true => format!("ADDRESS_OF_THIS_MACHINE:{}", address.port()),
-            false => address.to_string(),
-        };
-        cx.note("waiting", &format!("for {count} devices: hcddl node --join {reached} --token device.token"));
-        let started = Instant::now();
-        loop {
-            cx.check_cancelled()?;
-            let left = self.patience.saturating_sub(started.elapsed());
-            self.joined = desk.wait(count, left.min(Duration::from_millis(100))).await;
-            if self.joined.len() >= count || left.is_zero() {
-                break;
-            }
-        }
-        let names: Vec<&str> = self.joined.iter().map(|device| device.name.as_str()).collect();
-        if names.len() < count {
-            let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-            anyhow::bail!(
-                "{} of {count} devices registered in time: {there}; increase --patience to wait longer",
-                names.len()
-            );
-        }
-        cx.note("joined", &names.join(", "));
-        Ok(desk)
     }
 }

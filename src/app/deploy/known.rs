@@ -1,11 +1,15 @@
 //! Inspects, stops, fetches and cleans runs that were started before.
 
-use super::{Connection, Deployed, RunOptions, Status, Stopped, results};
+use super::reach::Reach;
+use super::{RunOptions, Status, Stopped};
 use crate::app::{Context, Ending, Usage};
 use hcddl_deploy::deploy::agent::status::FILE as STATUS;
 use hcddl_deploy::deploy::agent::{AgentStatus, Order};
+use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{self, Closing, Fleet, Hold, HostRecord, HostState, RECORD, Record};
+use hcddl_deploy::deploy::remote::{Remote, RemoteError};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Marks a run that `hcddl deploy clean` ended. Its fetched files may be older than the hosts' were, so that resuming from them
 /// could spend a privacy budget twice.
@@ -36,11 +40,30 @@ pub fn read(dir: &Path) -> anyhow::Result<Record> {
 }
 
 /// A run with connections to its hosts.
-pub async fn open(options: &RunOptions) -> anyhow::Result<(PathBuf, Record, Fleet)> {
+pub async fn open(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<(PathBuf, Record, Fleet, Reach)> {
     let dir = find(&options.run)?;
     let record = read(&dir)?;
-    let fleet = options.connection.connect(record.pool()).await?;
-    Ok((dir, record, fleet))
+    let reach = Reach::of_run(cx, &options.connection, &dir, &record).await?;
+    let fleet = reach.connect(record.pool()).await?;
+    Ok((dir, record, fleet, reach))
+}
+
+/// Does something with each host that has files of the run. A vacant place gives the default.
+async fn each_occupied<T, F>(
+    fleet: &Fleet,
+    record: &Record,
+    job: impl Fn(usize, Remote) -> F,
+) -> Vec<Result<T, Arc<RemoteError>>>
+where
+    T: Default + Send + 'static,
+    F: Future<Output = Result<T, RemoteError>> + Send + 'static,
+{
+    let results = fleet.each(|index, remote| {
+        let job = (!record.hosts[index].is_vacant()).then(|| job(index, remote));
+        async move { if let Some(job) = job { job.await } else { Ok(T::default()) } }
+    });
+    let results = results.await.into_iter().zip(&record.hosts);
+    results.map(|(result, host)| if host.is_vacant() { Ok(T::default()) } else { result }).collect()
 }
 
 /// What supervisors had said when their files were fetched.
@@ -55,19 +78,22 @@ fn fetched(dir: &Path, record: &Record) -> Vec<HostState> {
     record.hosts.iter().map(state).collect()
 }
 
-pub async fn status(options: &RunOptions) -> anyhow::Result<Status> {
+pub async fn status(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Status> {
     let dir = find(&options.run)?;
     let record = read(&dir)?;
     // Nothing is left on the hosts of a run that was fetched and cleaned.
-    let states =
-        if record.cleaned { fetched(&dir, &record) } else { asked(&record, &options.connection).await? };
-    Ok(Status { record, hosts: states })
+    if record.cleaned {
+        return Ok(Status { hosts: fetched(&dir, &record), record });
+    }
+    let (_, record, fleet, _reach) = open(cx, options).await?;
+    let hosts = asked(&fleet, &record).await;
+    fleet.close().await;
+    Ok(Status { record, hosts })
 }
 
 /// Asks every supervisor.
-async fn asked(record: &Record, connection: &Connection) -> anyhow::Result<Vec<HostState>> {
-    let fleet = connection.connect(record.pool()).await?;
-    let asked = fleet.each(|index, remote| {
+pub async fn asked(fleet: &Fleet, record: &Record) -> Vec<HostState> {
+    let asked = each_occupied(fleet, record, |index, remote| {
         let (host, run) = (record.hosts[index].clone(), record.run.clone());
         async move { controller::status(&remote, &host, &run).await }
     });
@@ -85,12 +111,11 @@ async fn asked(record: &Record, connection: &Connection) -> anyhow::Result<Vec<H
             Err(error) => HostState { problem: Some(error.to_string()), ..HostState::default() },
         });
     }
-    fleet.close().await;
-    Ok(states)
+    states
 }
 
 pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stopped> {
-    let (_, record, fleet) = open(options).await?;
+    let (_, record, fleet, _reach) = open(cx, options).await?;
     let stopped = stop_all(cx, &fleet, &record).await;
     fleet.close().await;
     Ok(Stopped { record, ending: ending(stopped.iter().all(Option::is_some)) })
@@ -98,13 +123,15 @@ pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stop
 
 pub async fn clean(cx: &Context<'_>, options: &RunOptions, cache: bool) -> anyhow::Result<Stopped> {
     let _hold = Hold::take(&find(&options.run)?, options.take_over)?;
-    let (dir, mut record, fleet) = open(options).await?;
+    let (dir, mut record, fleet, reach) = open(cx, options).await?;
     if !record.cleaned {
         hcddl_files::atomic::replace(&dir.join(DISCARDED), b"")?;
     }
     let stopped: Vec<bool> = stop_all(cx, &fleet, &record).await.iter().map(Option::is_some).collect();
     let cleaned = clean_all(cx, &fleet, &record, cache, &stopped).await;
     fleet.close().await;
+    clean_replaced(cx, &reach, Record { hosts: Roster::read(&dir)?.replaced, ..record.clone() }, cache)
+        .await?;
     let cleaned = cleaned && !stopped.contains(&false);
     if cleaned {
         record.cleaned = true;
@@ -113,18 +140,21 @@ pub async fn clean(cx: &Context<'_>, options: &RunOptions, cache: bool) -> anyho
     Ok(Stopped { record, ending: ending(cleaned) })
 }
 
-pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
-    let _hold = Hold::take(&find(&options.run)?, options.take_over)?;
-    let (dir, record, fleet) = open(options).await?;
-    // Nothing is left on the hosts of a run that was cleaned.
-    let fetched =
-        record.cleaned || fetch_all(cx, &fleet, &record, &dir).await.into_iter().all(|fetched| fetched);
+/// These hosts may be gone for good, so a failure is only a warning.
+async fn clean_replaced(
+    cx: &Context<'_>,
+    reach: &Reach,
+    replaced: Record,
+    cache: bool,
+) -> anyhow::Result<()> {
+    let fleet = reach.connect(replaced.pool()).await?;
+    let stopped: Vec<bool> = stop_all(cx, &fleet, &replaced).await.iter().map(Option::is_some).collect();
+    clean_all(cx, &fleet, &replaced, cache, &stopped).await;
     fleet.close().await;
-    let results = Some(results::gather(&dir, cx)?);
-    Ok(Deployed { run: record.run, dir, ending: ending(fetched), status: None, results })
+    Ok(())
 }
 
-fn ending(succeeded: bool) -> Ending {
+pub fn ending(succeeded: bool) -> Ending {
     if succeeded { Ending::Done } else { Ending::Failed }
 }
 
@@ -148,7 +178,9 @@ pub async fn end(
     let last = stopped.into_iter().map(Option::flatten).collect();
     let mut record = record.clone();
     record.cleaned = cleaned;
-    let written = record.write(dir);
+    let written = record
+        .write(dir)
+        .and_then(|()| if cleaned { Ok(()) } else { note_fetched(dir, &record, &may_clean) });
     if !cleaned || written.is_err() {
         let dir = dir.display();
         let text = format!(
@@ -162,9 +194,17 @@ pub async fn end(
     (last, fetched)
 }
 
+/// Remembers which hosts' files are complete here, so that `--resume` can tell them from lost ones.
+fn note_fetched(dir: &Path, record: &Record, which: &[bool]) -> std::io::Result<()> {
+    let mut roster = Roster::read(dir)?;
+    let fetched = record.hosts.iter().zip(which).filter(|(_, is_fetched)| **is_fetched);
+    roster.fetched.extend(fetched.map(|(host, _)| host.host.name.clone()));
+    roster.write(dir)
+}
+
 /// Gives an order to every supervisor that can be reached.
 pub async fn order_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, order: Order) {
-    let ordered = fleet.each(|index, remote| {
+    let ordered = each_occupied(fleet, record, |index, remote| {
         let (host, run) = (record.hosts[index].clone(), record.run.clone());
         async move { controller::order(&remote, &host, &run, order).await }
     });
@@ -175,14 +215,14 @@ pub async fn order_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, order: 
 
 /// Stops every host; what its supervisor said last, if it has one, for those that could be stopped.
 async fn stop_all(cx: &Context<'_>, fleet: &Fleet, record: &Record) -> Vec<Option<Option<AgentStatus>>> {
-    let stopped = fleet.each(|index, remote| {
+    let stopped = each_occupied(fleet, record, |index, remote| {
         let (host, run) = (record.hosts[index].clone(), record.run.clone());
         async move { controller::stop(&remote, &host, &run).await }
     });
     let said = |stopped: Result<Option<AgentStatus>, _>| match stopped {
         Ok(last) => Some(last),
         Err(problem) => {
-            let problem: std::sync::Arc<hcddl_deploy::deploy::remote::RemoteError> = problem;
+            let problem: Arc<RemoteError> = problem;
             cx.warn(&problem.to_string());
             None
         }
@@ -192,7 +232,7 @@ async fn stop_all(cx: &Context<'_>, fleet: &Fleet, record: &Record) -> Vec<Optio
 
 /// Fetches from every host; from which ones it went well.
 pub async fn fetch_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, dir: &Path) -> Vec<bool> {
-    let fetched = fleet.each(|index, remote| {
+    let fetched = each_occupied(fleet, record, |index, remote| {
         let (host, run, dir) = (record.hosts[index].clone(), record.run.clone(), dir.to_owned());
         async move { controller::fetch(&remote, &host, &run, &dir).await }
     });
@@ -202,7 +242,7 @@ pub async fn fetch_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, dir: &P
 
 /// Cleans those hosts that `which` says.
 async fn clean_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, cache: bool, which: &[bool]) -> bool {
-    let cleaned = fleet.each(|index, remote| {
+    let cleaned = each_occupied(fleet, record, |index, remote| {
         let (host, run, wanted) = (record.hosts[index].clone(), record.run.clone(), which[index]);
         async move { if wanted { controller::clean(&remote, &host, &run, cache).await } else { Ok(()) } }
     });

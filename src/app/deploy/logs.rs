@@ -3,9 +3,9 @@
 use super::{RunOptions, block_on, known};
 use crate::app::{Context, Ending, Usage};
 use futures_util::StreamExt;
+use hcddl_deploy::deploy::controller::action::Action;
 use hcddl_deploy::deploy::controller::{Fleet, Record};
 use hcddl_deploy::deploy::node_file;
-use hcddl_deploy::deploy::remote::quote;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub fn read(cx: &Context<'_>, options: &LogOptions, on_line: OnLine<'_>) -> anyh
         return local(options, on_line, &dir, &chosen);
     }
     block_on(async {
-        let (_, record, fleet) = known::open(&options.run).await?;
+        let (_, record, fleet, _reach) = known::open(cx, &options.run).await?;
         let ended = remote(cx, options, on_line, &record, &fleet, &chosen).await;
         fleet.close().await;
         ended
@@ -90,19 +90,14 @@ async fn remote(
     chosen: &[(usize, String)],
 ) -> anyhow::Result<Ending> {
     let (lines, mut read) = mpsc::channel::<Result<(String, String), String>>(256);
-    for (host, node) in chosen {
-        let path = format!("{}/nodes/{node}/{}", record.hosts[*host].run_dir(&record.run), node_file::LOG);
-        let (node, lines, count, follow) = (node.clone(), lines.clone(), options.lines, options.follow);
-        let remote = fleet.remotes[*host].clone();
+    for (host, node) in chosen.iter().filter(|(host, _)| !record.hosts[*host].is_vacant()) {
+        let action = Action::Log { node: node.clone(), lines: options.lines, follow: options.follow };
+        let (node, lines, remote) = (node.clone(), lines.clone(), fleet.remotes[*host].clone());
+        let (host, run) = (record.hosts[*host].clone(), record.run.clone());
         tokio::spawn(async move {
             let shown = async {
                 let remote = remote.map_err(|error| error.to_string())?;
-                let path = quote(&path);
-                // `tail` ends when our end of its shell's input does.
-                let script = match follow {
-                    true => format!("tail -n {count} -F {path} 2>/dev/null & cat >/dev/null; kill $!"),
-                    false => format!("tail -n {count} {path}"),
-                };
+                let script = action.command(&remote, &host, &run);
                 let started = remote.start("read a log", &script).await.map_err(|error| error.to_string())?;
                 let mut process = started;
                 let lines_of = LinesCodec::new_with_max_length(LINE_MAX);

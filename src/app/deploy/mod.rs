@@ -1,16 +1,19 @@
 //! Training on real hosts, or with processes on this machine.
 
 pub(crate) mod check;
+mod fetch;
 mod hosts;
 mod known;
 pub(crate) mod logs;
 mod options;
+mod reach;
 pub(crate) mod render;
 mod results;
 mod run;
 pub(crate) mod supervisor;
 mod supplies;
 pub(crate) mod target;
+mod watch;
 
 pub use hosts::{Hosts, InventoryOptions, JoinOptions};
 pub use options::{Connection, Programs, RunOptions, StartOptions};
@@ -30,7 +33,7 @@ pub struct Deployed {
     pub dir: PathBuf,
     /// Whether the call did all that was asked.
     pub ending: Ending,
-    /// The last state of the hosts, if the call followed the run to its end.
+    /// The last state of the hosts, if the call followed the run, or fetched from one that is still running.
     pub status: Option<Status>,
     /// The summary and the warnings about it, if results were fetched.
     pub results: Option<Gathered>,
@@ -95,7 +98,24 @@ pub fn start(cx: &Context<'_>, options: &StartOptions) -> Result<Deployed, Error
 /// # Errors
 /// The directory holds no deployed run. Unreachable hosts are part of the result.
 pub fn status(cx: &Context<'_>, options: &RunOptions) -> Result<Status, Error> {
-    cx.call(|| block_on(known::status(options)))
+    cx.call(|| block_on(known::status(cx, options)))
+}
+
+/// Follows a run to its end without controlling it. Cancellation ends only the watching.
+///
+/// ```no_run
+/// # use hcddl::app::{self, *};
+/// # let registry = hcddl::Registry::default();
+/// # let cx = Context::new(&registry);
+/// let watched = deploy::watch(&cx, &deploy::RunOptions::new("runs/first"))?;
+/// assert_eq!(watched.ending, Ending::Done);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The directory holds no deployed run.
+pub fn watch(cx: &Context<'_>, options: &RunOptions) -> Result<Deployed, Error> {
+    cx.call(|| block_on(watch::watch(cx, options)))
 }
 
 /// Stops a run's nodes. Their files stay on the hosts, for [`fetch`] and [`resume`].
@@ -117,6 +137,8 @@ pub fn stop(cx: &Context<'_>, options: &RunOptions) -> Result<Stopped, Error> {
 
 /// Copies the nodes' output into the local run directory and summarises it.
 ///
+/// In mid-run this gives the latest model. While a controller is attached, the output goes into `snapshot/` there.
+///
 /// ```no_run
 /// # use hcddl::app::{self, *};
 /// # let registry = hcddl::Registry::default();
@@ -127,9 +149,9 @@ pub fn stop(cx: &Context<'_>, options: &RunOptions) -> Result<Stopped, Error> {
 /// ```
 ///
 /// # Errors
-/// The directory holds no deployed run, or another controller is attached to it.
+/// The directory holds no deployed run.
 pub fn fetch(cx: &Context<'_>, options: &RunOptions) -> Result<Deployed, Error> {
-    cx.call(|| block_on(known::fetch(options, cx)))
+    cx.call(|| block_on(fetch::fetch(options, cx)))
 }
 
 /// Restarts the stopped nodes of a run, and follows it to its end as [`start`] does.
@@ -145,7 +167,7 @@ pub fn fetch(cx: &Context<'_>, options: &RunOptions) -> Result<Deployed, Error> 
 /// ```
 ///
 /// # Errors
-/// As for [`fetch`]; also when the data has changed or a host cannot start its nodes.
+/// The directory holds no deployed run, another controller is attached, the data has changed, or too few hosts are left.
 pub fn resume(cx: &Context<'_>, options: &RunOptions, programs: &Programs) -> Result<Deployed, Error> {
     cx.call(|| block_on(run::resume::resume(options, programs, cx)))
 }

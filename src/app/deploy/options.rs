@@ -1,6 +1,6 @@
 //! Options of the deployment calls.
 
-use super::Hosts;
+use super::{Hosts, JoinOptions};
 use crate::app::{Overrides, Scenario, Usage};
 use hcddl_deploy::deploy::controller::Fleet;
 use hcddl_deploy::deploy::controller::binary::{Binaries, architecture};
@@ -54,13 +54,15 @@ pub struct RunOptions {
     pub connection: Connection,
     /// Lets `fetch` and `resume` end the process that controls the run, instead of refusing.
     pub take_over: bool,
+    /// For `resume`: the registration endpoint, instead of the one that the run recorded.
+    pub join: Option<JoinOptions>,
 }
 
 impl RunOptions {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(run: impl Into<PathBuf>) -> Self {
-        Self { run: run.into(), connection: Connection::default(), take_over: false }
+        Self { run: run.into(), connection: Connection::default(), take_over: false, join: None }
     }
 }
 

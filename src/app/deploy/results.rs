@@ -3,11 +3,16 @@
 use crate::app::{Context, Overrides, collapse, session};
 use anyhow::Context as _;
 use hcddl_deploy::deploy::gather::{self, Gathered};
-use hcddl_deploy::deploy::{block, node_file};
+use hcddl_deploy::deploy::{block, interim, node_file};
 use std::path::Path;
 
 /// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
 pub fn gather(dir: &Path, cx: &Context<'_>) -> anyhow::Result<Gathered> {
+    gather_so_far(dir, false, cx)
+}
+
+/// As [`gather()`], for a run that may still be running.
+pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::Result<Gathered> {
     let session = session::of_run(dir, &Overrides::default(), cx)?;
     // The digest of several peers' models needs to know their tensors, and what a process that was killed has spent of its samples'
     // privacy how many it has.
@@ -16,6 +21,9 @@ pub fn gather(dir: &Path, cx: &Context<'_>) -> anyhow::Result<Gathered> {
         && plan.deploy.settings.data_on_device.is_none();
     let learner = needs_model.then(|| session.learner()).transpose()?;
     let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
+    interim::complete(dir, plan, &mut gathered, is_running, || {
+        learner.clone().or_else(|| session.learner().ok())
+    })?;
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));

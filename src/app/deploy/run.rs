@@ -1,21 +1,27 @@
 //! Starts a deployment and follows it to its end.
 
+mod absent;
 mod first_commit;
+mod follow;
+mod late;
+mod registration;
 mod restore;
 pub(super) mod resume;
 
-use super::target::{self, Target};
-use super::{Deployed, Hosts, Programs, StartOptions, Status, known, results, supplies};
-use crate::app::{Context, Ending, Event, Usage, session};
-use hcddl_deploy::deploy::agent::Ended;
+use super::reach::Reach;
+use super::target::Target;
+use super::{Deployed, Hosts, Programs, StartOptions, known, results, supplies};
+use crate::app::{Context, Ending, Usage, session};
+use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{
-    self, End, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
+    self, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
 };
 use hcddl_deploy::deploy::inventory::Host;
-use hcddl_deploy::deploy::remote::Program;
+use hcddl_deploy::deploy::remote::{Program, RemoteError};
 use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::metrics::Metric;
+use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::rundir::{RunDir, file, file_name};
 use hcddl_runtime::record::utc;
 use std::collections::BTreeMap;
@@ -28,8 +34,11 @@ use std::time::SystemTime;
 struct Run<'a> {
     cx: &'a Context<'a>,
     programs: &'a Programs,
-    /// Whether the devices registered themselves.
-    is_joined: bool,
+    plan: &'a Plan,
+    reach: Reach,
+    roster: Roster,
+    /// The run's files and keys, as long as a host may still come for them.
+    parcel: Option<Parcel>,
     dir: PathBuf,
     record: Record,
     fleet: Fleet,
@@ -38,31 +47,18 @@ struct Run<'a> {
     _hold: Hold,
 }
 
-/// Turns the states of hosts into events.
-struct HostEvents<'a>(&'a Context<'a>, &'a Record);
-
-impl controller::Follower for HostEvents<'_> {
-    fn changed(&mut self, hosts: &[HostState]) {
-        self.0.emit(Event::Hosts(self.1, hosts));
-    }
-}
-
 pub async fn start(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
     let mut options = options.clone();
-    // Registered devices can be reached as long as this is open.
-    let _endpoint = match &mut options.hosts {
-        Hosts::Join(_) if options.detach => {
-            let text =
-                "--detach cannot be combined with --join: registered devices need a running controller";
-            return Err(Usage(text.to_owned()).into());
-        }
-        Hosts::Join(join) => {
-            let nodes = session::load(&options.scenario, &options.overrides, cx)?.plan.nodes.len();
-            Some(join.wait_for_devices(cx, nodes).await?)
-        }
-        _ => None,
-    };
-    deploy(&options, cx).await
+    let mut roster = Roster::default();
+    if let Hosts::Join(join) = &options.hosts {
+        roster.endpoint = Some((join.address, std::path::absolute(&join.token)?));
+    }
+    let reach = Reach::open(&options.connection, roster.endpoint.as_ref()).await?;
+    if let Hosts::Join(join) = &mut options.hosts {
+        let session = session::load(&options.scenario, &options.overrides, cx)?;
+        join.joined = registration::wait(cx, join, &reach, &session.plan).await?;
+    }
+    deploy(&options, reach, roster, cx).await
 }
 
 /// Says which settings of `evaluation` only a simulation can follow.
@@ -92,24 +88,38 @@ fn warn_of_what_is_left_out(target: &Target, cx: &Context<'_>) {
     }
 }
 
-async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
-    let target = Target::load(options, cx)?;
+async fn deploy(
+    options: &StartOptions,
+    mut reach: Reach,
+    mut roster: Roster,
+    cx: &Context<'_>,
+) -> anyhow::Result<Deployed> {
+    let mut target = Target::load(options, cx)?;
+    if !absent::can_rejoin(cx, &target.session.plan)? {
+        let settings = &mut target.session.plan.deploy.settings;
+        if settings.autostart.is_some() {
+            let text =
+                "`deploy.autostart` cannot work: the peers of this algorithm cannot restart; remove it";
+            return Err(Usage(text.to_owned()).into());
+        }
+        settings.restarts = 0;
+    }
     // What is wrong with data or model is found before anything is pushed.
     let has_data = target.session.plan.deploy.settings.data_on_device.is_none();
     let learner = has_data.then(|| target.session.learner()).transpose()?;
     warn_of_what_is_left_out(&target, cx);
     let interrupt = cx.interrupt();
-    let (connection, hosts) = (&options.connection, target.hosts.clone());
-    let is_joined = matches!(options.hosts, Hosts::Join(_));
-    let fleet = match &options.hosts {
-        Hosts::Join(join) => Fleet::joined(hosts, &join.joined, connection.timeout(), connection.forks)?,
-        _ => connection.connect(hosts).await?,
-    };
-    let mut probes = target::probe_all(cx, &fleet).await?;
-    if is_joined {
-        // Where somebody reached its shell tells nothing about where it came here from.
-        probes.iter_mut().for_each(|probe| probe.own_address = None);
+    let mut fleet = reach.connect(target.hosts.clone()).await?;
+    if !reach.is_joined() {
+        roster.spares = absent::unused(options.hosts.pool()?.hosts, &target.hosts);
     }
+    let plan = &target.session.plan;
+    for index in absent::of(&fleet) {
+        absent::replace(cx, (&reach, &mut fleet), plan, index, &roster.spares).await;
+    }
+    target.hosts.clone_from(&fleet.hosts);
+    absent::check(cx, &fleet, plan, |host| target.nodes_of(host))?;
+    let probes = absent::probe_present(cx, &fleet).await?;
     let programs = programs(&options.programs, options.hosts.is_local(), &target.hosts, &probes)?;
     let locations = controller::locate(&fleet, &probes).await;
     for (host, location) in target.hosts.iter().zip(&locations) {
@@ -117,8 +127,22 @@ async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Depl
     }
     let (dir, record, parcel) = prepare(options, &target, learner, &locations, &programs)?;
     let hold = Hold::take(&dir, false)?;
-    let run = Run { cx, programs: &options.programs, is_joined, dir, record, fleet, interrupt, _hold: hold };
-    let started = run.start(&probes, &programs, &parcel).await;
+    roster.write(&dir)?;
+    reach.share(&dir)?;
+    let mut run = Run {
+        cx,
+        programs: &options.programs,
+        plan,
+        reach,
+        roster,
+        parcel: None,
+        dir,
+        record,
+        fleet,
+        interrupt,
+        _hold: hold,
+    };
+    let started = run.start(&probes, &programs, parcel).await;
     if let Err(error) = started {
         run.end().await;
         let interrupted = run.result(Ending::Interrupted);
@@ -129,8 +153,9 @@ async fn deploy(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Depl
         }
         return if run.interrupt.load(Ordering::SeqCst) { Ok(interrupted) } else { Err(error) };
     }
-    if let Some(states) = run.stall_at_start(&target.session.plan).await {
-        return Err(run.abandon(&target.session.plan, &parcel.deployment, &states).await);
+    if let Some(states) = run.stall_at_start().await? {
+        let deployment = Deployment::read(&run.dir)?;
+        return Err(run.abandon(plan, &deployment, &states).await);
     }
     if options.detach {
         let detached = run.result(Ending::Done);
@@ -151,7 +176,7 @@ pub(super) fn programs(
     let mut read: BTreeMap<PathBuf, Arc<Program>> = BTreeMap::new();
     let mut programs = Vec::new();
     for (host, probe) in hosts.iter().zip(probes) {
-        if is_local || host.program.is_some() {
+        if is_local || host.program.is_some() || probe.home.is_empty() {
             programs.push(None);
             continue;
         }
@@ -193,6 +218,8 @@ fn prepare(
         |(index, ((host, location), program))| {
             let base = match options.hosts.is_local() {
                 true => dir.join("local").display().to_string(),
+                // It could not be reached, so its place is vacant.
+                false if location.probe.home.is_empty() => String::new(),
                 false => location.base.clone(),
             };
             let program = program_path(host, &base, program.as_deref(), &own);
@@ -234,12 +261,13 @@ impl Run<'_> {
 
     /// Brings everything to all hosts, and only then starts anything.
     async fn start(
-        &self,
+        &mut self,
         probes: &[Probe],
         programs: &[Option<Arc<Program>>],
-        parcel: &Parcel,
+        parcel: Parcel,
     ) -> anyhow::Result<()> {
-        let parcel = Arc::new(parcel.clone());
+        self.parcel = (!absent::of(&self.fleet).is_empty()).then(|| parcel.clone());
+        let parcel = Arc::new(parcel);
         let launched = self.fleet.each(|index, remote| {
             let (host, machine) = (self.record.hosts[index].clone(), probes[index].machine.clone());
             let (program, parcel, stop) =
@@ -251,19 +279,25 @@ impl Run<'_> {
                 controller::launch(&remote, &host, &machine, program.as_deref(), &parcel).await
             }
         });
-        let launched = all(launched.await)?;
+        let launched: Vec<_> = self.of_present(launched.await)?.into_iter().flatten().collect();
         let pushed = launched.iter().filter(|launched| launched.program).count();
         let data: usize = launched.iter().map(|launched| launched.data).sum();
         let text =
             format!("{} hosts ready; program pushed to {pushed}, {data} data files pushed", launched.len());
         self.cx.step("pushed", &text);
+        for (host, _) in self.fleet.hosts.iter().zip(&self.fleet.remotes).filter(|(_, remote)| remote.is_ok())
+        {
+            self.roster.outdated.remove(&host.name);
+            self.roster.fetched.remove(&host.name);
+        }
+        self.roster.write(&self.dir)?;
         let started = self.fleet.each(|index, remote| {
             let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());
             async move { controller::start(&remote, &host, &run).await }
         });
-        let started = all(started.await)?;
+        let started = self.of_present(started.await)?;
         for (host, started) in self.record.hosts.iter().zip(started) {
-            if let Err(other) = started {
+            if let Some(Err(other)) = started {
                 let (host, run) = (&host.host.name, &self.record.run);
                 anyhow::bail!(
                     "`{host}` is in use by the run `{other}`, so `{run}` was not started; wait for it, or end it: hcddl \
@@ -274,88 +308,17 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn follow(mut self) -> anyhow::Result<Deployed> {
-        let ended = self.follow_and_end().await;
-        self.fleet.close().await;
-        ended
-    }
-
-    async fn follow_and_end(&mut self) -> anyhow::Result<Deployed> {
-        let mut events = HostEvents(self.cx, &self.record);
-        let (end, states) = controller::follow(&self.fleet, &self.record, &self.interrupt, &mut events).await;
-        self.cx.emit(Event::ProgressEnded);
-        // Devices that came by themselves are reached only as long as they are connected: there the run ends.
-        if let End::RootLost(how) = &end
-            && !self.is_joined
-        {
-            // The others wait for it; they need no controller for that.
-            known::order_all(self.cx, &self.fleet, &self.record, hcddl_deploy::deploy::agent::Order::Detach)
-                .await;
-            self.record.detached = true;
-            self.record.write(&self.dir)?;
-            let root = self.record.root.clone().unwrap_or_default();
-            let dir = self.dir.display();
-            self.cx.problem(
-                &format!(
-                    "`{root}` is lost ({how}); the other nodes wait for it: `hcddl deploy run --resume {dir}` starts it \
-                     again from its last checkpoint, `hcddl deploy clean {dir}` ends the run"
-                ),
-            );
-            return Ok(self.result(Ending::Failed));
-        }
-        if end == End::Interrupted {
-            self.cx.step("interrupted", "stopping the nodes and fetching the results so far");
-        }
-        let by_others = states.iter().find_map(|state| match state.status.as_ref()?.ended {
-            Some(Ended::Stopped) => Some("by another command"),
-            Some(Ended::LeaseExpired) => {
-                Some("because this controller sent no heartbeat for longer than `deploy.lease`")
-            }
-            _ => None,
-        });
-        let by_others = by_others.filter(|_| end != End::Interrupted);
-        let (stopped, fetched) = if let Some(why) = by_others {
-            let text = format!("{why}: its files stay on the hosts, for `--resume` or `hcddl deploy clean`");
-            self.cx.step("stopped", &text);
-            (
-                vec![None; states.len()],
-                known::fetch_all(self.cx, &self.fleet, &self.record, &self.dir).await.into_iter().all(|f| f),
-            )
-        } else {
-            self.end().await
-        };
-        // What a supervisor said when it ended is newer than what was followed.
-        let states: Vec<HostState> = states
-            .into_iter()
-            .zip(stopped)
-            .map(|(state, last)| HostState { status: last.or(state.status), ..state })
-            .collect();
-        // Stand-ins leave no results.
-        let real = self.programs.node_program.is_none();
-        let gathered = real.then(|| results::gather(&self.dir, self.cx)).transpose()?;
-        self.cx.step("run directory", &self.dir.display().to_string());
-        // A node without a result may never have trained: that must not look like a good run.
-        let complete = gathered.as_ref().is_none_or(|gathered| gathered.nodes.iter().all(Option::is_some));
-        let stalled = gathered.as_ref().is_some_and(|gathered| gathered.summary.reason.problem().is_some());
-        let ending = match end {
-            End::Interrupted => Ending::Interrupted,
-            _ if stalled || by_others.is_some() => Ending::Failed,
-            _ if succeeded(&self.record, &states) && complete && fetched => Ending::Done,
-            _ => Ending::Failed,
-        };
-        let status = Some(Status { record: self.record.clone(), hosts: states });
-        Ok(Deployed { status, results: gathered, ..self.result(ending) })
-    }
-
-    /// Stops everything, fetches what there is, and leaves nothing on the hosts but programs and data. What cannot be
-    /// done is said; it stops nothing else. The last words of supervisors, and whether everything was fetched.
-    async fn end(&self) -> (Vec<Option<hcddl_deploy::deploy::agent::AgentStatus>>, bool) {
-        known::end(self.cx, &self.fleet, &self.record, &self.dir).await
+    /// The results of the hosts that could be reached, or their errors as one.
+    fn of_present<T>(&self, results: Vec<Result<T, Arc<RemoteError>>>) -> anyhow::Result<Vec<Option<T>>> {
+        let results = results.into_iter().zip(&self.fleet.remotes);
+        all(results
+            .map(|(result, remote)| if remote.is_ok() { result.map(Some) } else { Ok(None) })
+            .collect())
     }
 }
 
 /// All results, or the errors of all hosts as one.
-fn all<T>(results: Vec<Result<T, Arc<hcddl_deploy::deploy::remote::RemoteError>>>) -> anyhow::Result<Vec<T>> {
+fn all<T>(results: Vec<Result<T, Arc<RemoteError>>>) -> anyhow::Result<Vec<T>> {
     let problems: Vec<String> =
         results.iter().filter_map(|r| r.as_ref().err()).map(ToString::to_string).collect();
     if !problems.is_empty() {
@@ -365,9 +328,10 @@ fn all<T>(results: Vec<Result<T, Arc<hcddl_deploy::deploy::remote::RemoteError>>
 }
 
 /// A tree has done well when its root has, peers when all have.
-fn succeeded(record: &Record, states: &[HostState]) -> bool {
+pub(super) fn succeeded(record: &Record, states: &[HostState]) -> bool {
     let mut nodes = states.iter().filter_map(|state| state.status.as_ref()).flat_map(|status| &status.nodes);
-    let expected: usize = record.hosts.iter().map(|host| host.nodes.len()).sum();
+    let expected: usize =
+        record.hosts.iter().filter(|host| !host.is_vacant()).map(|host| host.nodes.len()).sum();
     match &record.root {
         Some(root) => nodes.any(|node| node.name == *root && node.succeeded()),
         None => nodes.filter(|node| node.succeeded()).count() == expected,

@@ -1,15 +1,19 @@
 //! Starts and contacts the supervisor on a host. Each of these runs in a process of its own.
 
 use crate::app::Context;
+use anyhow::Context as _;
 use hcddl_core::domain::text::in_line;
+use hcddl_deploy::deploy::Deployment;
+use hcddl_deploy::deploy::agent::lock::Lock;
 use hcddl_deploy::deploy::agent::status::FILE as STATUS;
 use hcddl_deploy::deploy::agent::{
-    Agent, AgentError, AgentStatus, LOG, kill_left, kill_supervisor, sample, socket,
+    Agent, AgentError, AgentStatus, Ended, LOG, autostart, kill_left, kill_supervisor, sample, socket,
 };
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
@@ -17,6 +21,15 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
 
 /// Starts the supervisor. Returns the line `started`, or `held <run>` when a run is on this host.
 pub fn spawn(dir: &Path) -> anyhow::Result<String> {
+    if let Some(kind) = Deployment::read(dir)?.settings.autostart {
+        autostart::install(kind, dir).context("`deploy.autostart`")?;
+    }
+    let status = AgentStatus::read(dir)?;
+    if !status.is_supervised(dir) && !kill_left(dir, &status).is_empty() {
+        // The nodes of a killed supervisor hold its lock until they are gone.
+        let is_free = || std::fs::File::open(Lock::path(dir)).is_ok_and(|lock| lock.try_lock().is_ok());
+        wait_until(Duration::from_secs(5), is_free);
+    }
     let log = OpenOptions::new().create(true).append(true).open(dir.join(LOG))?;
     let mut child = Command::new(hcddl_files::program()?)
         .args(["agent", "--daemon"])
@@ -33,6 +46,27 @@ pub fn spawn(dir: &Path) -> anyhow::Result<String> {
         anyhow::bail!("the supervisor did not start: {}", log.lines().last().unwrap_or("its log is empty"));
     }
     Ok(said)
+}
+
+fn wait_until(patience: Duration, holds: impl Fn() -> bool) {
+    let begun = Instant::now();
+    while !holds() && begun.elapsed() < patience {
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// Supervises a run again after a reboot, unless it has ended.
+pub fn boot(dir: &Path) -> anyhow::Result<()> {
+    let (deployment, host) = (Deployment::read(dir)?, AgentStatus::read(dir)?.host);
+    // Neither cron nor a user service waits for the network.
+    wait_until(Duration::from_secs(600), || {
+        let mut own = deployment.nodes.iter().filter(|node| node.host == host);
+        own.all(|node| std::net::UdpSocket::bind((node.bind.as_str(), 0)).is_ok())
+    });
+    if AgentStatus::read(dir)?.ended.is_some() {
+        return Ok(());
+    }
+    supervise(dir, |_| Ok(()))
 }
 
 /// The supervisor: a session of its own, so that the end of the SSH session does not end it.
@@ -95,7 +129,7 @@ pub fn ask(cx: &Context<'_>, dir: &Path, request: Request<'_>) -> anyhow::Result
 
 async fn stop(cx: &Context<'_>, dir: &Path) -> anyhow::Result<Reply> {
     let stopped = socket::stop().await;
-    let status = AgentStatus::read(dir)?;
+    let mut status = AgentStatus::read(dir)?;
     match stopped {
         Err(error) if error.kind() == ErrorKind::TimedOut => {
             if kill_supervisor(dir, &status) {
@@ -106,6 +140,21 @@ async fn stop(cx: &Context<'_>, dir: &Path) -> anyhow::Result<Reply> {
     }
     for node in kill_left(dir, &status) {
         cx.note("killed", &format!("`{node}`, which outlived its supervisor"));
+    }
+    if status.ended.is_none() {
+        // Otherwise a controller would take this for a crash, and restart it. A full disk must not prevent a stop.
+        status.ended = Some(Ended::Stopped);
+        for node in status.nodes.iter_mut().filter(|node| node.ended.is_none()) {
+            (node.pid, node.ended) = (None, Some("stopped without its supervisor".to_owned()));
+        }
+        let _ = status.write(dir);
+        // The lock file still names the run.
+        if let Ok(lock) = Lock::take(&Lock::path(dir), &status.run) {
+            lock.release();
+        }
+    }
+    if let Some(kind) = Deployment::read(dir).ok().and_then(|deployment| deployment.settings.autostart) {
+        autostart::remove(kind, dir).context("cannot remove the entry of `deploy.autostart`")?;
     }
     Ok(Reply { text: status.line(), gone: None })
 }

@@ -90,7 +90,7 @@ impl TargetArgs {
         })
     }
 
-    fn hosts(&self) -> anyhow::Result<Hosts> {
+    pub fn hosts(&self) -> anyhow::Result<Hosts> {
         if self.local {
             return Ok(Hosts::Local);
         }
@@ -150,6 +150,11 @@ pub struct KnownArgs {
 
 impl KnownArgs {
     pub fn options(&self) -> RunOptions {
-        RunOptions { run: self.run.clone(), connection: self.reach.connection(), take_over: self.take_over }
+        RunOptions {
+            run: self.run.clone(),
+            connection: self.reach.connection(),
+            take_over: self.take_over,
+            join: None,
+        }
     }
 }

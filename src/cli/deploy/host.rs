@@ -16,6 +16,9 @@ pub struct AgentArgs {
     /// Be the supervisor itself, not who starts it
     #[arg(long)]
     daemon: bool,
+    /// Be the supervisor after a reboot, unless the run has ended
+    #[arg(long, conflicts_with = "daemon")]
+    boot: bool,
 }
 
 #[derive(Debug, Args)]
@@ -37,7 +40,9 @@ pub struct RemoteArgs {
 /// Prints `started`, or `held <run>` when a run is on this host.
 pub fn agent(args: &AgentArgs) -> anyhow::Result<Ending> {
     let dir = std::fs::canonicalize(&args.dir)?;
-    if args.daemon {
+    if args.boot {
+        supervisor::boot(&dir)?;
+    } else if args.daemon {
         supervisor::supervise(&dir, output::result)?;
     } else {
         output::result(&supervisor::spawn(&dir)?)?;

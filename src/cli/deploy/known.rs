@@ -1,12 +1,13 @@
-//! Runs that were started before: `hcddl deploy status`, `stop`, `clean`, `fetch`.
+//! Runs that were started before: `hcddl deploy status`, `watch`, `stop`, `clean`, `fetch`.
 
-use super::args::KnownArgs;
+use super::args::{KnownArgs, ReachArgs};
 use super::{progress, results};
-use crate::app::deploy::{self, Status, Stopped};
-use crate::cli::terminal::context;
+use crate::app::deploy::{self, RunOptions, Status, Stopped};
+use crate::cli::terminal::{Terminal, context};
 use crate::cli::{Ending, output};
 use clap::Args;
 use hcddl_plan::registry::Registry;
+use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct StatusArgs {
@@ -24,6 +25,28 @@ pub struct CleanArgs {
     /// Also remove cached binaries and data from the hosts
     #[arg(long)]
     cache: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct WatchArgs {
+    /// The local run directory, or its name under runs/
+    #[arg(value_name = "RUN")]
+    run: PathBuf,
+    #[command(flatten)]
+    reach: ReachArgs,
+}
+
+pub fn watch(args: &WatchArgs, registry: &Registry) -> anyhow::Result<Ending> {
+    let options = RunOptions { connection: args.reach.connection(), ..RunOptions::new(&args.run) };
+    crate::cli::interrupt::announce_as("no longer watching; the run continues");
+    let watched = deploy::watch(&Terminal::new(false, true).into_context(registry), &options)?;
+    if let Some(Status { record, hosts }) = &watched.status {
+        output::result(&progress::table(record, hosts))?;
+    }
+    Ok(confirm(
+        watched.ending,
+        &format!("the run has finished; next: hcddl deploy fetch {}", watched.dir.display()),
+    ))
 }
 
 pub fn status(args: &StatusArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -50,7 +73,16 @@ pub fn clean(args: &CleanArgs, registry: &Registry) -> anyhow::Result<Ending> {
 
 pub fn fetch(args: &KnownArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let fetched = deploy::fetch(&context(registry), &args.options())?;
-    fetched.results.iter().try_for_each(results::show)?;
+    if let (Some(Status { record, hosts }), Some(results)) = (&fetched.status, &fetched.results) {
+        results.warnings.iter().for_each(|warning| output::note("warning", warning));
+        output::result(&format!("still running: {}\n", progress::line(record, hosts)))?;
+        let model = fetched.dir.join(hcddl_runtime::record::rundir::file::MODEL);
+        if model.is_file() {
+            output::result(&format!("model of version {}: {}\n", results.summary.commits, model.display()))?;
+        }
+    } else {
+        fetched.results.iter().try_for_each(results::show)?;
+    }
     Ok(confirm(fetched.ending, &format!("fetched the available results into `{}`", fetched.dir.display())))
 }
 

@@ -30,6 +30,7 @@ pub fn execute(args: &LogsArgs, registry: &Registry) -> anyhow::Result<Ending> {
         follow: args.follow,
         lines: args.lines,
     };
+    crate::cli::interrupt::announce_as("no longer following the logs; the run continues");
     logs::read(&context(registry), &options, &|node, line| {
         let line = in_cell(line, LINE_MAX);
         output::result(&match node {

@@ -11,16 +11,16 @@ pub mod rehearse;
 mod render;
 mod results;
 mod run;
+mod token;
 
 pub use args::TargetArgs;
 pub use host::{AgentArgs, RemoteArgs, agent, remote};
 pub use progress::Progress;
 
-use crate::cli::{Ending, output};
+use crate::cli::Ending;
 use args::KnownArgs;
 use clap::{Args, Subcommand};
 use hcddl_plan::registry::Registry;
-use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -41,6 +41,8 @@ enum What {
     Run(Box<run::RunArgs>),
     /// Show the status of a run
     Status(known::StatusArgs),
+    /// Follow a run's progress; Ctrl-C ends only the watching
+    Watch(known::WatchArgs),
     /// Show the logs of a run's nodes
     Logs(logs::LogsArgs),
     /// Stop a run; its files stay on the hosts
@@ -49,27 +51,10 @@ enum What {
     Clean(known::CleanArgs),
     /// Copy the nodes' output into the local run directory
     Fetch(KnownArgs),
-    /// Write a pair of tokens for devices that register themselves
-    Token(TokenArgs),
+    /// Create or revoke tokens for devices that register themselves
+    Token(token::TokenArgs),
     /// Write systemd units, a Compose file or an Ansible playbook that starts the nodes
     Render(render::RenderArgs),
-}
-
-#[derive(Debug, Args)]
-struct TokenArgs {
-    /// Output directory for controller.token (keep it here) and device.token (copy it to every device)
-    #[arg(value_name = "DIR")]
-    dir: PathBuf,
-}
-
-fn token(args: &TokenArgs) -> anyhow::Result<Ending> {
-    hcddl_deploy::deploy::join::write_tokens(&args.dir)?;
-    let dir = args.dir.display();
-    output::note(
-        "tokens",
-        &format!("{dir}/controller.token stays here; every device gets {dir}/device.token"),
-    );
-    Ok(Ending::Done)
 }
 
 pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -79,11 +64,12 @@ pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending>
         Some(What::Check(args)) => check::execute(args, registry),
         Some(What::Plan(args)) => plan::execute(args, registry),
         Some(What::Status(args)) => known::status(args, registry),
+        Some(What::Watch(args)) => known::watch(args, registry),
         Some(What::Logs(args)) => logs::execute(args, registry),
         Some(What::Stop(args)) => known::stop(args, registry),
         Some(What::Clean(args)) => known::clean(args, registry),
         Some(What::Fetch(args)) => known::fetch(args, registry),
-        Some(What::Token(args)) => token(args),
+        Some(What::Token(args)) => token::execute(args),
         Some(What::Render(args)) => render::execute(args, registry),
     }
 }

@@ -118,6 +118,12 @@ fn remarks(record: &Record, hosts: &[HostState]) -> String {
     if !failed.is_empty() {
         text += &format!("; failed: {failed}");
     }
+    let restarted = names(
+        nodes().filter(|node| node.starts > 1).map(|node| format!("{} ({}x)", node.name, node.starts - 1)),
+    );
+    if !restarted.is_empty() {
+        text += &format!("; restarted: {restarted}");
+    }
     let lost = running().filter_map(|node| {
         let lost = &node.progress.as_ref()?.lost;
         (!lost.is_empty()).then(|| format!("{} has lost {}", node.name, names(lost.iter().cloned())))
@@ -188,6 +194,7 @@ pub fn table(record: &Record, hosts: &[HostState]) -> String {
                     [] => "running".to_owned(),
                     lost => format!("running; has lost {}", names(lost.iter().cloned())),
                 },
+                (Some(node), None) if node.starts > 0 => "restarting".to_owned(),
                 _ => "not started".to_owned(),
             };
             let bytes = |bytes: u64| hcddl_report::terminal::count(bytes as f64) + "B";

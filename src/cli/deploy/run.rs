@@ -2,7 +2,7 @@
 
 use super::args::TargetArgs;
 use super::{plan, progress, results};
-use crate::app::deploy::{self, Programs, RunOptions, StartOptions};
+use crate::app::deploy::{self, Hosts, Programs, RunOptions, StartOptions};
 use crate::cli::terminal::Terminal;
 use crate::cli::{Ending, output};
 use clap::Args;
@@ -18,7 +18,8 @@ pub struct RunArgs {
     out: Option<PathBuf>,
     /// Restart the stopped nodes of this run and attach to it
     #[arg(long, value_name = "RUN", conflicts_with_all = [
-        "file", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule"
+        "file", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule",
+        "inventory_json", "group", "limit", "devices", "user", "private_key"
     ])]
     resume: Option<PathBuf>,
     /// With --resume: stop the run's active controller and take over
@@ -45,8 +46,9 @@ pub fn execute(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let cx = &Terminal::new(args.quiet, !args.target.json).into_context(registry);
     let programs = Programs { node_program: args.node_program.clone(), ..args.target.programs()? };
     let deployed = if let Some(run) = args.resume.clone() {
+        let join = if let Ok(Hosts::Join(join)) = args.target.hosts() { Some(join) } else { None };
         let options =
-            RunOptions { run, connection: args.target.reach.connection(), take_over: args.take_over };
+            RunOptions { run, connection: args.target.reach.connection(), take_over: args.take_over, join };
         deploy::resume(cx, &options, &programs)?
     } else {
         let options =
@@ -60,7 +62,7 @@ pub fn execute(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
 fn show(args: &RunArgs, deployed: &deploy::Deployed) -> anyhow::Result<()> {
     if args.detach && deployed.ending == Ending::Done {
         let dir = deployed.dir.display();
-        output::note("started", &format!("`{}`; next: hcddl deploy status {dir}", deployed.run));
+        output::note("started", &format!("`{}`; next: hcddl deploy watch {dir}", deployed.run));
         return output::result(&format!("{dir}\n"));
     }
     if let Some(status) = &deployed.status {

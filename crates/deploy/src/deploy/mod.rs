@@ -22,6 +22,8 @@ pub mod controller;
 pub mod deployment;
 pub mod energy;
 pub mod gather;
+#[doc(hidden)]
+pub mod interim;
 pub mod inventory;
 pub mod join;
 mod ledger;
@@ -53,6 +55,10 @@ pub mod node_file {
     pub(crate) const DATA: &str = "data.txt";
     /// The digest of the frozen weights that the node began with.
     pub(crate) const FROZEN: &str = "frozen.txt";
+    /// Asks a running node to write its model.
+    pub(crate) const SNAPSHOT_REQUEST: &str = "snapshot.request";
+    /// In the directory of an incarnation: its progress when it last did so.
+    pub(crate) const SNAPSHOT: &str = "snapshot.json";
     /// The latest checkpoint of a root server.
     pub const CHECKPOINT: &str = "checkpoint.bin";
 }

@@ -19,9 +19,19 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Callers that may be proving themselves at a time, and how many of them from one address.
 const CALLERS: (usize, usize) = (256, 64);
-const SUBJECT: &str = "hcddl door";
+pub(crate) const SUBJECT: &str = "hcddl door";
 const CONTROLLER: &str = "controller";
 const DEVICE: &str = "device";
+/// The name in the certificate of a device's own token. The certificate itself identifies the device.
+pub(crate) const OWN_DEVICE: &str = "own device";
+
+/// What a device has authenticated with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Credential {
+    Shared,
+    /// Its own certificate, in DER.
+    Own(Vec<u8>),
+}
 
 /// Identities for a controller and for its devices, of a new authority that is forgotten.
 ///
@@ -77,12 +87,19 @@ impl Door {
 
     /// Whether a caller is a device; strangers are logged and sent away.
     pub async fn prove(&self, caller: Caller) -> Option<Box<dyn Connection>> {
+        self.authenticate(caller).await.map(|(connection, _)| connection)
+    }
+
+    pub(crate) async fn authenticate(&self, caller: Caller) -> Option<(Box<dyn Connection>, Credential)> {
         let Caller { tcp, pass, .. } = caller;
         let totals = Arc::new(Totals::default());
         let accepted = tokio::time::timeout(HANDSHAKE, Stream::accept(tcp, Some(&self.tls), &totals)).await;
         let (kind, why) = match accepted {
             Ok(Ok((stream, shown))) if self.tls.is(shown.as_deref(), DEVICE) => {
-                return Some(Box::new(stream.io));
+                return Some((Box::new(stream.io), Credential::Shared));
+            }
+            Ok(Ok((stream, shown))) if self.tls.is(shown.as_deref(), OWN_DEVICE) => {
+                return Some((Box::new(stream.io), Credential::Own(shown?.first()?.to_vec())));
             }
             Ok(Ok(_)) => ("device", "its certificate is not that of a device".to_owned()),
             Ok(Err(error)) => ("tls", format!("no TLS connection: {error}")),

@@ -173,6 +173,10 @@ impl Tls {
             .map_err(|e| failed("not a private key in PEM")(&e))?;
         let mut roots = RootCertStore::empty();
         roots.add(authority).map_err(|e| failed("the authority cannot be used")(&e))?;
+        // A registration endpoint also trusts the authority of per-device tokens.
+        roots.add_parsable_certificates(
+            CertificateDer::pem_slice_iter(identity.authority.as_bytes()).skip(1).flatten(),
+        );
         let roots = Arc::new(roots);
         let provider = Arc::new(ciphers::provider(has_aes));
         let unusable = |e: rustls::Error| failed("certificate and key cannot be used")(&e);

@@ -31,6 +31,14 @@ pub struct Settings {
     pub tls: bool,
     /// Commits of the root between two checkpoints; 0 for none.
     pub checkpoint_every: u64,
+    /// The shortest time between two checkpoints of a node; `None` derives it from their size.
+    pub checkpoint_interval: Option<Span>,
+    /// How often in a row a crashed node or supervisor is restarted.
+    pub restarts: u32,
+    /// The fewest workers or peers with which a run starts or resumes, if the scenario states it.
+    pub min_workers: Option<u32>,
+    /// How a host restarts its supervisor after a reboot.
+    pub autostart: Option<Autostart>,
     /// Compute threads of each node; 0 for all cores.
     pub threads: u16,
     /// Whether results are held back to their modelled duration.
@@ -57,6 +65,17 @@ pub enum NoiseMode {
     Seeded,
 }
 
+/// How a host rejoins a run after a reboot, without a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Autostart {
+    /// A systemd user service.
+    Systemd,
+    /// An `@reboot` entry in the user's crontab.
+    Cron,
+}
+
 fn seeded() -> NoiseMode {
     NoiseMode::Seeded
 }
@@ -79,6 +98,10 @@ impl Default for Settings {
             lease: Span::from_millis(30_000),
             tls: true,
             checkpoint_every: 10,
+            checkpoint_interval: None,
+            restarts: 5,
+            min_workers: None,
+            autostart: None,
             threads: 0,
             paced: false,
             data_on_device: None,

@@ -8,7 +8,7 @@ mod pace;
 pub mod schedule;
 mod traces;
 
-pub use deploy::{DeployPlan, NoiseMode, Settings};
+pub use deploy::{Autostart, DeployPlan, NoiseMode, Settings};
 pub use faults::{Fault, FaultEvent, FaultsPlan, MessageRule};
 pub use hcddl_core::net::Contention;
 pub use hcddl_core::node::server::Traffic;

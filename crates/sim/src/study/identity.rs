@@ -96,6 +96,8 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
     (Revision::FIRST, "0", &["evaluation.fine_tune"]),
     (Revision::FIRST, "\"metropolis\"", &["peers.mixing"]),
     (Revision::SECOND, "false", &["evaluation.baselines"]),
+    (Revision::SECOND, "null", &["deploy.checkpoint_interval", "deploy.min_workers", "deploy.autostart"]),
+    (Revision::SECOND, "5", &["deploy.restarts"]),
     (Revision::SECOND, "\"secret\"", &["deploy.noise"]),
 ];
 

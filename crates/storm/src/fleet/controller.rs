@@ -3,7 +3,8 @@
 use super::host::Machine;
 use super::world::{Event, LEASE, World};
 use hcddl_core::domain::Span;
-use hcddl_deploy::deploy::agent::Order;
+use hcddl_deploy::deploy::agent::restart::Backoff;
+use hcddl_deploy::deploy::agent::{Ended, Order};
 use hcddl_deploy::deploy::controller::course::{Course, End, Redial, Update, heard};
 use hcddl_deploy::deploy::controller::fetch::Fetching;
 use hcddl_deploy::deploy::controller::{Closing, Hold, HoldError};
@@ -31,6 +32,7 @@ pub(super) enum Kind {
 pub(super) enum Step {
     Start(usize),
     Connect(usize),
+    Restart(usize),
     Listen(usize),
     Renew(usize),
     Look,
@@ -53,6 +55,7 @@ pub(super) struct Controller {
     _hold: Hold,
     course: Course,
     redials: Vec<Redial>,
+    backoffs: Vec<Backoff>,
     /// The supervisors that it is connected with, by their lives.
     links: Vec<Option<u32>>,
     to_start: usize,
@@ -79,6 +82,7 @@ impl World<'_> {
             _hold: hold,
             course: Course::new(&self.record),
             redials: (0..hosts).map(|_| Redial::default()).collect(),
+            backoffs: vec![Backoff::new(self.unrest.restarts()); hosts],
             links: vec![None; hosts],
             to_start: hosts,
             is_closing: false,
@@ -117,13 +121,19 @@ impl World<'_> {
         match step {
             Step::Start(host) => self.start(id, host),
             Step::Connect(host) if follows => self.connect(id, host),
+            Step::Restart(host) if follows => {
+                if !self.is_cut(host) {
+                    self.start_agent(host)?;
+                }
+                self.connect(id, host)
+            }
             Step::Listen(host) if follows => self.listen(id, host),
             Step::Renew(host) if follows => self.renew(id, host),
             Step::Look if follows => {
                 self.push(LINE, Event::Step(id, Step::Look));
                 self.look(id)
             }
-            Step::Connect(_) | Step::Listen(_) | Step::Renew(_) | Step::Look => Ok(()),
+            Step::Connect(_) | Step::Restart(_) | Step::Listen(_) | Step::Renew(_) | Step::Look => Ok(()),
             Step::Stop(host) => self.stop(id, host),
             Step::Pack(host) => self.pack(id, host),
             Step::Piece(host) => self.piece(id, host),
@@ -131,7 +141,9 @@ impl World<'_> {
     }
 
     fn start(&mut self, id: u32, host: usize) -> Result<(), String> {
-        if self.is_cut(host) || !self.start_agent(host)? {
+        // The others start without a host that is away, unless it has the root.
+        let goes_on = if self.is_cut(host) { host > 0 } else { self.start_agent(host)? };
+        if !goes_on {
             self.controllers.remove(&id);
             return Ok(());
         }
@@ -172,7 +184,7 @@ impl World<'_> {
         let Some(life) = self.of(id).links[host] else { return Ok(()) };
         let machine = &self.hosts[host];
         let line = match &machine.agent {
-            Some(agent) if agent.life == life => agent.status.line(),
+            Some(agent) if agent.life == life => agent.published().line(),
             // Its last word.
             None if machine.file.ended.is_some() => machine.file.line(),
             _ => return self.lost(id, host),
@@ -200,7 +212,12 @@ impl World<'_> {
         self.order(host, Order::Renew)
     }
 
-    fn update(&mut self, id: u32, host: usize, update: Update) -> Result<(), String> {
+    fn update(&mut self, id: u32, host: usize, mut update: Update) -> Result<(), String> {
+        let now = self.now;
+        if let Some(delay) = update.restart_delay(now, &mut self.of(id).backoffs[host]) {
+            self.push(delay, Event::Step(id, Step::Restart(host)));
+            update = Update::Lost("restarting".to_owned());
+        }
         self.of(id).course.take(host, update);
         self.look(id)
     }
@@ -208,7 +225,13 @@ impl World<'_> {
     /// Whether the run is over, and what is to be done then.
     fn look(&mut self, id: u32) -> Result<(), String> {
         let now = self.now;
-        match self.of(id).course.end(now, false) {
+        let end = self.of(id).course.end(now, false);
+        let is_trained = self.is_over && self.unrest.has_root
+            || self.hosts.iter().flat_map(|host| &host.nodes).all(|node| node.left == Span::ZERO);
+        match end {
+            Some(end) if self.unrest.must_recover() && !is_trained => {
+                Err(format!("the controller gives up: {end:?}"))
+            }
             None => Ok(()),
             Some(End::RootLost(_)) => {
                 // The others wait for it; they need no controller for that.
@@ -235,6 +258,7 @@ impl World<'_> {
                 return self.order(host, Order::Stop);
             }
             self.kill_left(host);
+            self.hosts[host].file.ended.get_or_insert(Ended::Stopped);
             self.of(id).closing[host].is_stopped = true;
         }
         self.soon(id, Step::Pack(host));

@@ -30,7 +30,7 @@ pub(super) struct Node {
     own: PathBuf,
     is_root: bool,
     /// What it has to do until it ends by itself.
-    left: Span,
+    pub left: Span,
     lives: u32,
 }
 
@@ -39,6 +39,16 @@ pub(super) struct Supervisor {
     watch: Watch,
     pub life: u32,
     pub status: AgentStatus,
+}
+
+impl Supervisor {
+    pub fn published(&self) -> AgentStatus {
+        let mut status = self.status.clone();
+        if status.ended.is_none() {
+            self.watch.mask(&mut status.nodes);
+        }
+        status
+    }
 }
 
 /// See the module.
@@ -87,7 +97,7 @@ impl Machine {
 
     fn publish(&mut self) -> Result<(), String> {
         let Some(agent) = &self.agent else { return Ok(()) };
-        self.file = agent.status.clone();
+        self.file = agent.published();
         self.file.write(&self.dir).map_err(|error| error.to_string())
     }
 }
@@ -95,6 +105,9 @@ impl Machine {
 impl World<'_> {
     /// `hcddl agent`; whether the run has a supervisor now.
     pub fn start_agent(&mut self, host: usize) -> Result<bool, String> {
+        if self.hosts[host].agent.is_none() {
+            self.kill_left(host);
+        }
         let now = self.now;
         let machine = &mut self.hosts[host];
         if !machine.is_there {
@@ -113,7 +126,8 @@ impl World<'_> {
         for node in &mut status.nodes {
             (node.pid, node.ended) = (None, None);
         }
-        let watch = Watch::new(now, LEASE, status.attached, status.nodes.len());
+        let watch =
+            Watch::new(now, LEASE, status.attached, status.nodes.len()).with_restarts(self.unrest.restarts());
         machine.agent = Some(Supervisor { watch, life, status });
         machine.publish()?;
         self.push(TELL_EVERY, Event::Tick { host, life });
@@ -146,11 +160,12 @@ impl World<'_> {
         };
         let status = &mut agent.status.nodes[node];
         (status.pid, status.ended) = (None, Some(how.to_owned()));
-        self.agent_on(host, Told::Ended(node))
+        let told = Told::of_exit(node, status);
+        self.agent_on(host, told)
     }
 
     /// Tells a supervisor what happens, and does what it wants.
-    fn agent_on(&mut self, host: usize, told: Told) -> Result<(), String> {
+    pub(super) fn agent_on(&mut self, host: usize, told: Told) -> Result<(), String> {
         let now = self.now;
         let mut next = VecDeque::from([told]);
         while let Some(told) = next.pop_front() {
@@ -165,7 +180,7 @@ impl World<'_> {
                     Deed::Kill => self.signal(host, "signal 9"),
                     Deed::End(why) => {
                         if let Some(agent) = &mut self.hosts[host].agent {
-                            agent.status.ended = Some(why);
+                            agent.status.ended = (!agent.watch.is_shutting_down()).then_some(why);
                         }
                         self.hosts[host].publish()?;
                         self.hosts[host].agent = None;

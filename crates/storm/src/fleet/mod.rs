@@ -4,6 +4,7 @@
 //! (`controller::course`), how files are fetched (`controller::fetch`), who may write into a run directory
 //! (`controller::Hold`). Asked of every run: no node has two processes, none begins the same life twice, nothing is
 //! removed from a host that is not here, to the byte, and soon after the last trouble nothing is left there.
+//! As long as the first controller lives and restarts are not used up, the training finishes without any command.
 
 mod controller;
 mod host;
@@ -44,9 +45,30 @@ pub enum Trouble {
     Hang { node: u64 },
     /// A host cannot be reached.
     Cut { host: u64, pause: u64 },
+    /// A host loses power, or shuts down in order, and boots again.
+    Reboot { host: u64, pause: u64, is_orderly: bool },
 }
 
 impl Unrest {
+    /// `deploy.restarts`: none, too few, or more than there are faults.
+    fn restarts(&self) -> u32 {
+        [0, 1, 16, 16][self.seed as usize % 4]
+    }
+
+    /// `deploy.autostart`
+    fn has_autostart(&self) -> bool {
+        self.seed.is_multiple_of(3)
+    }
+
+    /// Whether the run must finish by itself, once it has started.
+    fn must_recover(&self) -> bool {
+        let ends_controller = |trouble: &Trouble| {
+            matches!(trouble, Trouble::KillControllers | Trouble::Resume { take_over: true })
+        };
+        self.restarts() as usize > self.faults.len()
+            && !self.faults.iter().any(|(_, trouble)| ends_controller(trouble))
+    }
+
     /// The unrest of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
@@ -66,6 +88,17 @@ impl Unrest {
                 7 => Trouble::KillNode { node },
                 8 => Trouble::Hang { node },
                 _ => Trouble::Cut { host, pause: 100 + stream.below(20_000) },
+            };
+            faults.push((at, trouble));
+        }
+        for _ in 0..stream.below(4) {
+            let (at, host, pause) =
+                (Time(stream.below(30_000) * 1_000_000), stream.below(hosts), stream.below(40_000));
+            let trouble = match stream.below(4) {
+                0 => Trouble::KillNode { node: host * nodes },
+                // Up to twice the lease.
+                1 => Trouble::Cut { host, pause },
+                kind => Trouble::Reboot { host, pause, is_orderly: kind == 2 },
             };
             faults.push((at, trouble));
         }

@@ -4,6 +4,7 @@ use super::controller::{Controller, Kind, Step};
 use super::host::Machine;
 use super::{Trouble, Unrest};
 use hcddl_core::domain::{Span, Stream, Time};
+use hcddl_deploy::deploy::agent::watching::Told;
 use hcddl_deploy::deploy::controller::{HostRecord, Record};
 use hcddl_deploy::deploy::inventory::Host;
 use std::collections::BTreeMap;
@@ -18,6 +19,9 @@ pub(super) const LEASE: Span = Span::from_millis(20_000);
 
 pub(super) enum Event {
     Trouble(usize),
+    /// Every process of a host ends.
+    PowerOff(usize),
+    Boot(usize),
     /// Somebody looks whether anybody cares for the run.
     Operator,
     /// A supervisor tells where it stands.
@@ -130,7 +134,11 @@ impl<'a> World<'a> {
     pub fn run(&mut self) -> Result<u64, String> {
         let mut calm = Time::ZERO;
         for (at, trouble) in &self.unrest.faults {
-            let lasts = if let Trouble::Cut { pause, .. } = trouble { *pause } else { 0 };
+            let lasts = if let Trouble::Cut { pause, .. } | Trouble::Reboot { pause, .. } = trouble {
+                *pause
+            } else {
+                0
+            };
             calm = calm.max(*at + Span::from_millis(lasts));
         }
         while let Some(((at, _), event)) = self.heap.pop_first() {
@@ -153,6 +161,19 @@ impl<'a> World<'a> {
             Event::Trouble(i) => {
                 let (_, trouble) = &self.unrest.faults[i];
                 self.strike(trouble)
+            }
+            Event::PowerOff(host) => {
+                self.hosts[host].agent = None;
+                self.hosts[host].nodes.iter_mut().for_each(|node| node.process = None);
+                Ok(())
+            }
+            Event::Boot(host) => {
+                let machine = &self.hosts[host];
+                let has_entry = self.unrest.has_autostart() && machine.file.pid > 0;
+                if has_entry && machine.file.ended.is_none() && !machine.is_held() {
+                    self.start_agent(host)?;
+                }
+                Ok(())
             }
             Event::Operator => {
                 self.push(OPERATOR, Event::Operator);
@@ -189,6 +210,15 @@ impl<'a> World<'a> {
                     process.hangs = true;
                 }
             }
+            Trouble::Reboot { host, pause, is_orderly } => {
+                let shutdown = if is_orderly { 1000 } else { 0 };
+                self.strike(&Trouble::Cut { host, pause: shutdown + pause + 1 })?;
+                if is_orderly {
+                    self.agent_on(host as usize, Told::Shutdown)?;
+                }
+                self.push(Span::from_millis(shutdown), Event::PowerOff(host as usize));
+                self.push(Span::from_millis(shutdown + pause), Event::Boot(host as usize));
+            }
             Trouble::Cut { host, pause } => {
                 let until = self.now + Span::from_millis(pause);
                 let cut = &mut self.hosts[host as usize].cut_until;
@@ -213,8 +243,7 @@ impl<'a> World<'a> {
         if !self.controllers.is_empty() || self.record.cleaned {
             return Ok(());
         }
-        let orphans = |host: &Machine| host.agent.is_none() && host.is_held();
-        let must_end = self.is_left || self.hosts.iter().any(|host| !host.is_there || orphans(host));
+        let must_end = self.is_left || self.hosts.iter().any(|host| !host.is_there);
         self.call(if must_end { Kind::End } else { Kind::Run }, false)
     }
 

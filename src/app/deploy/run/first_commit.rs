@@ -1,10 +1,10 @@
 //! Ends a new run that cannot make its first commit.
 
 use super::Run;
-use crate::app::Event;
+use crate::app::{Context, Event};
 use hcddl_core::domain::text::in_cell;
 use hcddl_deploy::deploy::controller::first_commit::Snapshot;
-use hcddl_deploy::deploy::controller::{self, Follower, HostState};
+use hcddl_deploy::deploy::controller::{HostState, Record};
 use hcddl_deploy::deploy::{Deployment, node_file};
 use hcddl_plan::plan::Plan;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,42 +14,43 @@ use std::time::{Duration, Instant};
 const REPORTING_LAG: Duration = Duration::from_secs(4);
 
 struct Watch<'a> {
-    run: &'a Run<'a>,
+    cx: &'a Context<'a>,
     plan: &'a Plan,
     is_done: &'a AtomicBool,
     can_commit: &'a AtomicBool,
 }
 
-impl Follower for Watch<'_> {
-    fn changed(&mut self, hosts: &[HostState]) {
+impl Watch<'_> {
+    fn changed(&self, record: &Record, hosts: &[HostState]) {
         let snapshot = Snapshot::new(self.plan, hosts);
-        let (can_commit, is_detached) = (snapshot.can_commit(), self.run.record.detached);
+        let (can_commit, is_detached) = (snapshot.can_commit(), record.detached);
         self.can_commit.store(can_commit, Ordering::SeqCst);
         // `--detach` does not wait for a round, which may take hours.
         if snapshot.is_decided() || is_detached && can_commit {
             self.is_done.store(true, Ordering::SeqCst);
         }
         if !is_detached {
-            self.run.cx.emit(Event::Hosts(&self.run.record, hosts));
+            self.cx.emit(Event::Hosts(record, hosts));
         }
     }
 }
 
 impl Run<'_> {
     /// Follows the run until it is under way. Returns the hosts' states if `deploy.start_timeout` passes without a connected worker.
-    pub(super) async fn stall_at_start(&self, plan: &Plan) -> Option<Vec<HostState>> {
+    pub(super) async fn stall_at_start(&mut self) -> anyhow::Result<Option<Vec<HostState>>> {
+        let (plan, interrupt) = (self.plan, self.cx.interrupt());
         let (is_done, can_commit) = (&AtomicBool::new(false), &AtomicBool::new(false));
         let patience = Duration::from_nanos(plan.deploy.settings.start_timeout.0) + REPORTING_LAG;
         let following = async {
-            let mut watch = Watch { run: self, plan, is_done, can_commit };
-            let (_, states) = controller::follow(&self.fleet, &self.record, is_done, &mut watch).await;
+            let watch = Watch { cx: self.cx, plan, is_done, can_commit };
+            let followed = self.control(is_done, &|record, hosts| watch.changed(record, hosts)).await;
             is_done.store(true, Ordering::SeqCst);
-            states
+            followed
         };
         let timing = async {
             let mut last_hope = Instant::now();
             while !is_done.load(Ordering::SeqCst)
-                && !self.interrupt.load(Ordering::SeqCst)
+                && !interrupt.load(Ordering::SeqCst)
                 && last_hope.elapsed() < patience
             {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -59,9 +60,10 @@ impl Run<'_> {
             }
             !is_done.swap(true, Ordering::SeqCst) && last_hope.elapsed() >= patience
         };
-        let (states, is_late) = tokio::join!(following, timing);
+        let (followed, is_late) = tokio::join!(following, timing);
+        let (_, states) = followed?;
         let has_failed_unseen = self.record.detached && Snapshot::new(plan, &states).has_failed();
-        (is_late || has_failed_unseen).then_some(states)
+        Ok((is_late || has_failed_unseen).then_some(states))
     }
 
     /// Ends the run, and names host and cause for each node that could not take part.

@@ -1,10 +1,11 @@
 //! Prepares the hosts for `--resume`: after Ctrl-C, which removes a run from them, and after an upgrade of hcddl.
 
-use super::{Run, all, program_path, programs};
-use crate::app::deploy::{Programs, supplies, target};
+use super::late::reseat;
+use super::{Run, absent, all, program_path, programs};
+use crate::app::deploy::{Programs, supplies};
 use crate::app::session::Session;
 use anyhow::Context as _;
-use hcddl_deploy::deploy::controller::{self, Probe, Record, RunFile};
+use hcddl_deploy::deploy::controller::{self, Parcel, Probe, Record, RunFile, roster};
 use hcddl_deploy::deploy::remote::Program;
 use hcddl_deploy::deploy::{Deployment, bundle, node_file};
 use hcddl_plan::plan::Plan;
@@ -38,7 +39,8 @@ impl Run<'_> {
     ) -> anyhow::Result<()> {
         let former = std::mem::replace(&mut deployment.version, release::VERSION.to_owned());
         let running = self.record.hosts.clone();
-        let (probes, programs) = self.choose_programs().await?;
+        let probes = absent::probe_present(self.cx, &self.fleet).await?;
+        let programs = self.choose_programs(&probes)?;
         self.cx.step(
             "upgrade",
             &format!("the hosts ran hcddl {former}; all nodes restart with {}", release::describe()),
@@ -64,48 +66,134 @@ impl Run<'_> {
         self.write_records(&deployment)
     }
 
-    /// Pushes the run again with the files that were fetched from its nodes, and starts it.
+    /// Stops and fetches what the hosts still have, pushes the run again with new keys, and starts it.
     pub(super) async fn relaunch(
         &mut self,
         session: &Session<'_>,
         mut deployment: Deployment,
     ) -> anyhow::Result<()> {
+        self.collect().await?;
         check_privacy_counts(&session.plan, &self.dir)?;
         release::VERSION.clone_into(&mut deployment.version);
         if is_local(&self.record) && !session.has("deploy.port") {
             let free = hcddl_deploy::transport::free_ports(deployment.nodes.len())?;
             deployment.nodes.iter_mut().zip(free).for_each(|(node, port)| node.port = port);
         }
-        let (probes, programs) = self.choose_programs().await?;
-        let mut parcel = supplies::parcel(session, deployment, true, None)?;
-        for (node, own) in parcel.deployment.nodes.iter().zip(&mut parcel.nodes) {
-            let folder = format!("nodes/{}", node.name);
-            read_files(&self.dir, &folder, &mut own.files)
-                .with_context(|| format!("cannot read `{}`", self.dir.join(&folder).display()))?;
+        let moved = self.take_new_hosts();
+        let probes = absent::probe_present(self.cx, &self.fleet).await?;
+        let locations = controller::locate(&self.fleet, &probes).await;
+        for index in moved {
+            self.record.hosts[index].base.clone_from(&locations[index].base);
+            reseat(&mut deployment, &self.record.hosts[index], &locations[index].address, |_| false);
         }
-        (self.record.cleaned, self.record.detached) = (false, false);
+        let programs = self.choose_programs(&probes)?;
+        self.record.detached &= !self.record.cleaned;
+        self.record.cleaned = false;
+        let mut parcel = supplies::parcel(session, deployment, !self.record.detached, None)?;
+        for (host, _) in self.fleet.hosts.iter().zip(&self.fleet.remotes).filter(|(_, remote)| remote.is_ok())
+        {
+            add_fetched_files(&self.dir, &mut parcel, &host.name)?;
+        }
+        // Until a host has the new keys, so that a push that broke off is repeated.
+        self.roster.outdated = self.fleet.hosts.iter().map(|host| host.name.clone()).collect();
         self.write_records(&parcel.deployment)?;
-        let started = self.start(&probes, &programs, &parcel).await;
+        let started = self.start(&probes, &programs, parcel).await;
         if started.is_err() {
             self.end().await;
         }
         started
     }
 
-    /// Chooses this release's program for every host, and names it in the record.
-    async fn choose_programs(&mut self) -> anyhow::Result<(Vec<Probe>, Vec<Option<Arc<Program>>>)> {
-        let probes = target::probe_all(self.cx, &self.fleet).await?;
-        let programs = programs(self.programs, is_local(&self.record), &self.record.pool(), &probes)?;
-        let own = self.programs.own_path()?;
-        for (host, program) in self.record.hosts.iter_mut().zip(&programs) {
-            host.program = program_path(&host.host, &host.base, program.as_deref(), &own);
+    /// Brings the latest state of every reachable or replaced host's nodes into the local run directory.
+    async fn collect(&mut self) -> anyhow::Result<()> {
+        let collected = self.fleet.each(|index, remote| {
+            let (host, run, dir) =
+                (self.record.hosts[index].clone(), self.record.run.clone(), self.dir.clone());
+            async move {
+                let may_have_files = !host.is_vacant() && host.host.name == remote.name;
+                if !may_have_files || controller::stop(&remote, &host, &run).await?.is_none() {
+                    return Ok(false);
+                }
+                controller::fetch(&remote, &host, &run, &dir).await.map(|()| true)
+            }
+        });
+        for (index, had_files) in self.of_present(collected.await)?.into_iter().enumerate() {
+            match had_files {
+                None => continue,
+                Some(false) => self.write_off(index)?,
+                Some(true) => {}
+            }
+            self.roster.fetched.insert(self.fleet.hosts[index].name.clone());
         }
-        Ok((probes, programs))
+        Ok(())
     }
 
-    fn write_records(&self, deployment: &Deployment) -> anyhow::Result<()> {
-        self.record
+    /// Whether the local run directory has all that a host has written.
+    pub(super) fn is_fetched(&self, index: usize) -> bool {
+        let host = &self.record.hosts[index];
+        self.record.cleaned || host.is_vacant() || self.roster.fetched.contains(&host.host.name)
+    }
+
+    /// Checks that a host's nodes can continue without the files on it.
+    pub(super) fn check_replaceable(&self, index: usize) -> anyhow::Result<()> {
+        if self.is_fetched(index) {
+            return Ok(());
+        }
+        let host = &self.record.hosts[index];
+        absent::ids(self.plan, &host.nodes)
+            .into_iter()
+            .try_for_each(|node| roster::check_replaceable(&self.dir, self.plan, node))
+            .with_context(|| format!("the run needs the files that it had on `{}`", host.host.name))
+    }
+
+    /// Lets a host's nodes continue without the files on it.
+    pub(super) fn write_off(&self, index: usize) -> anyhow::Result<()> {
+        self.check_replaceable(index)?;
+        if !self.is_fetched(index) {
+            let host = &self.record.hosts[index];
+            for node in absent::ids(self.plan, &host.nodes) {
+                roster::skip_lost_incarnations(&self.dir, self.plan, node)?;
+            }
+            self.cx.warn(&format!(
+                "what `{}` wrote since the last fetch is lost, so the run can be replayed only up to there",
+                host.host.name
+            ));
+        }
+        Ok(())
+    }
+
+    /// Records the fleet's hosts in their places. Returns the positions of those that need a new address.
+    fn take_new_hosts(&mut self) -> Vec<usize> {
+        let mut moved = Vec::new();
+        for index in 0..self.record.hosts.len() {
+            let (is_fetched, is_present) = (self.is_fetched(index), self.fleet.remotes[index].is_ok());
+            let (recorded, host) = (&mut self.record.hosts[index], &self.fleet.hosts[index]);
+            if recorded.host.name != host.name && !recorded.is_vacant() {
+                self.roster.replaced.push(recorded.clone());
+            }
+            if recorded.host != *host || is_fetched && !is_present {
+                (recorded.host, recorded.base) = (host.clone(), String::new());
+            }
+            moved.extend((recorded.is_vacant() && is_present).then_some(index));
+        }
+        moved
+    }
+
+    /// Chooses this release's program for every host, and names it in the record.
+    fn choose_programs(&mut self, probes: &[Probe]) -> anyhow::Result<Vec<Option<Arc<Program>>>> {
+        let programs = programs(self.programs, is_local(&self.record), &self.record.pool(), probes)?;
+        let own = self.programs.own_path()?;
+        let hosts = self.record.hosts.iter_mut().zip(&programs).zip(probes);
+        for ((host, program), _) in hosts.filter(|(_, probe)| !probe.home.is_empty()) {
+            host.program = program_path(&host.host, &host.base, program.as_deref(), &own);
+        }
+        Ok(programs)
+    }
+
+    pub(super) fn write_records(&self, deployment: &Deployment) -> anyhow::Result<()> {
+        self.roster
             .write(&self.dir)
+            .and_then(|()| self.record.write(&self.dir))
             .with_context(|| format!("cannot write into `{}`", self.dir.display()))?;
         Ok(RunDir::open(&self.dir)?.write(Deployment::FILE, &deployment.to_json())?)
     }
@@ -120,6 +208,18 @@ fn check_privacy_counts(plan: &Plan, dir: &Path) -> anyhow::Result<()> {
         "`{}` does not record how much of their privacy budgets the clients have spent, so it cannot be resumed; start a new run",
         dir.display()
     );
+    Ok(())
+}
+
+/// Adds what was fetched of a host's nodes to their files.
+pub(super) fn add_fetched_files(dir: &Path, parcel: &mut Parcel, host: &str) -> anyhow::Result<()> {
+    for (node, own) in parcel.deployment.nodes.iter().zip(&mut parcel.nodes) {
+        let folder = format!("nodes/{}", node.name);
+        if node.host == host && dir.join(&folder).exists() {
+            read_files(dir, &folder, &mut own.files)
+                .with_context(|| format!("cannot read `{}`", dir.join(&folder).display()))?;
+        }
+    }
     Ok(())
 }
 

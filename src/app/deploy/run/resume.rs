@@ -1,39 +1,49 @@
 //! Resumes a deployment.
 
-use super::{Run, all, restore, succeeded};
+use super::{Run, absent, restore, succeeded};
+use crate::app::deploy::reach::{RECONNECT, Reach};
 use crate::app::deploy::{Deployed, Programs, RunOptions, known, results};
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending};
 use hcddl_core::node::Reason;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
+use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
+use hcddl_deploy::deploy::inventory::Host;
 use hcddl_plan::release;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
 use std::path::Path;
+use std::time::Duration;
 
-/// Whether every supervisor has ended by itself, and the nodes that count have done well.
-fn is_over(record: &Record, told: &[Option<Option<AgentStatus>>]) -> bool {
-    let states =
-        told.iter().map(|status| HostState { status: status.clone().flatten(), ..HostState::default() });
-    let states: Vec<HostState> = states.collect();
-    let finished =
-        |state: &HostState| state.status.as_ref().is_some_and(|s| s.ended == Some(Ended::Finished));
-    states.iter().all(finished) && succeeded(record, &states)
+/// What a host answered: nothing, that it has no files of the run, or the state of its supervisor.
+type Answer = Option<Option<AgentStatus>>;
+
+/// Whether the nodes that count have done well, and their supervisors have ended by themselves.
+fn is_over(record: &Record, told: &[Answer]) -> bool {
+    let finished = told.iter().flatten().flatten().filter(|status| status.ended == Some(Ended::Finished));
+    let states: Vec<HostState> =
+        finished.map(|status| HostState { status: Some(status.clone()), ..HostState::default() }).collect();
+    succeeded(record, &states)
 }
 
-/// Whether the results of a run have been fetched.
-fn dir_has_results(dir: &Path) -> bool {
-    dir.join(file::SUMMARY).is_file()
+fn has_lost_a_node(status: &Option<AgentStatus>) -> bool {
+    status
+        .as_ref()
+        .is_none_or(|status| status.nodes.iter().any(|node| node.pid.is_none() && !node.succeeded()))
+}
+
+fn is_at_work(status: &Option<AgentStatus>) -> bool {
+    let ended = status.as_ref().and_then(|status| status.ended);
+    !has_lost_a_node(status) && ended.is_none_or(|ended| ended == Ended::Finished)
 }
 
 /// Refuses a run whose peers cannot be started again.
 fn check_peers(session: &Session<'_>, cx: &Context<'_>) -> anyhow::Result<()> {
     let Some(peers) = &session.plan.peers else { return Ok(()) };
-    let (row, choice) = cx.registry.peers.resolve(&peers.algorithm)?;
     anyhow::ensure!(
-        (row.build)(&choice, cx.registry)?.takes_back(),
+        absent::can_rejoin(cx, &session.plan)?,
         "the peers of `{}` cannot resume after one of them has stopped; start a new run, or get the results so far with `hcddl deploy fetch`",
         peers.algorithm.name
     );
@@ -50,26 +60,6 @@ fn check_inputs(session: &Session<'_>, dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Continues a run of which the hosts have nothing, if it was interrupted; else shows its results.
-async fn from_fetched(
-    mut run: Run<'_>,
-    session: &Session<'_>,
-    deployment: Deployment,
-    cx: &Context<'_>,
-) -> anyhow::Result<Deployed> {
-    let gathered = results::gather(&run.dir, cx)?;
-    let is_current = run.record.cleaned && !run.dir.join(known::DISCARDED).exists();
-    if gathered.summary.reason == Reason::Interrupted && is_current {
-        check_peers(session, cx)?;
-        check_inputs(session, &run.dir)?;
-        run.relaunch(session, deployment).await?;
-        return run.follow().await;
-    }
-    cx.step("run", "its files on the hosts are gone; this is what was fetched before");
-    let ending = if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed };
-    Ok(Deployed { results: Some(gathered), ..run.result(ending) })
-}
-
 /// Starts what is not running of a run that was started before.
 pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>) -> anyhow::Result<Deployed> {
     let dir = known::find(&options.run)?;
@@ -78,56 +68,153 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     let deployment = Deployment::read(&dir)?;
     let session = session::of_run(&dir, &Default::default(), cx)?;
     restore::relocate(&mut record, &dir, programs)?;
-    let fleet = options.connection.connect(record.pool()).await?;
+    let mut roster = Roster::read(&dir)?;
+    let mut reach = reopen(options, &mut roster, (&record, &deployment), cx).await?;
+    reach.share(&dir)?;
+    let devices = reach.devices().await;
+    let current =
+        |host: Host| devices.iter().find(|device| device.name == host.name).cloned().unwrap_or(host);
+    let fleet = reach.connect(record.pool().into_iter().map(current).collect()).await?;
+    let (plan, interrupt) = (&session.plan, cx.interrupt());
     let mut run =
-        Run { cx, programs, is_joined: false, dir, record, fleet, interrupt: cx.interrupt(), _hold: hold };
-    let told = run.fleet.each(|index, remote| {
-        let (host, name) = (run.record.hosts[index].clone(), run.record.run.clone());
-        async move { controller::status(&remote, &host, &name).await }
-    });
-    let told: Vec<Option<Option<AgentStatus>>> = told.await.into_iter().map(Result::ok).collect();
+        Run { cx, programs, plan, reach, roster, parcel: None, dir, record, fleet, interrupt, _hold: hold };
+    let told = run.ask_hosts().await;
     if is_over(&run.record, &told) {
         cx.step("run", "it has finished; fetching its results");
-        return run.follow().await;
-    }
-    if told.iter().all(|status| *status == Some(None)) && dir_has_results(&run.dir) {
-        return from_fetched(run, &session, deployment, cx).await;
-    }
-    // A host that says nothing now may well be at work.
-    let has_lost_one = |status: &Option<AgentStatus>| match status {
-        None => true,
-        Some(status) => status.nodes.iter().any(|node| node.pid.is_none() && !node.succeeded()),
-    };
-    if told.iter().flatten().any(has_lost_one) {
-        check_peers(&session, cx)?;
-    }
-    let is_at_work = |status: &Option<AgentStatus>| {
-        let ended = status.as_ref().and_then(|status| status.ended);
-        !has_lost_one(status) && ended.is_none_or(|ended| ended == Ended::Finished)
-    };
-    let is_of_other_release = deployment.version != release::VERSION;
-    check_inputs(&session, &run.dir)?;
-    if is_of_other_release && !told.iter().all(|status| status.as_ref().is_some_and(is_at_work)) {
-        check_peers(&session, cx)?;
-        run.upgrade(&session, deployment).await?;
-    }
-    run.record.write(&run.dir)?;
-    let told = &told;
-    let started = run.fleet.each(|index, remote| {
-        let (host, name) = (run.record.hosts[index].clone(), run.record.run.clone());
-        let says_nothing = told[index].is_none();
-        async move {
-            if says_nothing {
-                // Killed, it has left nodes that nobody watches.
-                controller::sweep(&remote, &host, &name).await?;
-            }
-            controller::start(&remote, &host, &name).await
-        }
-    });
-    for (host, started) in run.record.hosts.iter().zip(all(started.await)?) {
-        if let Err(other) = started {
-            anyhow::bail!("`{}` is in use by the run `{other}`", host.host.name);
-        }
+    } else if let Some(ended) = run.final_results(&told)? {
+        return Ok(ended);
+    } else {
+        run.restart(&session, deployment, &told).await?;
     }
     run.follow().await
+}
+
+/// Opens the registration endpoint again, if the run has one, and waits for its devices.
+async fn reopen(
+    options: &RunOptions,
+    roster: &mut Roster,
+    (record, deployment): (&Record, &Deployment),
+    cx: &Context<'_>,
+) -> anyhow::Result<Reach> {
+    let mut patience = RECONNECT.max(Duration::from_nanos(deployment.settings.start_timeout.0));
+    if let Some(join) = &options.join {
+        roster.endpoint = Some((join.address, std::path::absolute(&join.token)?));
+        patience = patience.min(join.patience);
+    }
+    let reach = Reach::open(&options.connection, roster.endpoint.as_ref()).await?;
+    if let Some((join, root)) = options.join.as_ref().zip(record.root.as_ref()) {
+        // Only the root is worth the whole patience: the others can come later.
+        let hosts = record.hosts.iter().filter(|host| host.nodes.contains(root)).cloned().collect();
+        reach.wait_for_devices(cx, &Record { hosts, ..record.clone() }, join.patience).await?;
+    }
+    reach.wait_for_devices(cx, record, patience).await?;
+    Ok(reach)
+}
+
+impl Run<'_> {
+    async fn ask_hosts(&self) -> Vec<Answer> {
+        let told =
+            self.fleet.each(|index, remote| {
+                let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());
+                async move {
+                    if host.is_vacant() { Ok(None) } else { controller::status(&remote, &host, &run).await }
+                }
+            });
+        told.await.into_iter().map(Result::ok).collect()
+    }
+
+    /// The results of a run that was removed from its hosts and cannot continue.
+    fn final_results(&self, told: &[Answer]) -> anyhow::Result<Option<Deployed>> {
+        let is_discarded = self.dir.join(known::DISCARDED).exists();
+        if !self.record.cleaned && !told.contains(&Some(None)) {
+            return Ok(None);
+        }
+        if !self.dir.join(file::SUMMARY).is_file() {
+            anyhow::ensure!(
+                !is_discarded,
+                "`hcddl deploy clean` has removed this run from its hosts; start a new run"
+            );
+            return Ok(None);
+        }
+        let gathered = results::gather(&self.dir, self.cx)?;
+        let has_crashed = matches!(gathered.nodes.first(), Some(None));
+        if !is_discarded && (has_crashed || gathered.summary.reason == Reason::Interrupted) {
+            return Ok(None);
+        }
+        self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");
+        let ending = if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed };
+        Ok(Some(Deployed { results: Some(gathered), ..self.result(ending) }))
+    }
+
+    async fn restart(
+        &mut self,
+        session: &Session<'_>,
+        deployment: Deployment,
+        told: &[Answer],
+    ) -> anyhow::Result<()> {
+        // A host that says nothing now may well be at work.
+        if told.iter().flatten().any(has_lost_a_node) {
+            check_peers(session, self.cx)?;
+        }
+        check_inputs(session, &self.dir)?;
+        self.replace_absent_hosts().await?;
+        for index in (0..told.len()).filter(|index| told[*index] == Some(None)) {
+            self.check_replaceable(index)?;
+        }
+        let needs_upgrade = deployment.version != release::VERSION
+            && !told.iter().all(|status| status.as_ref().is_some_and(is_at_work));
+        // The run's authority is not stored, so a host can get keys only if all get new ones.
+        let needs_keys = told.contains(&Some(None))
+            || !self.awaited().is_empty()
+            || self.fleet.hosts != self.record.pool()
+            || absent::of(&self.fleet).into_iter().any(|index| needs_upgrade || self.is_fetched(index));
+        if needs_keys || needs_upgrade {
+            check_peers(session, self.cx)?;
+        }
+        if needs_keys {
+            return self.relaunch(session, deployment).await;
+        }
+        if needs_upgrade {
+            self.upgrade(session, deployment).await?;
+        }
+        self.start_supervisors(told).await
+    }
+
+    async fn replace_absent_hosts(&mut self) -> anyhow::Result<()> {
+        let spares = [self.roster.spares.clone(), self.reach.devices().await].concat();
+        let spares = absent::unused(spares, &self.fleet.hosts);
+        for index in absent::of(&self.fleet).into_iter().filter(|_| !spares.is_empty()) {
+            match self.check_replaceable(index) {
+                Ok(()) => {
+                    _ = absent::replace(self.cx, (&self.reach, &mut self.fleet), self.plan, index, &spares)
+                        .await
+                }
+                Err(why) => self.cx.warn(&format!("no spare host is used: {why:#}")),
+            }
+        }
+        absent::check(self.cx, &self.fleet, self.plan, |host| self.record.hosts[host].nodes.clone())
+    }
+
+    async fn start_supervisors(&mut self, told: &[Answer]) -> anyhow::Result<()> {
+        self.roster.fetched.clear();
+        self.roster.write(&self.dir)?;
+        self.record.write(&self.dir)?;
+        let started = self.fleet.each(|index, remote| {
+            let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());
+            let says_nothing = told[index].is_none();
+            async move {
+                if says_nothing {
+                    // Killed, it has left nodes that nobody watches.
+                    controller::sweep(&remote, &host, &run).await?;
+                }
+                controller::start(&remote, &host, &run).await
+            }
+        });
+        for (host, started) in self.record.hosts.iter().zip(self.of_present(started.await)?) {
+            if let Some(Err(other)) = started {
+                anyhow::bail!("`{}` is in use by the run `{other}`", host.host.name);
+            }
+        }
+        Ok(())
+    }
 }

@@ -1,9 +1,14 @@
 //! The supervisor of a host: it starts the nodes of a run, watches them, tells the controller, and stops them when it is
 //! told to or when the controller is gone. Durations are measured with the monotonic clock; the date decides nothing.
 
+#[doc(hidden)]
+pub mod autostart;
 pub mod lock;
 mod nodes;
 pub mod power;
+mod publisher;
+#[doc(hidden)]
+pub mod restart;
 pub mod sample;
 pub mod socket;
 pub mod status;
@@ -19,6 +24,7 @@ use super::deployment::Deployment;
 use hcddl_core::domain::{Span, Time};
 use lock::Lock;
 use nodes::Nodes;
+use publisher::{Publisher, write};
 use rustix::process::Signal;
 use sample::Sampler;
 use std::collections::VecDeque;
@@ -65,6 +71,7 @@ pub struct Agent {
     lock: Lock,
     status: AgentStatus,
     lease: Span,
+    restarts: u32,
     listener: UnixListener,
     sampler: Sampler,
     dir: std::path::PathBuf,
@@ -97,10 +104,11 @@ impl Agent {
             .collect();
         status.pid = std::process::id();
         status.ended = None;
+        status.attached &= deployment.settings.autostart.is_none();
         // Who this is must be known before anybody asks.
         write(&status, dir);
-        let lease = deployment.settings.lease;
-        Ok(Self { lock, status, lease, listener, sampler, dir: dir.to_owned() })
+        let (lease, restarts) = (deployment.settings.lease, deployment.settings.restarts);
+        Ok(Self { lock, status, lease, restarts, listener, sampler, dir: dir.to_owned() })
     }
 
     /// Starts the nodes and stays until they have ended.
@@ -123,46 +131,55 @@ impl Agent {
         let mut terminated = signal(SignalKind::terminate())?;
         let begun = Instant::now();
         let now = || Time(begun.elapsed().as_nanos() as u64);
-        let mut watch = Watch::new(now(), self.lease, self.status.attached, nodes.status.len());
+        let mut watch = Watch::new(now(), self.lease, self.status.attached, nodes.status.len())
+            .with_restarts(self.restarts);
+        let mut publisher = Publisher::new(&self.dir, told);
         let mut ended = obey(&mut watch, &mut nodes, now(), Told::Begin);
         while ended.is_none() {
             let order = tokio::select! {
-                biased;
-                Some((node, how)) = exited.recv() => {
-                    nodes.ended(node, how);
-                    Told::Ended(node)
-                }
-                Some(order) = ordered.recv() => Told::Order(order),
-                _ = terminated.recv() => Told::Order(Order::Stop),
-                _ = tell.tick() => {
-                    nodes.refresh();
-                    self.status.nodes.clone_from(&nodes.status);
-                    publish(&self.status, &self.dir, &told);
-                    Told::Time
-                }
-                _ = sample.tick() => {
-                    let _ = self.sampler.sample(&nodes.running());
-                    Told::Time
-                }
-            };
+                            biased;
+                            Some((node, how)) = exited.recv() => {
+                                nodes.ended(node, how);
+            nodes.refresh();
+            Told::of_exit(node, &nodes.status[node])
+                            }
+                            Some(order) = ordered.recv() => Told::Order(order),
+                            _ = terminated.recv() => Told::Shutdown,
+                            _ = tell.tick() => {
+                                nodes.refresh();
+                                self.status.nodes.clone_from(&nodes.status);
+                                watch.mask(&mut self.status.nodes);
+            publisher.publish(&self.status);
+                                Told::Time
+                            }
+                            _ = sample.tick() => {
+                                let _ = self.sampler.sample(&nodes.running());
+                                Told::Time
+                            }
+                        };
             let starts = nodes.starts();
             ended = obey(&mut watch, &mut nodes, now(), order);
             self.status.attached = watch.is_attached();
             if nodes.starts() != starts {
                 // Should this process be killed now, somebody must know what it has left.
                 self.status.nodes.clone_from(&nodes.status);
-                publish(&self.status, &self.dir, &told);
+                watch.mask(&mut self.status.nodes);
+                publisher.publish(&self.status);
             }
         }
         nodes.refresh();
         let ended = ended.unwrap_or(Ended::Finished);
         self.status.nodes = nodes.status;
-        self.status.ended = Some(ended);
+        if watch.is_shutting_down() {
+            watch.mask(&mut self.status.nodes);
+        } else {
+            self.status.ended = Some(ended);
+        }
         let _ = self.sampler.sample(&[]);
         // In this order: who finds no socket reads in the file that this supervisor has ended.
-        publish(&self.status, &self.dir, &told);
+        publisher.publish(&self.status);
         let _ = std::fs::remove_file(socket::FILE);
-        drop(told);
+        drop(publisher);
         let _ = clients.await;
         self.lock.release();
         Ok(ended)
@@ -185,18 +202,6 @@ fn obey(watch: &mut Watch, nodes: &mut Nodes, now: Time, told: Told) -> Option<E
         }
     }
     ended
-}
-
-fn publish(status: &AgentStatus, dir: &Path, told: &watch::Sender<String>) {
-    write(status, dir);
-    told.send_replace(status.line());
-}
-
-/// A full disk must not end a run: the controller still gets its lines.
-fn write(status: &AgentStatus, dir: &Path) {
-    if let Err(error) = status.write(dir) {
-        tracing::warn!("{}: {error}", status::FILE);
-    }
 }
 
 /// Listens in the current directory. With the lock in hand, a socket that is there is one that was left.

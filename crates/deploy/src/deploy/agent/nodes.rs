@@ -43,6 +43,9 @@ impl Nodes {
     /// Starts the process of a node; whether that went well.
     pub fn start(&mut self, index: usize) -> bool {
         let name = self.status[index].name.clone();
+        if let Some(how) = &self.status[index].ended {
+            tracing::warn!("restarting {name}, which ended with {how}");
+        }
         let spawned = self.spawn(&name);
         let status = &mut self.status[index];
         match spawned {
@@ -155,7 +158,8 @@ pub fn kill_left(dir: &Path, status: &AgentStatus) -> Vec<String> {
     let mut killed = Vec::new();
     for node in &status.nodes {
         let Some(pid) = node.pid else { continue };
-        if sample::works_for(pid, dir) {
+        // After a reboot this very process may have the number.
+        if pid != std::process::id() && sample::works_for(pid, dir) {
             signal_group(pid, Signal::KILL);
             killed.push(node.name.clone());
         }

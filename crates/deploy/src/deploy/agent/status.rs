@@ -90,7 +90,7 @@ impl AgentStatus {
     /// Whether the supervisor that wrote this is still there.
     #[must_use]
     pub fn is_supervised(&self, dir: &Path) -> bool {
-        self.pid > 0 && super::sample::works_for(self.pid, dir)
+        self.pid > 0 && self.pid != std::process::id() && super::sample::works_for(self.pid, dir)
     }
 
     /// As one line of JSON.

@@ -2,8 +2,9 @@
 //! the time; what is to be done comes out. [`super::Agent`] does it with real processes, the storm (`hcddl_storm`) with
 //! modelled ones.
 
+use super::restart::{Backoff, Exit};
 use super::socket::Order;
-use super::status::Ended;
+use super::status::{Ended, NodeStatus};
 use hcddl_core::domain::{Span, Time};
 
 /// Time between asking a node to end and killing it.
@@ -11,6 +12,9 @@ const GRACE: Span = Span::from_millis(5000);
 
 /// A supervisor that has not looked for so long was held itself; it looks every half a second.
 const HELD: Span = Span::from_millis(2000);
+
+/// A node that its server has dismissed waits this long, in case the whole run is being stopped.
+const INTERRUPTED_DELAY: Span = Span::from_millis(5000);
 
 /// What a supervisor is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +25,24 @@ pub enum Told {
     Time,
     /// A node's process has ended, or could not be started.
     Ended(usize),
+    /// A node's process has ended early, after so many commits.
+    Failed { node: usize, exit: Exit, commits: u64 },
+    /// The host is shutting down.
+    Shutdown,
     /// A controller, or somebody with a command, gives an order.
     Order(Order),
+}
+
+impl Told {
+    /// The end of a node's process.
+    pub fn of_exit(node: usize, status: &NodeStatus) -> Self {
+        match Exit::of(status) {
+            Exit::Final => Self::Ended(node),
+            exit => {
+                Self::Failed { node, exit, commits: status.progress.as_ref().map_or(0, |last| last.commits) }
+            }
+        }
+    }
 }
 
 /// What is to be done.
@@ -49,13 +69,63 @@ pub struct Watch {
     /// When this process last looked: while it was held it could not hear anybody.
     looked: Time,
     stopping: Option<(Ended, Time)>,
-    running: Vec<bool>,
+    is_shutting_down: bool,
+    nodes: Vec<Supervised>,
+}
+
+#[derive(Clone, Debug)]
+struct Supervised {
+    is_running: bool,
+    restart_at: Option<Time>,
+    backoff: Backoff,
+    /// The commits at its last failure. A node that always fails at the same point makes no progress.
+    failed_after: u64,
+}
+
+impl Supervised {
+    fn fail(&mut self, now: Time, exit: Exit, commits: u64) {
+        let has_progressed = std::mem::replace(&mut self.failed_after, commits) != commits && commits > 0;
+        let least = if exit == Exit::Interrupted { INTERRUPTED_DELAY } else { Span::ZERO };
+        self.restart_at = self.backoff.fail(now, has_progressed).map(|delay| now + delay.max(least));
+        self.is_running = false;
+    }
 }
 
 impl Watch {
     /// Over so many nodes, none of which runs.
     pub fn new(now: Time, lease: Span, attached: bool, nodes: usize) -> Self {
-        Self { lease, attached, heard: now, looked: now, stopping: None, running: vec![false; nodes] }
+        let node =
+            Supervised { is_running: false, restart_at: None, backoff: Backoff::new(0), failed_after: 0 };
+        Self {
+            lease,
+            attached,
+            heard: now,
+            looked: now,
+            stopping: None,
+            is_shutting_down: false,
+            nodes: vec![node; nodes],
+        }
+    }
+
+    /// Restarts each crashed node up to `limit` times in a row.
+    pub fn with_restarts(mut self, limit: u32) -> Self {
+        self.nodes.iter_mut().for_each(|node| node.backoff = Backoff::new(limit));
+        self
+    }
+
+    /// Whether the supervisor ends because of a shutdown. It then records no end, so that it is started again.
+    pub fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down
+    }
+
+    /// Shows nodes that will be restarted as starting, so that no controller takes their end for the run's.
+    pub fn mask(&self, nodes: &mut [NodeStatus]) {
+        let all_return = self.is_shutting_down || matches!(self.stopping, Some((Ended::LeaseExpired, _)));
+        for (status, node) in nodes.iter_mut().zip(&self.nodes) {
+            if all_return || node.restart_at.is_some() {
+                status.ended = None;
+            }
+        }
     }
 
     /// Whether the run stops here without its controller.
@@ -69,43 +139,57 @@ impl Watch {
             self.heard = now;
         }
         self.looked = now;
-        let mut deeds = Vec::new();
-        match told {
-            Told::Begin => self.start(&mut deeds),
-            Told::Ended(node) => self.running[node] = false,
-            Told::Order(Order::Restart) if self.stopping.is_none() => self.start(&mut deeds),
-            Told::Order(Order::Detach) => self.attached = false,
-            Told::Order(Order::Renew) => self.heard = now,
-            Told::Order(Order::Restart | Order::Stop) | Told::Time => {}
+        let was_stopping = self.stopping.is_some();
+        self.note(now, told);
+        if self.attached && now.since(self.heard) > self.lease && self.has_work() {
+            self.stopping.get_or_insert((Ended::LeaseExpired, now));
         }
-        if !self.running.contains(&true) {
-            deeds.push(Deed::End(self.stopping.map_or(Ended::Finished, |(why, _)| why)));
-            return deeds;
+        match self.stopping {
+            None if self.has_work() => self.start_due(now),
+            None => vec![Deed::End(Ended::Finished)],
+            Some((why, _)) if !self.nodes.iter().any(|node| node.is_running) => vec![Deed::End(why)],
+            Some(_) if !was_stopping => vec![Deed::Ask],
+            Some((_, since)) if now.since(since) > GRACE => vec![Deed::Kill],
+            Some(_) => Vec::new(),
         }
-        let expired = self.attached && now.since(self.heard) > self.lease;
-        let why = match told {
-            Told::Order(Order::Stop) => Some(Ended::Stopped),
-            _ if expired => Some(Ended::LeaseExpired),
-            _ => None,
-        };
-        match (self.stopping, why) {
-            (None, Some(why)) => {
-                self.stopping = Some((why, now));
-                deeds.push(Deed::Ask);
-            }
-            (Some((_, since)), _) if now.since(since) > GRACE => deeds.push(Deed::Kill),
-            _ => {}
-        }
-        deeds
     }
 
-    /// Starts those that do not run.
-    fn start(&mut self, deeds: &mut Vec<Deed>) {
-        for (node, running) in self.running.iter_mut().enumerate() {
-            if !std::mem::replace(running, true) {
-                deeds.push(Deed::Start(node));
+    fn note(&mut self, now: Time, told: Told) {
+        match told {
+            Told::Begin | Told::Order(Order::Restart) => {
+                for node in self.nodes.iter_mut().filter(|node| !node.is_running) {
+                    node.backoff.reset();
+                    node.restart_at = Some(now);
+                }
+            }
+            Told::Failed { node, exit, commits } if self.stopping.is_none() => {
+                self.nodes[node].fail(now, exit, commits)
+            }
+            Told::Ended(node) | Told::Failed { node, .. } => self.nodes[node].is_running = false,
+            Told::Order(Order::Detach) => self.attached = false,
+            Told::Order(Order::Renew) => self.heard = now,
+            Told::Shutdown if self.stopping.is_some() => {}
+            Told::Shutdown | Told::Order(Order::Stop) => {
+                self.is_shutting_down = told == Told::Shutdown;
+                self.stopping = Some((Ended::Stopped, self.stopping.map_or(now, |(_, since)| since)));
+            }
+            Told::Time => {}
+        }
+    }
+
+    fn has_work(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_running || node.restart_at.is_some())
+    }
+
+    fn start_due(&mut self, now: Time) -> Vec<Deed> {
+        let mut deeds = Vec::new();
+        for (index, node) in self.nodes.iter_mut().enumerate() {
+            if node.restart_at.take_if(|at| *at <= now).is_some() {
+                node.is_running = true;
+                deeds.push(Deed::Start(index));
             }
         }
+        deeds
     }
 }
 

@@ -3,6 +3,7 @@
 //! (`hcddl_storm`) modelled ones.
 
 use super::record::{HostRecord, Record};
+use crate::deploy::agent::restart::{Backoff, has_timed_out};
 use crate::deploy::agent::{AgentStatus, Ended, FULL, NodeStatus};
 use hcddl_core::domain::{Span, Time};
 
@@ -43,6 +44,18 @@ pub enum Update {
     Lost(String),
     /// The host is there, its supervisor is not, and has not ended as it should: why.
     Gone(String),
+}
+
+impl Update {
+    /// The delay after which the controller restarts the supervisor that this reports lost, if it does.
+    pub fn restart_delay(&self, now: Time, backoff: &mut Backoff) -> Option<Span> {
+        let is_lost = match self {
+            Self::Status(status) => has_timed_out(status),
+            Self::Gone(_) => true,
+            Self::Lost(_) => false,
+        };
+        if is_lost { backoff.fail(now, true) } else { None }
+    }
 }
 
 /// When a host is dialled again.

@@ -25,7 +25,7 @@ pub async fn fetch(remote: &Remote, host: &HostRecord, run: &str, into: &Path) -
 }
 
 /// Files in `hosts/<host>/`.
-const OF_HOST: [&str; 3] = [status::FILE, LOG, sample::FILE];
+pub(crate) const OF_HOST: [&str; 3] = [status::FILE, LOG, sample::FILE];
 
 /// What of a host is being fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

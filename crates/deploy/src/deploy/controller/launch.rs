@@ -1,10 +1,12 @@
 //! Brings a run to a host, starts it, stops it, removes it.
 
+use super::action::Action;
 use super::binary::build_step;
 use super::parcel::{LAST, Parcel};
 use super::record::HostRecord;
 use crate::deploy::agent::{AgentStatus, Order};
 use crate::deploy::bundle::BundleFile;
+use crate::deploy::join::Request;
 use crate::deploy::remote::{Program, Remote, RemoteError, quote, sha256};
 
 /// What was brought to a host.
@@ -27,6 +29,9 @@ pub async fn launch(
     program: Option<&Program>,
     parcel: &Parcel,
 ) -> Result<Launched, RemoteError> {
+    if remote.is_restricted() {
+        return offer(remote, host, parcel).await;
+    }
     let mut launched = Launched { program: install(remote, host, machine, program).await?, data: 0 };
     for (hash, bytes) in parcel.data_of(&host.host.name) {
         let path = format!("{}/data/{hash}", host.base);
@@ -35,6 +40,17 @@ pub async fn launch(
     let archive = parcel.archive(&host.host.name);
     remote.unpack(&host.run_dir(&parcel.deployment.run), &archive, LAST).await?;
     Ok(launched)
+}
+
+/// Offers a run to a restricted device, which may refuse it before any samples travel.
+async fn offer(remote: &Remote, host: &HostRecord, parcel: &Parcel) -> Result<Launched, RemoteError> {
+    let install = Request::Install { run: parcel.deployment.run.clone() };
+    remote.must("install the run", &install.encode(), &parcel.archive(&host.host.name)).await?;
+    let data = parcel.data_of(&host.host.name);
+    for bytes in data.values() {
+        remote.must("store samples", &Request::Store.encode(), bytes).await?;
+    }
+    Ok(Launched { program: false, data: data.len() })
 }
 
 /// Gives the host of a stopped run another program, and replaces `files` in the run's directory. The nodes keep their own.
@@ -101,7 +117,7 @@ async fn runs_there(remote: &Remote, host: &HostRecord, machine: &str) -> Result
 /// [`RemoteError`].
 pub async fn start(remote: &Remote, host: &HostRecord, run: &str) -> Result<Result<(), String>, RemoteError> {
     let doing = "start the supervisor";
-    let script = format!("exec {} agent {}", quote(&host.program), quote(&host.run_dir(run)));
+    let script = Action::Start.command(remote, host, run);
     let said = String::from_utf8_lossy(&remote.must(doing, &script, b"").await?).trim().to_owned();
     match said.split_once(' ') {
         Some(("held", other)) if other == run => {
@@ -114,12 +130,6 @@ pub async fn start(remote: &Remote, host: &HostRecord, run: &str) -> Result<Resu
     }
 }
 
-/// The script that connects with the supervisor of a run.
-#[must_use]
-pub fn talk(host: &HostRecord, run: &str) -> String {
-    format!("exec {} remote {}", quote(&host.program), quote(&host.run_dir(run)))
-}
-
 /// Gives an order to the supervisor of a run; its state, when it has one.
 ///
 /// # Errors
@@ -130,7 +140,7 @@ pub async fn order(
     run: &str,
     order: Order,
 ) -> Result<Option<AgentStatus>, RemoteError> {
-    let script = format!("{} --say {}", talk(host, run), order.word());
+    let script = Action::Say { order: order.word().to_owned() }.command(remote, host, run);
     last_status(&remote.must("send a command to the supervisor", &script, b"").await?)
 }
 
@@ -143,8 +153,7 @@ pub async fn status(
     host: &HostRecord,
     run: &str,
 ) -> Result<Option<AgentStatus>, RemoteError> {
-    let dir = quote(&host.run_dir(run));
-    let script = format!("[ -d {dir} ] || exit 0; {} --status", talk(host, run));
+    let script = Action::Status.command(remote, host, run);
     let doing = "ask for the state of the run";
     let output = remote.run(doing, &script, b"").await?;
     match output.code {
@@ -159,8 +168,7 @@ pub async fn status(
 /// # Errors
 /// [`RemoteError`].
 pub async fn sweep(remote: &Remote, host: &HostRecord, run: &str) -> Result<(), RemoteError> {
-    let dir = quote(&host.run_dir(run));
-    let script = format!("[ -d {dir} ] || exit 0; {} --status", talk(host, run));
+    let script = Action::Status.command(remote, host, run);
     let output = remote.run("ask for the state of the run", &script, b"").await?;
     match output.code {
         Some(super::GONE) => stop(remote, host, run).await.map(drop),
@@ -179,8 +187,7 @@ pub(super) fn why_gone(stderr: &str) -> String {
 /// # Errors
 /// [`RemoteError`].
 pub async fn stop(remote: &Remote, host: &HostRecord, run: &str) -> Result<Option<AgentStatus>, RemoteError> {
-    let dir = quote(&host.run_dir(run));
-    let script = format!("[ -d {dir} ] || exit 0; {} --stop", talk(host, run));
+    let script = Action::Stop.command(remote, host, run);
     last_status(&remote.must("stop the run", &script, b"").await?)
 }
 
@@ -194,12 +201,6 @@ fn last_status(said: &[u8]) -> Result<Option<AgentStatus>, RemoteError> {
 /// # Errors
 /// [`RemoteError`].
 pub async fn clean(remote: &Remote, host: &HostRecord, run: &str, cache: bool) -> Result<(), RemoteError> {
-    let dir = host.run_dir(run);
-    let mut script = format!("rm -rf {} {}", quote(&dir), quote(&format!("{dir}.new")));
-    if cache {
-        let base = &host.base;
-        let all = ["bin", "data"].map(|name| quote(&format!("{base}/{name}")));
-        script += &format!(" {}; rmdir {}/runs 2>/dev/null; true", all.join(" "), quote(base));
-    }
+    let script = Action::Clean { cache }.command(remote, host, run);
     remote.must("remove the files of the run", &script, b"").await.map(drop)
 }

@@ -1,6 +1,8 @@
 //! The controller's side of a deployment: looks at the hosts, brings them what they need, starts the supervisors, follows
 //! them, and fetches what they wrote.
 
+#[doc(hidden)]
+pub mod action;
 mod addresses;
 pub mod binary;
 pub mod check;
@@ -18,10 +20,12 @@ mod hold;
 mod launch;
 mod location;
 mod parcel;
-mod probe;
+pub(crate) mod probe;
 mod record;
 #[doc(hidden)]
 pub mod rehearsal;
+#[doc(hidden)]
+pub mod roster;
 mod unpack;
 
 pub use closing::Closing;
@@ -29,6 +33,8 @@ pub use course::{End, HostState};
 pub use fetch::fetch;
 pub use fleet::{ControlDir, Fleet, each};
 pub use follow::{Follower, follow};
+#[doc(hidden)]
+pub use follow::{Following, Mode};
 pub use hold::{Hold, HoldError, Holder};
 pub use launch::{Launched, clean, install, launch, order, start, status, stop, sweep, upgrade};
 #[doc(hidden)]

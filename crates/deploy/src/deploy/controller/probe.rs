@@ -4,7 +4,7 @@ use crate::deploy::remote::{Remote, RemoteError};
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-const SCRIPT: &str = r#"
+pub(crate) const SCRIPT: &str = r#"
 echo "home=$HOME"; echo "system=$(uname -s)"; echo "machine=$(uname -m)"; echo "clock=$(date +%s)"
 echo "connection=$SSH_CONNECTION"; echo "free=$(df -Pk "$HOME" 2>/dev/null | awk 'NR == 2 { print $4 }')"
 echo "cores=$(nproc 2>/dev/null)"; echo "congestion=$(cat /proc/sys/net/ipv4/tcp_congestion_control 2>/dev/null)"
@@ -50,9 +50,13 @@ impl Probe {
     /// # Errors
     /// [`RemoteError`].
     pub async fn of(remote: &Remote) -> Result<Self, RemoteError> {
-        let text = remote.must("inspect the host", SCRIPT, b"").await?;
+        let script = remote.command(SCRIPT.to_owned(), &crate::deploy::join::Request::Probe);
+        let text = remote.must("inspect the host", &script, b"").await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        Ok(Self::read(&String::from_utf8_lossy(&text), now))
+        let mut probe = Self::read(&String::from_utf8_lossy(&text), now);
+        // Where somebody reached a joined device's shell tells nothing about where it came here from.
+        probe.own_address.take_if(|_| remote.is_joined());
+        Ok(probe)
     }
 
     fn read(text: &str, now: u64) -> Self {

@@ -36,7 +36,7 @@ pub struct Record {
 pub struct HostRecord {
     /// How to reach it.
     pub host: Host,
-    /// `<base>` there.
+    /// `<base>` there; empty while the place is vacant.
     pub base: String,
     /// The program there.
     pub program: String,
@@ -45,6 +45,12 @@ pub struct HostRecord {
 }
 
 impl HostRecord {
+    /// Whether the run has no files on this host yet, because it could not be reached.
+    #[must_use]
+    pub fn is_vacant(&self) -> bool {
+        self.base.is_empty()
+    }
+
     /// Directory of a run on this host.
     #[must_use]
     pub fn run_dir(&self, run: &str) -> String {

@@ -41,7 +41,7 @@ const OF_NODE: [&str; 9] = [
     node_file::FROZEN,
 ];
 /// Files in the directory of a life of a node.
-const OF_LIFE: [&str; 8] = [
+const OF_LIFE: [&str; 9] = [
     NodeResult::FILE,
     file::METRICS,
     file::COMMITS,
@@ -50,6 +50,7 @@ const OF_LIFE: [&str; 8] = [
     file::MODEL,
     file::BEST,
     PEER_REPORTS,
+    node_file::SNAPSHOT,
 ];
 
 impl Expected<'_> {

@@ -1,9 +1,11 @@
 //! The device's end: waits for scripts and runs them.
 
 use super::frame::{Frame, hear, say};
+use super::restricted;
 use crate::transport::Identity;
 use crate::transport::door::{self, Connection};
 use std::io;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -24,16 +26,44 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Bytes of a stream in one frame.
 const CHUNK: usize = 64 << 10;
 
+/// The conditions on which a device takes part.
+#[derive(Clone, Debug, Default)]
+pub struct Terms {
+    /// It runs only the program that is installed on it, and no scripts.
+    pub own_program: bool,
+    /// The absolute path of its data.
+    pub data_dir: Option<PathBuf>,
+}
+
+impl Terms {
+    /// The folder that overrides whichever the controller names. A restricted device without data has none to read.
+    fn site(&self) -> Option<&Path> {
+        self.data_dir.as_deref().or(self.own_program.then_some(Path::new("/dev/null")))
+    }
+}
+
 /// Stays at the controller's disposal under this name until `interrupt`; what breaks is dialled again.
 pub async fn serve(address: &str, identity: &Identity, name: &str, interrupt: Arc<AtomicBool>) {
+    serve_on(&Terms::default(), address, identity, name, interrupt).await;
+}
+
+/// As [`serve`], on these terms.
+pub async fn serve_on(
+    terms: &Terms,
+    address: &str,
+    identity: &Identity,
+    name: &str,
+    interrupt: Arc<AtomicBool>,
+) {
     let mut pause = REDIAL.0;
     let mut told = std::collections::HashSet::new();
     while !interrupt.load(Ordering::SeqCst) {
-        match wait_for_script(address, identity, name, &interrupt).await {
+        match wait_for_script(terms, address, identity, name, &interrupt).await {
             Ok(Some((script, connection))) => {
                 pause = REDIAL.0;
+                let terms = terms.clone();
                 tokio::spawn(async move {
-                    if let Err(error) = run(&script, connection).await {
+                    if let Err(error) = run(&terms, script, connection).await {
                         tracing::warn!("a script of the controller was cut off: {error}");
                     }
                 });
@@ -57,18 +87,21 @@ pub async fn serve(address: &str, identity: &Identity, name: &str, interrupt: Ar
 
 /// Calls the controller and waits for a script; `None` when interrupted.
 async fn wait_for_script(
+    terms: &Terms,
     address: &str,
     identity: &Identity,
     name: &str,
     interrupt: &AtomicBool,
 ) -> io::Result<Option<(String, Box<dyn Connection>)>> {
     let mut connection = door::call(address, identity).await?;
-    say(&mut connection, &Frame::Hello(name.to_owned())).await?;
+    let hello = if terms.own_program { Frame::Restricted } else { Frame::Hello };
+    say(&mut connection, &hello(name.to_owned())).await?;
     tracing::info!("registered with {address} as `{name}`");
     loop {
         match next(&mut connection, interrupt).await.map_err(|error| io::Error::new(GONE, error))? {
             Some(Frame::Run(script)) => return Ok(Some((script, connection))),
             Some(Frame::Alive) => {}
+            Some(Frame::Failed(why)) => return Err(io::Error::new(io::ErrorKind::PermissionDenied, why)),
             Some(_) => return Err(io::ErrorKind::InvalidData.into()),
             None => return Ok(None),
         }
@@ -91,11 +124,22 @@ async fn next(connection: &mut Box<dyn Connection>, interrupt: &AtomicBool) -> i
 }
 
 /// Runs a script with its streams on the connection; ends it when the connection ends.
-async fn run(script: &str, connection: Box<dyn Connection>) -> io::Result<()> {
+async fn run(terms: &Terms, mut script: String, mut connection: Box<dyn Connection>) -> io::Result<()> {
+    if terms.own_program {
+        match restricted::handle(terms, &script, &mut connection).await {
+            Ok(Some(own)) => script = own,
+            Ok(None) => return conclude(connection, &Frame::Exit(Some(0))).await,
+            Err(error) => {
+                tracing::warn!("refused a request: {error}");
+                return conclude(connection, &Frame::Failed(format!("the device refused: {error}"))).await;
+            }
+        }
+    }
     let (reader, mut writer) = split(connection);
     let started = Command::new("sh")
         .arg("-c")
         .arg(script)
+        .envs(terms.site().into_iter().flat_map(|dir| [("HCDDL_DATA", dir), ("HCDDL_SITE", dir)]))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -106,6 +150,13 @@ async fn run(script: &str, connection: Box<dyn Connection>) -> io::Result<()> {
         Ok(child) => bridge(child, reader, writer).await,
         Err(error) => say(&mut writer, &Frame::Failed(format!("`sh`: {error}"))).await,
     }
+}
+
+/// Sends the last frame. Closing with unread input would reset the connection, and could lose that frame.
+async fn conclude(mut connection: Box<dyn Connection>, last: &Frame) -> io::Result<()> {
+    say(&mut connection, last).await?;
+    let _ = tokio::time::timeout(SILENCE, tokio::io::copy(&mut connection, &mut tokio::io::sink())).await;
+    Ok(())
 }
 
 async fn bridge(

@@ -11,6 +11,8 @@ const BYTES_MAX: u32 = 1 << 20;
 pub(super) enum Frame {
     /// From the device: its name.
     Hello(String),
+    /// From a device that takes requests instead of scripts: its name.
+    Restricted(String),
     /// To the device: run this script.
     Run(String),
     /// To the device: the script's standard input; empty at its end.
@@ -21,7 +23,7 @@ pub(super) enum Frame {
     Error(Vec<u8>),
     /// From the device: the exit code; `None` for a signal.
     Exit(Option<i32>),
-    /// From the device: the script could not be started.
+    /// From the device: the script could not be started. To the device: why it is refused.
     Failed(String),
     /// Both ways: I am still there.
     Alive,
@@ -42,6 +44,7 @@ pub(super) async fn say(to: &mut (impl AsyncWrite + Unpin), frame: &Frame) -> io
         }
         Frame::Failed(why) => (7, why.as_bytes()),
         Frame::Alive => (8, &[]),
+        Frame::Restricted(name) => (9, name.as_bytes()),
     };
     to.write_u8(kind).await?;
     to.write_u32_le(bytes.len() as u32).await?;
@@ -73,6 +76,7 @@ pub(super) async fn hear(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Fram
         6 => Frame::Exit(Some(text(bytes)?.parse().map_err(|_| invalid())?)),
         7 => Frame::Failed(text(bytes)?),
         8 => Frame::Alive,
+        9 => Frame::Restricted(text(bytes)?),
         _ => return Err(invalid()),
     })
 }

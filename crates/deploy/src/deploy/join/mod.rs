@@ -4,17 +4,27 @@
 //! script over it; the device runs it, the script's streams travel over the connection until it ends, and meanwhile the
 //! device has opened the next. To everything above this is a [`Remote`](super::remote::Remote) like any other.
 
+mod access;
 mod desk;
 mod device;
 mod frame;
 #[doc(hidden)]
 #[cfg(feature = "testing")]
 pub mod fuzzing;
+mod relay;
+mod restricted;
 mod token;
 
 pub use desk::{Desk, Joined};
 pub use device::serve;
+pub(crate) use restricted::Request;
 pub use token::{Token, write_tokens};
+#[doc(hidden)]
+pub use {
+    access::{issue_token, revoke_token},
+    device::{Terms, serve_on},
+    relay::Relay,
+};
 
 #[cfg(test)]
 mod tests;

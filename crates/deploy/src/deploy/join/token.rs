@@ -1,9 +1,12 @@
 //! Tokens: what a device or a controller shows, as one file each.
 
+use super::access::AccessList;
 use crate::deploy::versioned::{self, VersionedError};
 use crate::transport::Identity;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 const FORMAT: u64 = 1;
@@ -16,12 +19,38 @@ pub struct Token {
     authority: String,
     certificate: String,
     key: String,
+    /// The only name under which a device's own token registers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) name: Option<String>,
+    /// The devices that a controller admits. It is part of the token, so that no copy of the token lacks the revocations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) access: Option<AccessList>,
 }
 
 impl Token {
-    fn new(of: &str, identity: Identity) -> Self {
+    pub(super) fn new(of: &str, identity: Identity) -> Self {
         let Identity { authority, certificate, key } = identity;
-        Self { of: of.to_owned(), authority, certificate, key }
+        Self { of: of.to_owned(), authority, certificate, key, name: None, access: None }
+    }
+
+    /// The device that it was issued for; `None` for a shared token.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// Replaces the file atomically. It is never readable by others, not even while it is written.
+    pub(super) fn write(&self, path: &Path) -> anyhow::Result<()> {
+        let partial = path.with_extension("part");
+        let write = || {
+            let _ = std::fs::remove_file(&partial);
+            let mut file =
+                std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial)?;
+            file.write_all(versioned::to_json(FORMAT, self).as_bytes())?;
+            file.sync_all()?;
+            std::fs::rename(&partial, path)
+        };
+        write().with_context(|| format!("cannot write `{}`", path.display()))
     }
 
     /// Reads a token of the controller or of devices.
@@ -58,21 +87,13 @@ impl Token {
 /// # Errors
 /// When files cannot be written, or are there already.
 pub fn write_tokens(dir: &Path) -> anyhow::Result<()> {
-    use std::os::unix::fs::OpenOptionsExt;
     std::fs::create_dir_all(dir).with_context(|| format!("cannot create `{}`", dir.display()))?;
     let (controller, device) = crate::transport::door::identities()?;
     for (of, identity) in [("controller", controller), ("device", device)] {
         let path = dir.join(format!("{of}.token"));
         anyhow::ensure!(!path.exists(), "`{}` is there already; devices may be using it", path.display());
-        let context = || format!("cannot write `{}`", path.display());
-        std::fs::OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&path)
-            .with_context(context)?;
-        let text = versioned::to_json(FORMAT, &Token::new(of, identity));
-        std::fs::write(&path, text).with_context(context)?;
+        let access = (of == "controller").then(AccessList::new).transpose()?;
+        Token { access, ..Token::new(of, identity) }.write(&path)?;
     }
     Ok(())
 }

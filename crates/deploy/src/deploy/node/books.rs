@@ -1,6 +1,7 @@
 //! What a deployed node writes down: its commits and evaluations in the files of a run directory, with measured instead
 //! of modelled times; its jobs and messages (`super::super::trace`), and where it stands.
 
+mod interim;
 mod sites;
 
 use super::checkpoint::Saved;
@@ -45,6 +46,8 @@ pub(super) struct Books<'a> {
     pub progress: NodeProgress,
     pace: Pace,
     trace_pace: Pace,
+    /// When progress was last logged, and the commits then.
+    logged: (Time, u64),
     /// The shortest round trip to each neighbour.
     round_trips: BTreeMap<String, Span>,
     /// The node's last committed model.
@@ -84,6 +87,7 @@ impl<'a> Books<'a> {
             progress: NodeProgress { life: place.life, ..NodeProgress::default() },
             pace: Pace::new(PROGRESS_EVERY),
             trace_pace: Pace::new(TRACE_EVERY),
+            logged: (Time::ZERO, 0),
             round_trips: BTreeMap::new(),
             model: init,
             version: Version(0),
@@ -271,6 +275,8 @@ impl<'a> Books<'a> {
         self.progress.now = now.0;
         self.note_evaluation();
         if self.pace.due() {
+            self.log_progress(now);
+            self.serve_snapshot();
             write_progress(&self.place, &self.progress)?;
         }
         Ok(())

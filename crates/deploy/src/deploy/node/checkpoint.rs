@@ -1,7 +1,7 @@
 //! Checkpoints of the root server: its state after a commit, written beside the run and replaced as a whole.
 
 use super::Place;
-use hcddl_core::domain::{Params, Time, Version};
+use hcddl_core::domain::{Params, Span, Time, Version};
 use hcddl_core::node::NodeState;
 use hcddl_plan::measure::account::Account;
 use hcddl_runtime::record::checkpoint::{CheckpointError, Content};
@@ -45,4 +45,14 @@ pub fn read_bytes(bytes: &[u8]) {
 /// A full disk; the old one is kept.
 pub fn write(own: &Path, saved: &Saved) -> Result<(), CheckpointError> {
     Content::Node.write(own, saved)
+}
+
+/// The bytes of checkpoints that all nodes of a run write in a day, unless the scenario says how often to write.
+const BYTES_PER_DAY: f64 = 0.8e9;
+
+/// The default time between two checkpoints of this size, where `writers` nodes keep some. The upper bound limits the
+/// training that a crash of a large model costs.
+#[must_use]
+pub fn default_interval(bytes: u64, writers: usize) -> Span {
+    Span::from_seconds((86_400.0 * bytes as f64 * writers as f64 / BYTES_PER_DAY).clamp(5.0, 1800.0))
 }

@@ -76,7 +76,11 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
             self.next.push_back((What::Stop(reason.clone()), Event::Stop(reason)));
         }
         let every = self.settings.checkpoint_every;
-        if self.plan.keeps_checkpoints(self.me) && every > 0 && commit.version.0.is_multiple_of(every) {
+        if self.plan.keeps_checkpoints(self.me)
+            && every > 0
+            && commit.version.0.is_multiple_of(every)
+            && self.is_checkpoint_due(now)
+        {
             self.checkpoint(now).await?;
         }
         Ok(())
@@ -95,6 +99,17 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
 }
 
 impl<W: World> Stage<'_, W> {
+    /// Limits checkpoints by time, since frequent ones wear out flash storage.
+    fn is_checkpoint_due(&self, now: Time) -> bool {
+        let interval = self.settings.checkpoint_interval.unwrap_or_else(|| {
+            let last = self.place.own.join(crate::deploy::node_file::CHECKPOINT).metadata();
+            let nodes = (0..self.plan.nodes.len() as u32).map(NodeId);
+            let writers = nodes.filter(|node| self.plan.keeps_checkpoints(*node)).count();
+            super::checkpoint::default_interval(last.map_or(0, |file| file.len()), writers)
+        });
+        self.checkpointed_at.is_none_or(|last| now.since(last) >= interval)
+    }
+
     /// Saves the node's state, unless the last one is still being written.
     pub(super) async fn checkpoint(&mut self, now: Time) -> anyhow::Result<()> {
         if self.world.is_saving() {
@@ -102,6 +117,7 @@ impl<W: World> Stage<'_, W> {
         }
         let Some(state) = self.core.runner.save(self.me).await? else { return Ok(()) };
         self.checkpoints += 1;
+        self.checkpointed_at = Some(now);
         let number = self.checkpoints;
         self.world.log(&Entry { now, what: What::Checkpoint { number } })?;
         let saved = self.books.saved(number, now, state, &self.core.account);

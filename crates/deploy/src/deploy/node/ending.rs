@@ -3,6 +3,7 @@
 
 use super::stage::Stage;
 use super::world::World;
+use crate::deploy::agent::restart::UNWRITTEN;
 use crate::deploy::trace::Row;
 use crate::transport::links::Input;
 use hcddl_core::domain::{NodeId, Span, Time};
@@ -188,9 +189,7 @@ impl<W: World> Stage<'_, W> {
         let waiting: BTreeSet<NodeId> = &self.below() - &self.understood;
         // Without its results the run is not over: resumed, it goes on, and needs everybody.
         let reason = match saved.as_ref().err().or(ended.as_ref().err()) {
-            Some(error) => {
-                Reason::Failed(format!("{} cannot write its results: {error:#}", self.name(self.me)))
-            }
+            Some(error) => Reason::Failed(format!("{} {UNWRITTEN}: {error:#}", self.name(self.me))),
             None => over.reason.clone(),
         };
         let notice = Notice::Over(reason).encode();

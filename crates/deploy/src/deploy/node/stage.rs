@@ -11,6 +11,7 @@ use super::late::Late;
 use super::timers::Timers;
 use super::world::{Done, Happening, World};
 use super::{Place, evaluates, limits};
+use crate::deploy::agent::restart::ORPHANED;
 use crate::deploy::deployment::NodeState;
 use crate::transport::links::Input;
 use crate::transport::wire::Limits;
@@ -77,6 +78,8 @@ pub struct Stage<'a, W: World> {
     pub(super) is_spent: bool,
     /// Checkpoints so far.
     pub(super) checkpoints: u64,
+    /// When this incarnation wrote its last one.
+    pub(super) checkpointed_at: Option<Time>,
     /// Who has understood before this node did.
     pub(super) understood: BTreeSet<NodeId>,
     /// Who still has to understand that the run is over.
@@ -156,6 +159,7 @@ impl<'a, W: World> Stage<'a, W> {
             over: None,
             is_spent: false,
             checkpoints: number.unwrap_or(0),
+            checkpointed_at: None,
             understood: BTreeSet::new(),
             farewell: None,
             offset,
@@ -403,7 +407,7 @@ impl<'a, W: World> Stage<'a, W> {
         if self.is_top() && self.plan.stop.time.is_some_and(|limit| self.now().0 >= limit.0) {
             self.over = Some(End::of(Reason::TimeLimit));
         } else if self.orphan_since.is_some_and(|since| self.now().since(since) > ORPHAN) {
-            let why = format!("{} has been lost for an hour", self.parent().map_or("", |p| self.name(p)));
+            let why = format!("{} {ORPHANED}", self.parent().map_or("", |p| self.name(p)));
             self.over = Some(End::of(Reason::Failed(why)));
         }
         Ok(())

@@ -7,10 +7,11 @@ mod transfer;
 
 #[doc(hidden)]
 pub use ssh::Login;
+pub(crate) use transfer::pack_script;
 pub use transfer::{Archive, Program, sha256};
 
 use super::inventory::Host;
-use super::join::Joined;
+use super::join::{Joined, Request};
 use openssh::Session;
 use std::path::Path;
 use std::sync::Arc;
@@ -119,6 +120,16 @@ impl Remote {
     #[must_use]
     pub fn is_joined(&self) -> bool {
         matches!(self.way, Way::Joined(_))
+    }
+
+    /// Whether it is a joined device that runs only its own program, and no scripts.
+    pub(crate) fn is_restricted(&self) -> bool {
+        matches!(&self.way, Way::Joined(device) if device.is_restricted())
+    }
+
+    /// The script, or the request that a restricted device takes in its place.
+    pub(crate) fn command(&self, script: String, request: &Request) -> String {
+        if self.is_restricted() { request.encode() } else { script }
     }
 
     /// Starts a script of the POSIX shell.

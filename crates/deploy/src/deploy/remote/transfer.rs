@@ -1,6 +1,6 @@
 //! Files to and from a host. Nothing is half-written there: a file gets its name when it is whole.
 
-use super::{Remote, RemoteError, quote};
+use super::{Remote, RemoteError, Request, quote};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use hcddl_core::domain::text::hex;
@@ -134,12 +134,9 @@ impl Remote {
         bytes_max: u64,
     ) -> Result<(), RemoteError> {
         let doing = "read the files of the run";
-        let names: String = names.iter().map(|name| format!(" {}", quote(name))).collect();
-        let script = format!(
-            "cd {} 2>/dev/null || exit 0; set --{names}; for name; do shift; [ -e \"$name\" ] && set -- \"$@\" \"$name\"; done; \
-             [ $# -eq 0 ] || tar -cf - \"$@\"",
-            quote(dir)
-        );
+        let run = dir.rsplit('/').next().unwrap_or_default().to_owned();
+        let request = Request::Pack { run, names: names.iter().map(|name| (*name).to_owned()).collect() };
+        let script = self.command(pack_script(dir, names), &request);
         let mut process = self.start(doing, &script).await?;
         drop(process.stdin.take());
         let copy = async {
@@ -168,6 +165,15 @@ impl Remote {
             _ => Err(self.failed(doing, said.trim().to_owned())),
         }
     }
+}
+
+pub(crate) fn pack_script(dir: &str, names: &[&str]) -> String {
+    let names: String = names.iter().map(|name| format!(" {}", quote(name))).collect();
+    format!(
+        "cd {} 2>/dev/null || exit 0; set --{names}; for name; do shift; [ -e \"$name\" ] && set -- \"$@\" \"$name\"; done; \
+             [ $# -eq 0 ] || tar -cf - \"$@\"",
+        quote(dir)
+    )
 }
 
 /// A host that sends nothing for so long while it is asked for files is given up.

@@ -1,7 +1,7 @@
 //! The section `deploy`. Its keys depend on no other section, so their bounds and their meaning stand here with them: a new
 //! key changes this file, [`Settings`], and who uses it.
 
-use crate::plan::{NoiseMode, Settings};
+use crate::plan::{Autostart, NoiseMode, Settings};
 use crate::scenario::Source;
 use hcddl_core::domain::Span;
 use hcddl_core::domain::units::Duration;
@@ -39,6 +39,17 @@ pub struct DeployFile {
     pub tls: bool,
     /// Commits of the global server between checkpoints; 0 disables them.
     pub checkpoint_every: u64,
+    /// The shortest time between two checkpoints. If neither this nor `checkpoint_every` is set, it is between 5s and
+    /// 30min, chosen so that the run writes 0.8 GB a day.
+    pub checkpoint_interval: Option<Duration>,
+    /// How often in a row a crashed node or a rebooted host is restarted; 0 disables restarts.
+    pub restarts: u32,
+    /// The fewest reachable workers or peers with which a run starts or resumes. If unset, one is enough, but a run in
+    /// which some never took part exits with 1.
+    pub min_workers: Option<u32>,
+    /// Install a `systemd` user service or a `cron` entry that rejoins the run after a reboot. The run then continues
+    /// without a controller.
+    pub autostart: Option<Autostart>,
     /// Compute threads of each node; 0 for all cores of its device.
     pub threads: u16,
     /// Delay each job's result until its modelled duration has passed, so that nodes on a shared machine behave like
@@ -65,6 +76,10 @@ impl Default for DeployFile {
             lease: Duration(usual.lease),
             tls: usual.tls,
             checkpoint_every: usual.checkpoint_every,
+            checkpoint_interval: None,
+            restarts: usual.restarts,
+            min_workers: None,
+            autostart: None,
             threads: usual.threads,
             paced: usual.paced,
             metrics_port: usual.metrics_port,
@@ -74,9 +89,16 @@ impl Default for DeployFile {
 }
 
 impl DeployFile {
+    /// A written number of commits is followed exactly, unless an interval is written too.
+    fn checkpoint_interval(&self, source: &Source) -> Option<Span> {
+        let written = self.checkpoint_interval.map(|interval| interval.0);
+        written.or(source.has("deploy.checkpoint_every").then_some(Span::ZERO))
+    }
+
     /// What the processes are told, or the first key that is out of bounds.
     pub(in crate::scenario) fn settings(&self, source: &Source) -> Result<Settings, UserError> {
         source.check(self.port > 0, "deploy.port", self.port, "1 to 65535")?;
+        source.check(self.min_workers != Some(0), "deploy.min_workers", 0, "1 or more")?;
         let positive = [
             ("deploy.detection", self.detection),
             ("deploy.heartbeat", self.heartbeat),
@@ -128,6 +150,10 @@ impl DeployFile {
             lease: self.lease.0,
             tls: self.tls,
             checkpoint_every: self.checkpoint_every,
+            checkpoint_interval: self.checkpoint_interval(source),
+            restarts: self.restarts,
+            min_workers: self.min_workers,
+            autostart: self.autostart,
             threads: self.threads,
             paced: self.paced,
             metrics_port: self.metrics_port,

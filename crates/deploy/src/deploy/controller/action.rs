@@ -1,0 +1,70 @@
+//! What a controller asks of a host about a run. Most hosts get a shell script. A restricted device gets the action
+//! itself, and builds the same script with its own program and paths.
+
+use super::record::HostRecord;
+use crate::deploy::join::Request;
+use crate::deploy::node_file;
+use crate::deploy::remote::{Remote, quote};
+use serde::{Deserialize, Serialize};
+
+/// See the module.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Action {
+    Start,
+    Follow,
+    Say { order: String },
+    Status,
+    Stop,
+    Clean { cache: bool },
+    Snapshot { node: String },
+    Log { node: String, lines: u32, follow: bool },
+}
+
+impl Action {
+    /// What to send to this host.
+    pub fn command(self, remote: &Remote, host: &HostRecord, run: &str) -> String {
+        remote.command(self.script(host, run), &Request::Act { run: run.to_owned(), action: self })
+    }
+
+    /// The name in it, which a restricted device must check.
+    pub(crate) fn argument(&self) -> Option<&str> {
+        match self {
+            Self::Say { order: name } | Self::Snapshot { node: name } | Self::Log { node: name, .. } => {
+                Some(name)
+            }
+            Self::Start | Self::Follow | Self::Status | Self::Stop | Self::Clean { .. } => None,
+        }
+    }
+
+    pub(crate) fn script(&self, host: &HostRecord, run: &str) -> String {
+        let (program, base, dir) = (quote(&host.program), quote(&host.base), quote(&host.run_dir(run)));
+        let talk = format!("exec {program} remote {dir}");
+        let file = |node: &str, name: &str| format!("{dir}/nodes/{}/{name}", quote(node));
+        match self {
+            Self::Start => format!("exec {program} agent {dir}"),
+            Self::Follow => talk,
+            Self::Say { order } => format!("{talk} --say {}", quote(order)),
+            Self::Status => format!("[ -d {dir} ] || exit 0; {talk} --status"),
+            Self::Stop => format!("[ -d {dir} ] || exit 0; {talk} --stop"),
+            Self::Clean { cache: false } => format!("rm -rf {dir} {dir}.new"),
+            Self::Clean { cache: true } => {
+                format!("rm -rf {dir} {dir}.new {base}/bin {base}/data; rmdir {base}/runs 2>/dev/null; true")
+            }
+            Self::Snapshot { node } => format!(
+                "request={}; : >\"$request\"; n=0; \
+                 while [ -e \"$request\" ] && [ $n -lt 50 ]; do n=$((n + 1)); sleep 0.2 2>/dev/null || sleep 1; done",
+                file(node, node_file::SNAPSHOT_REQUEST)
+            ),
+            Self::Log { node, lines, follow: false } => {
+                format!("tail -n {lines} {}", file(node, node_file::LOG))
+            }
+            // `tail` ends when the controller closes the shell's input.
+            Self::Log { node, lines, follow: true } => {
+                format!(
+                    "tail -n {lines} -F {} 2>/dev/null & cat >/dev/null; kill $!",
+                    file(node, node_file::LOG)
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Connections to the hosts of a run: over SSH, or through the endpoint at which devices register.
+
+use super::Connection;
+use crate::app::{Context, Usage};
+use hcddl_deploy::deploy::controller::roster::Roster;
+use hcddl_deploy::deploy::controller::{ControlDir, Fleet, Record};
+use hcddl_deploy::deploy::inventory::Host;
+use hcddl_deploy::deploy::join::{Desk, Joined, Relay, Token};
+use hcddl_deploy::deploy::remote::Remote;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// In the run directory: names the socket of the process that has the endpoint.
+const RELAY: &str = ".endpoint";
+/// Devices call at least every 10 s.
+pub const RECONNECT: Duration = Duration::from_secs(15);
+
+pub struct Reach {
+    connection: Connection,
+    way: Way,
+    shared: Option<(ControlDir, PathBuf)>,
+}
+
+enum Way {
+    Ssh,
+    Endpoint(Desk),
+    Relayed(Relay),
+}
+
+impl Drop for Reach {
+    fn drop(&mut self) {
+        if let Some((_, file)) = &self.shared {
+            let _ = std::fs::remove_file(file);
+        }
+    }
+}
+
+impl Reach {
+    /// Opens the endpoint if the run has one.
+    pub async fn open(
+        connection: &Connection,
+        endpoint: Option<&(SocketAddr, PathBuf)>,
+    ) -> anyhow::Result<Self> {
+        let way = match endpoint {
+            None => Way::Ssh,
+            Some((address, path)) => {
+                let desk = Desk::open_with_token(*address, &Token::read(path, "controller")?, path).await;
+                Way::Endpoint(
+                    desk.map_err(|error| Usage(format!("--join {address}: cannot listen: {error}")))?,
+                )
+            }
+        };
+        Ok(Self { connection: connection.clone(), way, shared: None })
+    }
+
+    /// For commands that work with and without a running controller.
+    pub async fn of_run(
+        cx: &Context<'_>,
+        connection: &Connection,
+        dir: &Path,
+        record: &Record,
+    ) -> anyhow::Result<Self> {
+        if let Ok(socket) = std::fs::read_to_string(dir.join(RELAY))
+            && let relay = Relay(socket.into())
+            && relay.devices().await.is_ok()
+        {
+            return Ok(Self { connection: connection.clone(), way: Way::Relayed(relay), shared: None });
+        }
+        let mut reach = Self::open(connection, Roster::read(dir)?.endpoint.as_ref()).await?;
+        reach.wait_for_devices(cx, record, RECONNECT.max(connection.timeout)).await?;
+        reach.share(dir)?;
+        Ok(reach)
+    }
+
+    /// Lets other commands on this run use the endpoint.
+    pub fn share(&mut self, dir: &Path) -> std::io::Result<()> {
+        let Way::Endpoint(desk) = &mut self.way else { return Ok(()) };
+        let (folder, file) = self.shared.insert((ControlDir::create()?, dir.join(RELAY)));
+        let socket = folder.path().join("devices.sock");
+        desk.share(&socket)?;
+        std::fs::write(file, socket.as_os_str().as_encoded_bytes())
+    }
+
+    pub fn is_joined(&self) -> bool {
+        !matches!(self.way, Way::Ssh)
+    }
+
+    async fn joined(&self) -> Vec<Joined> {
+        match &self.way {
+            Way::Ssh => Vec::new(),
+            Way::Endpoint(desk) => desk.wait(0, Duration::ZERO).await,
+            Way::Relayed(relay) => relay.devices().await.unwrap_or_default(),
+        }
+    }
+
+    /// The registered devices, in order of name.
+    pub async fn devices(&self) -> Vec<Host> {
+        let host = |device: Joined| Host {
+            // Nothing is pushed to a host that has a program. The device itself chooses which.
+            program: device.is_restricted().then(|| "hcddl".to_owned()),
+            reached_at: Some(device.address.to_string()),
+            name: device.name,
+            ..Host::default()
+        };
+        self.joined().await.into_iter().map(host).collect()
+    }
+
+    /// Gives the devices of a run time to reconnect.
+    pub async fn wait_for_devices(
+        &self,
+        cx: &Context<'_>,
+        record: &Record,
+        patience: Duration,
+    ) -> anyhow::Result<()> {
+        if !self.is_joined() {
+            return Ok(());
+        }
+        cx.step("waiting", &format!("up to {} s for the devices to reconnect", patience.as_secs()));
+        let begun = Instant::now();
+        while begun.elapsed() < patience {
+            cx.check_cancelled()?;
+            let there = self.joined().await;
+            if record
+                .hosts
+                .iter()
+                .all(|host| host.is_vacant() || there.iter().any(|device| device.name == host.host.name))
+            {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        Ok(())
+    }
+
+    pub async fn connect(&self, hosts: Vec<Host>) -> anyhow::Result<Fleet> {
+        match self.way {
+            Way::Ssh => self.connection.connect(hosts).await,
+            _ => Ok(Fleet::joined(
+                hosts,
+                &self.joined().await,
+                self.connection.timeout(),
+                self.connection.forks,
+            )?),
+        }
+    }
+
+    /// Connects to one more host for a fleet, if it answers.
+    pub async fn dial(&self, fleet: &Fleet, host: &Host) -> Option<Remote> {
+        if !self.is_joined() {
+            return Remote::connect(host, fleet.timeout, fleet.control.path()).await.ok();
+        }
+        let device = self.joined().await.into_iter().find(|device| device.name == host.name)?;
+        Some(Remote::joined(host, device))
+    }
+
+    /// The connection on which to follow a host. A device that is away may still register.
+    pub fn link(&self, fleet: &Fleet, index: usize) -> Option<Remote> {
+        let host = &fleet.hosts[index];
+        match &self.way {
+            Way::Endpoint(desk) => Some(Remote::joined(host, desk.expect(&host.name))),
+            _ => fleet.remotes[index].as_ref().ok().cloned(),
+        }
+    }
+}

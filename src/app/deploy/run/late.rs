@@ -1,0 +1,139 @@
+//! Hosts and devices that come after the start take their places in mid-run.
+
+use super::restore::add_fetched_files;
+use super::{Run, absent, program_path, programs};
+use hcddl_deploy::deploy::Deployment;
+use hcddl_deploy::deploy::controller::{self, HostRecord, Location, Parcel, Probe};
+use hcddl_deploy::deploy::inventory::Host;
+use hcddl_deploy::deploy::placement::Address;
+use hcddl_deploy::deploy::remote::Remote;
+use std::collections::BTreeMap;
+use std::slice::from_ref;
+use std::time::{Duration, Instant};
+
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// The pause after a host has answered but could not be set up.
+const RETRY: Duration = Duration::from_secs(30);
+
+/// A host that has the run's files and is ready to start.
+pub(super) struct Arrival {
+    index: usize,
+    host: HostRecord,
+    remote: Remote,
+    deployment: Deployment,
+}
+
+/// Puts a host's nodes on it. Those that others connect to keep the address that the others were given.
+pub(super) fn reseat(
+    deployment: &mut Deployment,
+    host: &HostRecord,
+    address: &Address,
+    keeps_address: impl Fn(usize) -> bool,
+) {
+    for (index, node) in deployment.nodes.iter_mut().enumerate() {
+        if host.nodes.iter().any(|name| node.name == *name.as_str()) {
+            node.host.clone_from(&host.host.name);
+            if !keeps_address(index) {
+                (node.address, node.bind) = (address.reached_at.clone(), address.bind.clone());
+            }
+        }
+    }
+}
+
+impl Run<'_> {
+    /// The positions of the hosts that lack the run's current files.
+    pub(super) fn awaited(&self) -> Vec<usize> {
+        let is_awaited =
+            |host: &HostRecord| host.is_vacant() || self.roster.outdated.contains(&host.host.name);
+        (0..self.record.hosts.len()).filter(|index| is_awaited(&self.record.hosts[*index])).collect()
+    }
+
+    /// Never returns if no place is open.
+    pub(super) async fn next_arrival(&self) -> Arrival {
+        let Some(parcel) = &self.parcel else { return std::future::pending().await };
+        let mut failed: BTreeMap<String, Instant> = BTreeMap::new();
+        loop {
+            failed.retain(|_, at| at.elapsed() < RETRY);
+            for index in self.awaited() {
+                let mut candidates = self.candidates(index).await.into_iter();
+                let Some(host) = candidates.find(|host| !failed.contains_key(&host.name)) else { continue };
+                let Some(remote) = self.reach.dial(&self.fleet, &host).await else { continue };
+                match self.set_up(index, &host, remote, parcel.clone()).await {
+                    Ok(arrival) => return arrival,
+                    Err(error) => self.cx.warn(&format!("`{}` cannot join the run: {error:#}", host.name)),
+                }
+                failed.insert(host.name, Instant::now());
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// A place belongs to its host, unless no device has ever had it.
+    async fn candidates(&self, index: usize) -> Vec<Host> {
+        let own = &self.record.hosts[index].host;
+        if !self.reach.is_joined() {
+            return vec![own.clone()];
+        }
+        let devices = self.reach.devices().await;
+        if own.reached_at.is_none() && !absent::is_pinned(self.plan, own) {
+            return absent::unused(devices, &self.fleet.hosts);
+        }
+        devices.into_iter().filter(|device| device.name == own.name).collect()
+    }
+
+    async fn set_up(
+        &self,
+        index: usize,
+        host: &Host,
+        remote: Remote,
+        mut parcel: Parcel,
+    ) -> anyhow::Result<Arrival> {
+        let (before, run) = (&self.record.hosts[index], &self.record.run);
+        if !before.is_vacant() {
+            // It has the latest state of its nodes, and keys that no longer fit.
+            let has_files = controller::stop(&remote, before, run).await?.is_some();
+            controller::fetch(&remote, before, run, &self.dir).await?;
+            if !has_files {
+                self.write_off(index)?;
+            }
+        }
+        let Location { base, address, probe, .. } =
+            controller::locate_one(&remote, host, &Probe::of(&remote).await?).await;
+        if let Some(other) = &probe.holder {
+            anyhow::bail!("it is in use by the run `{other}`");
+        }
+        let program = programs(self.programs, false, from_ref(host), from_ref(&probe))?.remove(0);
+        let path = program_path(host, &base, program.as_deref(), &self.programs.own_path()?);
+        let host = HostRecord { host: host.clone(), base, program: path, nodes: before.nodes.clone() };
+        let listens = |node| controller::roster::listens(self.plan, hcddl_core::domain::NodeId(node as u32));
+        reseat(&mut parcel.deployment, &host, &address, listens);
+        parcel.common.retain(|(path, _)| path != Deployment::FILE);
+        parcel.common.push((Deployment::FILE.to_owned(), parcel.deployment.to_json().into_bytes()));
+        add_fetched_files(&self.dir, &mut parcel, &host.host.name)?;
+        controller::launch(&remote, &host, &probe.machine, program.as_deref(), &parcel).await?;
+        Ok(Arrival { index, host, remote, deployment: parcel.deployment })
+    }
+
+    /// Records a host before it starts, so that `clean` finds it whatever happens. Returns its position.
+    pub(super) async fn admit(
+        &mut self,
+        Arrival { index, host, remote, deployment }: Arrival,
+    ) -> anyhow::Result<usize> {
+        self.cx.step("joined", &format!("`{}` takes the place of {}", host.host.name, host.nodes.join(", ")));
+        self.roster.outdated.remove(&host.host.name);
+        self.roster.fetched.remove(&host.host.name);
+        (self.fleet.hosts[index], self.fleet.remotes[index]) = (host.host.clone(), Ok(remote.clone()));
+        self.record.hosts[index] = host;
+        self.write_records(&deployment)?;
+        self.parcel = self
+            .parcel
+            .take()
+            .filter(|_| !self.awaited().is_empty())
+            .map(|parcel| Parcel { deployment, ..parcel });
+        // Following it finds a supervisor that is missing, and tries again.
+        if let Err(error) = controller::start(&remote, &self.record.hosts[index], &self.record.run).await {
+            self.cx.warn(&error.to_string());
+        }
+        Ok(index)
+    }
+}
