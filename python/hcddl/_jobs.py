@@ -144,6 +144,13 @@ def _can_fork() -> bool:
     return sys.platform == "linux" and not (torch and torch.cuda.device_count())
 
 
+def _reopen_streams() -> None:
+    """A thread that was printing during the fork would hold its stream's lock for ever."""
+    for name in ("stdout", "stderr"):
+        if (old := getattr(sys, name)) and old is getattr(sys, f"__{name}__"):
+            setattr(sys, name, os.fdopen(old.fileno(), "w", 1, old.encoding, old.errors, closefd=False))
+
+
 def _fork(handler: Callable[..., Any], ours: socket.socket, theirs: socket.socket) -> int:
     _flush()
     with warnings.catch_warnings():
@@ -155,6 +162,7 @@ def _fork(handler: Callable[..., Any], ours: socket.socket, theirs: socket.socke
     try:
         _generators.release()
         ours.close()
+        _reopen_streams()
         if torch := sys.modules.get("torch"):
             # OpenMP's threads do not survive a fork.
             torch.set_num_threads(1)

@@ -136,7 +136,8 @@ class Adapter:
         self.tensors = [(tensor[0], tensor[1]) for tensor in learner.tensors]
         ranges = itertools.pairwise(itertools.accumulate((math.prod(shape) for _, shape in self.tensors), initial=0))
         self.averaged = list(itertools.compress(ranges, (any(tensor[2:]) for tensor in learner.tensors)))
-        self.kernels, self.working_set = getattr(learner, "_counted_step", ([], 0))
+        step: tuple[list[Any], float] = getattr(learner, "_counted_step", ([], 0))
+        self.kernels, self.working_set = step
         self.has_accuracy = bool(getattr(learner, "_has_accuracy", True))
         self.is_parallel = bool(getattr(learner, "_parallel", False))
         self.fingerprint = getattr(learner, "_data_fingerprint", None)

@@ -109,7 +109,8 @@ def _normalisation(name: str, args: Sequence[Any], out: Any) -> list[Kernel]:
 
 def _pooling(name: str, args: Sequence[Any], out: Any) -> list[Kernel]:
     suffix = "_backward" if "backward" in name else ""
-    pooled, x, window = args[:3] if suffix else (next(_tensors(out)), *args[:2])
+    pooled = args[0] if suffix else next(_tensors(out))
+    x, window = args[1:3] if suffix else args[:2]
     area = window[0] * window[-1]
     if area != 4:
         return [Kernel("pool_wide" + suffix, (area, pooled.numel()))]

@@ -33,6 +33,7 @@ class Settings:
     init_seed: int
     data_seed: int
     lr: float
+    is_plain_sgd: bool
 
 
 def _is_dataset(value: Any) -> bool:
@@ -51,7 +52,8 @@ def checked(dataset: Any, place: str) -> Any:
 def is_per_client(data: Any) -> bool:
     if isinstance(data, (list, tuple)) and data:
         first = data[0]
-        is_sample = isinstance(first, (Tensor, np.ndarray))
+        is_numbers = isinstance(first, list) and any(isinstance(item, (int, float)) for item in first[:2])
+        is_sample = is_numbers or isinstance(first, (Tensor, np.ndarray))
         return not is_sample and (_is_dataset(first) or isinstance(first, (DataLoader, IterableDataset)))
     return callable(data) and not _is_dataset(data)
 

@@ -37,6 +37,10 @@ class _TorchLearner:
         """Receives the scenario's settings. Returns the number of samples to partition, if there are any."""
         settings = self._settings = Settings(**given)
         self._notes: list[str] = []
+        if self.task.fit and not settings.is_plain_sgd:
+            self._notes.append(
+                "`fit` replaces `training.optimizer` and `training.schedule`; it sees only `client().lr`"
+            )
         if not is_per_client(self.data):
             return len(checked(self.data, "`data`"))
         if settings.partition != "iid" or settings.test_fraction is not None or self.labels is not None:
@@ -115,7 +119,13 @@ class _TorchLearner:
         # Metrics of a whole set, such as AUROC, may be undefined on one batch.
         if not self.task.evaluate:
             del batches.places[1:]
-        self._has_accuracy = "accuracy" in trainer.score(self._first, batches)
+        try:
+            metrics = trainer.score(self._first, batches)
+        except RuntimeError:
+            # A loss may differentiate, as a gradient penalty does. Any other error is raised again.
+            trainer.evaluates_with_grad = True
+            metrics = trainer.score(self._first, batches)
+        self._has_accuracy = "accuracy" in metrics
 
     def samples(self, shard: int) -> int:
         return self._trainer.data.sizes[shard]

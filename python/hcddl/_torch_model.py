@@ -135,6 +135,9 @@ class TorchModel(Model):
         self._mixes_samples = any(
             isinstance(part, nn.modules.batchnorm._BatchNorm) for part in replica.module.modules()
         )
+        # The mean divides by the batch's class weights, so they would cancel in the per-sample gradients of DP-SGD.
+        if self.loss in ("cross_entropy", "nll") and getattr(self._criterion, "weight", None) is not None:
+            self._mixes_samples |= getattr(self._criterion, "reduction", "") == "mean"
         self._workers = Workers(self._passes, fork=self._threads == 1)
 
     def _is_in_model(self, buffer: str) -> bool:

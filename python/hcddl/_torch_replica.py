@@ -132,6 +132,7 @@ class Replica:
                 part._buffers[key] = buffers[name]
             with torch.set_grad_enabled(training):
                 yield self.module
+            self._forget_caches()
             if unexpected := sorted(self._written() - self.changing):
                 raise ValueError(
                     f"the buffer `{unexpected[0]}` changed, although it was constant in the first step; "
@@ -154,21 +155,27 @@ class Replica:
                 part.eval()
         self._modes[training] = [part.training for part in self._parts.values()]
 
+    def _forget_caches(self) -> None:
+        """A non-persistent buffer that changes its shape is a cache, such as a table of positions. It stays local."""
+        for name, part, key in self._slots:
+            is_resized = (
+                key in part._non_persistent_buffers_set and getattr(part, key).shape != self.tensors[name].shape
+            )
+            if is_resized and name not in self._views:
+                self.buffers.pop(name, None)
+        self._slots[:] = [slot for slot in self._slots if slot[0] in self.buffers]
+
     def _written(self) -> set[str]:
         names = set()
         for name, part, key in self._slots:
-            (before, version), now = self._versions[name], getattr(part, key)
-            if now is before:
-                is_written = now._version != version
-            else:
-                # A non-persistent buffer that changes its shape is a cache, such as a table of positions.
-                is_written = key not in part._non_persistent_buffers_set or now.shape == before.shape
-            if is_written:
+            before, version = self._versions[name]
+            if getattr(part, key) is not before or before._version != version:
                 names.add(name)
         return names
 
     def changed_buffers(self) -> set[str]:
         """While active: the buffers that this step has changed, and the statistics of layers that it may have skipped."""
+        self._forget_caches()
         names = self._written()
         for name, part, key in self._slots:
             now, before = getattr(part, key), self.initial(name)

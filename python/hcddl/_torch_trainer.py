@@ -42,6 +42,7 @@ def _numbers(metrics: Any, place: str) -> dict[str, float]:
 class Trainer:
     def __init__(self, task: Task, replica: Replica, data: Data, lr: float) -> None:
         self._task, self.replica, self.data, self._lr = task, replica, data, lr
+        self.evaluates_with_grad = False
         self._device = replica.parameter_values()[0].device
         self.payloads = {name: tensor.to(self._device) for name, tensor in task.payloads.items()}
         self._loss = task.loss.to(self._device) if isinstance(task.loss, nn.Module) else task.loss
@@ -123,7 +124,11 @@ class Trainer:
 
     def score(self, params: Vector, batches: Batches) -> dict[str, float]:
         client = self.load(params, Client())
-        with self.replica.active(training=False) as module, self._autocast():
+        with (
+            self.replica.active(training=False) as module,
+            self._autocast(),
+            torch.set_grad_enabled(self.evaluates_with_grad),
+        ):
             if not self._task.evaluate:
                 return dict(run_as(client, self._means, batches))
             metrics = _numbers(run_as(client, self._task.evaluate, module, batches), "evaluate")
@@ -135,11 +140,12 @@ class Trainer:
         terms: dict[str, list[tuple[float, int]]] = {}
         for batch, size in zip(batches, batches.sizes):
             values = self._forward(batch, with_accuracy=True)
-            weighted = {"loss": (float(values["loss"]), size)}
+            loss = float(torch.as_tensor(values["loss"]).detach())
+            weighted = {"loss": (loss, size)}
             if (hits := values.get("hits")) is not None:
                 # Ignored targets count for neither figure.
                 weighted = {
-                    "loss": (float(values["loss"]), len(hits)),
+                    "loss": (loss, len(hits)),
                     "accuracy": (float(hits.cpu().double().mean()), len(hits)),
                 }
             if self._task.metrics:

@@ -82,8 +82,8 @@ def state_dict(weights: Mapping[str, Any], origin: Any, seed: int, module: nn.Mo
     trained = {
         name.removeprefix(prefix): torch.tensor(weights[name]) for name in weights if not name.startswith(PAYLOAD)
     }
-    if module is None and hasattr(make, "_module"):
-        module = build(lambda: make._module(**json.loads(options)), seed)
+    if module is None and (factory := getattr(make, "_module", None)):
+        module = build(lambda: factory(**json.loads(options)), seed)
     if module is None:
         message = "this run's module is not registered, so frozen and tied tensors may be missing; pass the module"
         warnings.warn(message, HcddlWarning, stacklevel=3)

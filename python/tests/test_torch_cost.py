@@ -46,7 +46,6 @@ def test_a_module_takes_as_long_as_the_same_built_in_layers(layers, device):
     native = seconds(device, model={"name": "layers", "layers": layers.split()})
     as_model = seconds(device, model=hcddl.torch.model(lambda: module, name="timed")) / native
     as_learner = seconds(device, learner=hcddl.torch.learner(module, DATA, test=DATA)) / native
-    print(as_model, as_learner)
     assert 1 / 1.5 < as_model < 1.5 and 1 / 1.5 < as_learner < 1.5
 
 

@@ -191,6 +191,26 @@ def test_a_run_from_a_state_dict_resumes_unless_its_base_has_changed(tmp_path):
         simulate(learner, init_from={"2.weight": start["2.weight"]})
 
 
+@pytest.mark.parametrize("changes", [{"training.optimizer": "adam"}, {"partition": "dirichlet(1)"}])
+def test_settings_without_effect_are_warnings(changes):
+    with pytest.warns(hcddl.HcddlWarning, match=next(iter(changes))):
+        simulate(hcddl.torch.learner(mlp, [PAIRS], test=PAIRS, fit=lambda model, batches: None), 1, changes)
+
+
+def test_a_loss_may_differentiate_and_grow_a_cache():
+    def loss(model, x):
+        if model.cached < len(x):
+            model.cached, model.positions = len(x), torch.arange(len(x))
+        out = model(x.requires_grad_()).sum(1) * model.positions[: len(x)]
+        return torch.autograd.grad(out.mean(), x, create_graph=True)[0].square().sum()
+
+    module, rows = mlp(), PAIRS.tensors[0].tolist()
+    module.cached = 2
+    module.register_buffer("positions", torch.arange(2), persistent=False)
+    run = simulate(hcddl.torch.learner(module, rows, test=rows, loss=loss, collate_fn=torch.tensor))
+    assert run.loss < run.metrics["loss"][0].as_py() and "positions" not in run.weights
+
+
 def test_device_and_autocast_are_passed_through():
     def loss(model, batch):
         out = model(batch[0])

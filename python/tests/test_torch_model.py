@@ -68,3 +68,9 @@ def test_a_shared_random_module_repeats_on_any_number_of_threads(noise):
     runs = [simulate(lambda: module, clients=4, threads=threads) for threads in (1, 1, 3)]
     assert len({(run.summary.weight_digest, run.loss) for run in runs}) == 1
     torch.testing.assert_close(module.state_dict(), before, rtol=0, atol=0)
+
+
+def test_class_weights_that_would_cancel_under_dp_sgd_are_refused():
+    module, private = nn.Sequential(nn.Flatten(), nn.Linear(18, 3)), {"training.privacy.noise_multiplier": 1}
+    with pytest.raises(hcddl.ScenarioError, match="per-sample privacy"):
+        simulate(lambda: module, nn.CrossEntropyLoss(torch.tensor([9.0, 1, 2])), set=private)

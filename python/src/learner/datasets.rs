@@ -3,6 +3,7 @@
 use hcddl::domain::Tables;
 use hcddl::learn::data::Overview;
 use hcddl::learn::learners::Setting;
+use hcddl::learn::local::LocalRule;
 use hcddl::learn::partition::Partitioner;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -30,6 +31,9 @@ pub fn configure(
     given.set_item("init_seed", seeds.init)?;
     given.set_item("data_seed", seeds.data)?;
     given.set_item("lr", plan.rule.optimizer.lr())?;
+    // Schedules are trait objects, which only their descriptions can compare.
+    let is_constant = format!("{:?}", plan.rule.schedule) == format!("{:?}", LocalRule::sgd(1.0).schedule);
+    given.set_item("is_plain_sgd", is_constant && plan.rule.optimizer.is_plain())?;
     let Some(len) = object.call_method1("_configure", (given,))?.extract::<Option<usize>>()? else {
         return Ok(());
     };

@@ -30,6 +30,12 @@ pub(super) fn check(plan: &LearningPlan, network: &Network, data: &DataSet) -> R
     }
     let refuse =
         |message: &str, allowed: &str| Err(LearnError::at("privacy", OptionError::new("", message, allowed)));
+    if network.layers().any(|layer| layer.mixes_samples() && layer.custom_loss().is_some()) {
+        return refuse(
+            "class weights in a mean, or batch normalisation, mix a batch's samples, which breaks per-sample privacy",
+            "a loss with `reduction=\"sum\"`, and group_norm",
+        );
+    }
     if network.layers().any(Layer::mixes_samples) {
         return refuse(
             "batch normalisation mixes the samples of a batch, which breaks per-sample privacy",
