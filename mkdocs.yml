@@ -32,6 +32,7 @@ nav:
       - how-to/write-a-scenario.md
       - how-to/use-your-data.md
       - how-to/partition-data.md
+      - how-to/train-across-sites.md
       - how-to/fine-tune-a-model.md
       - how-to/use-python.md
       - how-to/train-a-pytorch-model.md

@@ -40,6 +40,7 @@ mod scenarios;
 mod secure;
 mod servers;
 mod settings;
+mod sites;
 mod split;
 mod stats;
 mod storm;

@@ -30,6 +30,17 @@ impl Checked {
 pub fn check(cx: &Context<'_>, scenario: &Scenario, overrides: &Overrides) -> Result<Checked, Error> {
     cx.call(|| {
         let session = session::load(scenario, overrides, cx)?;
+        if session.plan.learning.sites.as_ref().is_some_and(|sites| sites.dir.is_none()) {
+            let note = "the data is on the hosts; `hcddl deploy check` checks it and the model".to_owned();
+            cx.warn(&note);
+            let (lines, plan) = (explain::plan(&session.plan, None), session.plan);
+            return Ok(Checked {
+                name: plan.name,
+                lines,
+                warnings: plan.warnings,
+                data_warnings: vec![note],
+            });
+        }
         let learner = session.learner()?;
         let notes = learner.notes();
         let mut lines = explain::plan(&session.plan, Some(learner.as_ref()));

@@ -1,6 +1,7 @@
 //! From a file to a finished run: the one place where the commands meet scenario, learning and simulation.
 
 mod recorded;
+mod sites;
 
 pub use recorded::{of_run, of_study};
 
@@ -21,8 +22,8 @@ use hcddl_sim::sim::RunResult;
 use hcddl_sim::sim::checkpoint::Checkpoint;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 /// A checked scenario and what it was made from.
 pub struct Session<'a> {
@@ -30,6 +31,8 @@ pub struct Session<'a> {
     pub plan: Plan,
     written: Written,
     provenance: Provenance,
+    /// The name and bytes of the file with what the hosts said about their data.
+    pub surveyed: OnceLock<(String, Vec<u8>)>,
     cx: &'a Context<'a>,
 }
 
@@ -52,7 +55,7 @@ pub fn load<'a>(
 pub fn of<'a>(base: &Base, overrides: &Overrides, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
     let written = written(base, overrides, cx)?;
     let plan = scenario::resolve(&written, cx.registry)?;
-    Ok(Session { plan, written, provenance: Provenance::current(), cx })
+    Ok(Session { plan, written, provenance: Provenance::current(), surveyed: OnceLock::new(), cx })
 }
 
 /// A scenario with the options of the command line applied.

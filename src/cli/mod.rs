@@ -106,6 +106,9 @@ enum Command {
     /// Supervise the nodes of a host
     #[command(hide = true)]
     Agent(deploy::AgentArgs),
+    /// Answer the controller's questions about the data on a host
+    #[command(hide = true)]
+    Survey,
     /// Relay the controller's commands on a host
     #[command(hide = true)]
     Remote(deploy::RemoteArgs),
@@ -251,6 +254,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Compare(args) => compare::execute(&args),
         Command::Export(args) => export::execute(&args, registry),
         Command::Deploy(args) => deploy::execute(&args, registry),
+        Command::Survey => deploy::survey(registry),
         Command::Agent(args) => deploy::agent(&args),
         Command::Rehearse(args) => deploy::rehearse::execute(&args, registry),
         Command::Remote(args) => deploy::remote(&args, registry),

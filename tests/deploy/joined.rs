@@ -1,6 +1,7 @@
 //! Devices that register: late ones, resumed runs, tokens of their own, and devices that run only their own program.
 
 use super::site::{Background, Site};
+use crate::sites::{table, write};
 use hcddl::deploy::inventory::Host;
 use hcddl::deploy::join::{Desk, Token};
 use hcddl::deploy::remote::{Archive, Remote};
@@ -60,6 +61,28 @@ fn a_late_device_takes_a_vacant_place_and_the_run_is_resumed() {
     assert!(
         !fleet.site.path("pi1/.hcddl/bin").exists() && !fleet.site.path("pi1/.hcddl/restricted/bin").exists()
     );
+}
+
+#[test]
+fn devices_train_on_their_own_folders_and_resume_only_on_the_same_data() {
+    let fleet = Fleet::new("data: local, placement: {global: pi1, worker1: pi1, worker2: pi2}");
+    let fill = |site: &str, kinds| write(&fleet.site.path(site).join("rows.csv"), table(40, kinds, "long"));
+    fill("east", ["cat", "dog"]);
+    fill("west", ["dog", "fox"]);
+    let _devices =
+        [fleet.device("pi1", "pi1.token --data-dir east"), fleet.device("pi2", "pi2.token --data-dir west")];
+    let start = fleet.deploy(r#"--devices 2 --set data={"name":"table","label":"kind"}"#);
+    let mut controller = fleet.site.spawn("controller", &start);
+    controller.says("site `west` has 32 training");
+    controller.says("3 running");
+    fleet.reach("pi1", "global", 0, 2);
+    controller.interrupt();
+
+    fill("west", ["fox", "dog"]);
+    let mut controller = fleet.site.spawn("controller", "deploy --resume run");
+    controller.says("data has changed");
+    fleet.reach("pi1", "worker1", 1, 0);
+    controller.interrupt();
 }
 
 #[test]

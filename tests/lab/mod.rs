@@ -7,5 +7,6 @@ mod nodes;
 mod real_hosts;
 mod rendered;
 mod runs;
+mod sites;
 mod spares;
 mod stand_ins;

@@ -42,7 +42,7 @@ not_drawn:
   training.freeze: Its values depend on the model. `tests/frozen.rs` checks its effects and refusals.
   topology: The shapes vary it.
   timing_only: It removes the weights. `tests/clocks.rs` compares its traces with those of full runs.
-  data_dir | schedule | training.init_from | network.platform* | devices.list* | network.latencies* | network.bandwidths*: They take files, and their readers have their own tests.
+  data_dir | sites | schedule | training.init_from | network.platform* | devices.list* | network.latencies* | network.bandwidths*: They take files, and their readers have their own tests.
 
 groups:
   task:

@@ -81,7 +81,14 @@ pub fn data_set(
     let (build, choice, options): (_, _, DataOptions) = taken::<DataSet, _>(choice, tables)?;
     let mut data = build(&choice, tables, context)
         .map_err(|error| of_set(&choice.name, error.or_options(&common::<DataSet>())))?;
-    check(&data)?;
+    apply_options(&options, &mut data, context.seed)?;
+    let augment = Pipeline::new(&options.augment, tables, &data.shape)?;
+    Ok((data, augment))
+}
+
+/// Checks a dataset as it was read, and applies the limits and the validation split.
+pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64) -> Result<(), OptionError> {
+    check(data)?;
     limit("limit_train", options.limit_train, &mut data.train)?;
     limit("limit_test", options.limit_test, &mut data.test)?;
     if let Some(ratio) = options.long_tail {
@@ -91,10 +98,9 @@ pub fn data_set(
         }
     }
     if let Some(share) = options.validation {
-        validation(share, &mut data, context.seed)?;
+        validation(share, data, seed)?;
     }
-    let augment = Pipeline::new(&options.augment, tables, &data.shape)?;
-    Ok((data, augment))
+    Ok(())
 }
 
 /// The changes of training images that a choice of a data set asks for.

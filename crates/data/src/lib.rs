@@ -1,7 +1,7 @@
 //! Training data. The unit is a [`DataSource`]: the samples of one node, with their number and [`Schema`].
 //!
 //! Sources come from a [`central`] dataset that is partitioned, from the [`portion`] that was pushed to a device, or from a
-//! node's own [`dataset`].
+//! node's own folder ([`sites`]).
 
 pub mod augment;
 pub mod batch;

@@ -3,6 +3,7 @@
 //! whole: batches, orders and changes of images are named by shard and position, never by a sample's place in the
 //! whole set.
 
+use super::dataset::table::TableSchema;
 use super::dataset::{Average, DataSet, Names, Order, Samples};
 use super::shape::DataShape;
 use super::source::Partitioned;
@@ -34,6 +35,7 @@ pub struct Portion {
 #[serde(default)]
 struct Metadata {
     names: Names,
+    table: Option<TableSchema>,
 }
 
 /// The layout of format 3.
@@ -102,7 +104,8 @@ impl Portion {
         let data = DataSet { train, test, validation, ..whole.clone_without_samples() };
         // Only a node that writes a model file needs the vocabulary.
         let tokens = if evaluates { whole.names.tokens.clone() } else { Vec::new() };
-        let metadata = Metadata { names: Names { classes: whole.names.classes.clone(), tokens } };
+        let names = Names { classes: whole.names.classes.clone(), tokens };
+        let metadata = Metadata { names, table: whole.table_schema().cloned() };
         Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
 
@@ -152,6 +155,9 @@ impl Portion {
     pub fn into_partitioned(self) -> Partitioned {
         let Self { mut data, shards, sizes, held, metadata, .. } = self;
         data.names = metadata.names;
+        if let Some(schema) = metadata.table {
+            data = data.with_table(schema, Vec::new());
+        }
         Partitioned { data, shards, held, sizes }
     }
 }

@@ -7,6 +7,7 @@ use super::tables::LearnError;
 use hcddl_data::Partitioned;
 pub use hcddl_data::central::{DATA_OPTIONS, PARTITION_OPTIONS, data_set, pipeline};
 use hcddl_data::central::{Partitioning, partition};
+use hcddl_data::sites::{SiteReader, Sites, pool};
 use hcddl_domain::{OptionError, Tables};
 use std::num::NonZeroUsize;
 
@@ -32,6 +33,9 @@ impl Holdings {
     /// [`LearnError`] with the key concerned: unknown names, options out of bounds, missing or damaged files,
     /// too few samples.
     pub fn new(plan: &LearningPlan, data_seed: u64, tables: &dyn Tables) -> Result<Self, LearnError> {
+        if let Some(sites) = &plan.sites {
+            return Self::of_sites(sites, plan, data_seed, tables);
+        }
         let context = DataContext { data_dir: plan.data_dir.clone(), seed: data_seed };
         let (data, augment) =
             data_set(&plan.data, &context, tables).map_err(|error| LearnError::at("data", error))?;
@@ -47,6 +51,20 @@ impl Holdings {
         };
         let Partitioned { data, shards, held, sizes } = partition(data, &partitioning, data_seed, tables)
             .map_err(|error| LearnError::at("partition", error))?;
+        Ok(Self { data, augment, shards, held, sizes })
+    }
+
+    fn of_sites(
+        sites: &Sites,
+        plan: &LearningPlan,
+        seed: u64,
+        tables: &dyn Tables,
+    ) -> Result<Self, LearnError> {
+        let in_data = |error| LearnError::at("data", error);
+        let reader = SiteReader::new(&plan.data, seed, plan.shard_limit, tables).map_err(in_data)?;
+        let Partitioned { data, shards, held, sizes } = pool(sites, &reader)
+            .map_err(|mut error| LearnError { key: std::mem::take(&mut error.key), error })?;
+        let augment = pipeline(&plan.data, &data.shape, tables).map_err(in_data)?;
         Ok(Self { data, augment, shards, held, sizes })
     }
 }

@@ -174,7 +174,10 @@ fn data(plan: &Plan, learner: Option<&dyn Learner>) -> String {
     if plan.learning.learner.is_some() {
         return format!("none: the learner gives each of {shards} nodes its part");
     }
-    let mut text = format!("{} split by {} into {shards} shards", choice(data), choice(partition));
+    let mut text = match plan.learning.sites {
+        Some(_) => format!("{} at {shards} sites", choice(data)),
+        None => format!("{} split by {} into {shards} shards", choice(data), choice(partition)),
+    };
     if let Some(learner) = learner {
         let trains = (0..plan.nodes.len()).filter(|i| plan.nodes[*i].shard.is_some());
         let sizes = trains.map(|i| learner.shard_len(NodeId(i as u32)));

@@ -32,7 +32,8 @@ fn held(plan: &Plan, holdings: &Holdings, by: Option<By>) -> Held {
     };
     Held {
         scenario: plan.name.clone(),
-        partition: plan.learning.partition.name.clone(),
+        partition: if plan.learning.sites.is_some() { "sites" } else { &plan.learning.partition.name }
+            .to_owned(),
         by,
         names,
         nodes: plan.nodes.iter().filter_map(node).collect(),

@@ -1,6 +1,7 @@
 //! Checks that hosts are ready for a deployment, by rehearsing its start.
 
 use super::run::{program_path, programs};
+use super::survey::Survey;
 use super::target::Target;
 use super::{StartOptions, block_on, supplies};
 use crate::app::Context;
@@ -22,9 +23,14 @@ pub fn check(target: &Target<'_>, options: &StartOptions) -> anyhow::Result<Vec<
     block_on(async {
         let fleet = options.connection.connect(target.hosts.clone()).await?;
         let mut check = Check::inspect(target, options, &fleet).await?;
-        let parcel = check.parcel()?;
+        // Pushed samples are measured before anything is installed. Other parcels depend on the survey.
+        let parcel = target.session.plan.pushes_samples().then(|| check.parcel()).transpose()?;
         let ready = check.install(options).await?;
-        check.rehearse(&ready, Arc::new(parcel)).await;
+        let paths: Vec<_> = ready.iter().map(|host| Some(host.as_ref()?.program.clone())).collect();
+        if Survey::run(target, &fleet, &paths).await?.add_to(&mut check.found) {
+            let parcel = parcel.map_or_else(|| check.parcel(), Ok)?;
+            check.rehearse(&ready, Arc::new(parcel)).await;
+        }
         let found = check.found;
         fleet.close().await;
         Ok(found)

@@ -12,6 +12,7 @@ mod results;
 mod run;
 pub(crate) mod supervisor;
 mod supplies;
+pub(crate) mod survey;
 pub(crate) mod target;
 mod watch;
 

@@ -37,6 +37,14 @@ pub fn render(cx: &Context<'_>, target: &Target<'_>, form: Form, out: &Path) -> 
         );
     }
     let (session, plan) = (&target.session, &target.session.plan);
+    if plan.reads_local_data() {
+        let text =
+            "with `deploy.data: local` the controller must contact the sites first; use `hcddl deploy run`";
+        return Err(Usage(text.to_owned()).into());
+    }
+    if plan.deploy.settings.data_on_device.is_some() {
+        cx.warn("`deploy.data` must hold the same data on every host; `hcddl deploy check` verifies that");
+    }
     let run = format!("{}-{}", file_name(&plan.name), random_hex(3)?);
     let addresses = block_on(async { Ok(locate_offline(&target.hosts).await) })?;
     for address in addresses.iter().filter(|address| address.reached_at.parse::<std::net::IpAddr>().is_err())

@@ -19,7 +19,10 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     let plan = &session.plan;
     let needs_model = (plan.peers.is_some() || plan.learning.rule.privacy.is_some())
         && plan.deploy.settings.data_on_device.is_none();
-    let learner = needs_model.then(|| session.learner()).transpose()?;
+    let learner = match session.learner_without_samples()? {
+        None if needs_model => Some(session.learner()?),
+        learner => learner,
+    };
     let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
     interim::complete(dir, plan, &mut gathered, is_running, || {
         learner.clone().or_else(|| session.learner().ok())

@@ -105,7 +105,7 @@ async fn deploy(
         settings.restarts = 0;
     }
     // What is wrong with data or model is found before anything is pushed.
-    let has_data = target.session.plan.deploy.settings.data_on_device.is_none();
+    let has_data = !target.session.plan.deploy.settings.has_data_on_hosts();
     let learner = has_data.then(|| target.session.learner()).transpose()?;
     warn_of_what_is_left_out(&target, cx);
     let interrupt = cx.interrupt();
@@ -118,6 +118,9 @@ async fn deploy(
         absent::replace(cx, (&reach, &mut fleet), plan, index, &roster.spares).await;
     }
     target.hosts.clone_from(&fleet.hosts);
+    if let Some(Err(error)) = fleet.remotes.iter().find(|remote| remote.is_err() && plan.reads_local_data()) {
+        anyhow::bail!("{error}; with `deploy.data: local`, every host must answer before the run starts");
+    }
     absent::check(cx, &fleet, plan, |host| target.nodes_of(host))?;
     let probes = absent::probe_present(cx, &fleet).await?;
     let programs = programs(&options.programs, options.hosts.is_local(), &target.hosts, &probes)?;
@@ -125,6 +128,7 @@ async fn deploy(
     for (host, location) in target.hosts.iter().zip(&locations) {
         location.remark.iter().for_each(|remark| cx.note(&host.name, remark));
     }
+    super::survey::before_run(options, &target, &fleet, &locations, &programs).await?;
     let (dir, record, parcel) = prepare(options, &target, learner, &locations, &programs)?;
     let hold = Hold::take(&dir, false)?;
     roster.write(&dir)?;

@@ -25,7 +25,8 @@ pub fn parcel(
         let data = holdings.as_ref().map(|holdings| bundle::data(plan, holdings, NodeId(i as u32)));
         nodes.push(NodeParcel::new(identity, data.transpose()?.map(|file| file.bytes)));
     }
-    Ok(Parcel { deployment, common: common.map(named).collect(), nodes, attached, node_program })
+    let common = common.map(named).chain(session.surveyed.get().cloned()).collect();
+    Ok(Parcel { deployment, common, nodes, attached, node_program })
 }
 
 /// The defaults of the run, for nodes that a later release restarts. Each node keeps the fingerprint of its own data.

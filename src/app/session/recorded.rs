@@ -11,6 +11,7 @@ use hcddl_runtime::record::provenance::{self, Inputs, Provenance, fingerprints};
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::{RecordError, RunDir};
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// The scenario of a run directory, resolved with the run's own defaults.
 ///
@@ -26,7 +27,8 @@ pub fn of_run<'a>(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> Res
     }
     let mut written = written(&base, overrides, cx)?;
     let (plan, _) = defaults.resolve(&mut written, cx.registry)?;
-    Ok(Session { plan, written, provenance, cx })
+    Session { plan, written, provenance, surveyed: OnceLock::new(), cx }
+        .with_recorded_sites(dir, overrides.data_dir.as_deref())
 }
 
 /// The base scenario of a study's directory, resolved with the defaults of the study's release.
@@ -39,15 +41,18 @@ pub fn of_study<'a>(dir: &Path, cx: &'a Context<'a>) -> Result<Session<'a>, User
     let base = Base::read(&dir.join(hcddl_sim::study::dir::file::SCENARIO))?;
     let mut written = written(&base, &Overrides::default(), cx)?;
     let (plan, _) = provenance.defaults(dir, 0)?.resolve(&mut written, cx.registry)?;
-    Ok(Session { plan, written, provenance, cx })
+    Ok(Session { plan, written, provenance, surveyed: OnceLock::new(), cx })
 }
 
 impl Session<'_> {
-    /// Writes provenance.json of a run that begins or resumes.
+    /// Writes provenance.json and the survey of a run that begins or resumes.
     ///
     /// # Errors
     /// When it cannot be written.
     pub fn record(&self, dir: &RunDir, learner: Option<&dyn Learner>) -> Result<(), RecordError> {
+        if let Some((name, bytes)) = self.surveyed.get() {
+            dir.write(name, bytes)?;
+        }
         self.write(self.provenance.clone(), dir, learner)
     }
 

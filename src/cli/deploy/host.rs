@@ -66,3 +66,9 @@ pub fn remote(args: &RemoteArgs, registry: &Registry) -> anyhow::Result<Ending> 
     }
     Ok(Ending::Done)
 }
+
+/// Answers one request of a controller about this host's data.
+pub fn survey(registry: &Registry) -> anyhow::Result<Ending> {
+    output::result(&crate::app::deploy::survey::answer(&context(registry), std::io::stdin().lock())?)?;
+    Ok(Ending::Done)
+}

@@ -14,7 +14,7 @@ mod run;
 mod token;
 
 pub use args::TargetArgs;
-pub use host::{AgentArgs, RemoteArgs, agent, remote};
+pub use host::{AgentArgs, RemoteArgs, agent, remote, survey};
 pub use progress::Progress;
 
 use crate::cli::Ending;

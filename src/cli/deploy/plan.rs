@@ -82,6 +82,9 @@ fn pushed(target: &Target<'_>) -> Vec<String> {
     }
     pushed.push(match &deploy.data_on_device {
         Some(dir) => format!("no data: it is read from `{}` on the device", dir.display()),
+        None if target.session.plan.reads_local_data() => {
+            "the agreed schema, and no data: each site reads its `hcddl_data`".to_owned()
+        }
         None if !target.session.plan.pushes_samples() => {
             "no data: its nodes use reinforcement learning".to_owned()
         }

@@ -9,6 +9,7 @@
 //! | `provenance.json` | the release that began the run, and its defaults |
 //! | `tls/ca.pem`, `tls/<node>.pem`, `tls/<node>.key`, `tls/secret` | identities, made for this run; keys and secret have mode 0600 |
 //! | `data/<node>.bin` | the samples that a node needs, when they are pushed: a link into the cache |
+//! | `sites.json` | with `deploy.data: local`: the agreed schema, and each site's size and folder |
 //! | `agent.json`, `agent.log`, `agent.sock` | the supervisor of this host |
 //! | `host.csv` | CPU, memory, temperature, throttling and power of the host over time |
 //! | `nodes/<node>/` | what a node writes: [`node_file`] |
@@ -31,6 +32,8 @@ pub mod node;
 pub mod placement;
 pub mod remote;
 pub mod result;
+#[doc(hidden)]
+pub mod survey;
 pub mod trace;
 mod undone;
 mod versioned;

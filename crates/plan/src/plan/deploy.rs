@@ -81,6 +81,12 @@ fn seeded() -> NoiseMode {
 }
 
 impl Settings {
+    /// Whether the hosts read data from their own disks, so that the controller may have none.
+    #[must_use]
+    pub fn has_data_on_hosts(&self) -> bool {
+        self.data_local || self.data_on_device.is_some()
+    }
+
     /// The settings of a plan.
     #[deprecated(since = "0.2.0", note = "use `plan.deploy.settings`")]
     #[must_use]

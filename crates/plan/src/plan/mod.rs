@@ -365,6 +365,12 @@ impl Plan {
         self.deploy.settings.data_local && self.learning.sites.is_some()
     }
 
+    /// Whether it trains with differential privacy, for samples or for clients.
+    #[must_use]
+    pub fn is_private(&self) -> bool {
+        self.learning.rule.privacy.is_some() || self.tiers.iter().any(|tier| tier.private.is_some())
+    }
+
     /// Whether nodes or links fail at some moment, or nodes leave.
     #[must_use]
     pub fn loses_somebody(&self) -> bool {

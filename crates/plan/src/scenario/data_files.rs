@@ -27,6 +27,16 @@ fn from_environment(name: &str) -> Option<PathBuf> {
     std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
 }
 
+/// The absolute path of `sites`: beside the scenario, or else in the data directory.
+pub(super) fn sites_dir(dir: &Path, folder: &Path, data_dir: Option<&Path>) -> PathBuf {
+    let in_home = || Some(from_environment("HOME")?.join(dir.strip_prefix("~").ok()?));
+    let beside = in_home().unwrap_or_else(|| folder.join(dir));
+    let elsewhere =
+        data_dir.map(|data_dir| data_dir.join(dir)).filter(|path| path.is_dir() && !beside.exists());
+    let found = elsewhere.unwrap_or(beside);
+    std::path::absolute(&found).unwrap_or(found)
+}
+
 /// Options of data sets that name files of one's own.
 const OWN_FILES: [&str; 5] = ["train", "test", "validation", "file", "directory"];
 

@@ -6,13 +6,14 @@ use crate::plan::{BestBy, Plan, TierPlan};
 use crate::registry::Registry;
 use hcddl_core::domain::{Choice, Tables};
 use hcddl_core::error::UserError;
-use hcddl_learn::Learner;
+use hcddl_learn::data::DataSet;
 use hcddl_learn::engine::{Engine, build};
 use hcddl_learn::learners::Setting;
 use hcddl_learn::plan::LearningPlan;
 use hcddl_learn::ppo::Ppo;
-use hcddl_learn::split::Holdings;
+use hcddl_learn::split::{Holdings, pipeline};
 use hcddl_learn::tables::LearnError;
+use hcddl_learn::{DataSource, Learner};
 use std::sync::Arc;
 
 /// The learner of more nodes than the data can be dealt to: one shard of an equal share, which all of them hold.
@@ -85,6 +86,28 @@ impl Written {
         Ok(())
     }
 
+    /// Builds what the plan trains over one source per shard, as [`Engine::from_sources`] takes them.
+    ///
+    /// # Errors
+    /// [`UserError`] when the model does not fit the data or the rest of the scenario.
+    #[doc(hidden)]
+    pub fn engine_of(
+        &self,
+        (data, sources): (Arc<DataSet>, Vec<DataSource>),
+        plan: &Plan,
+        registry: &Registry,
+    ) -> Result<Engine, UserError> {
+        let shards: Vec<Option<u32>> = plan.nodes.iter().map(|node| node.shard).collect();
+        let (learning, tables) = (&plan.learning, &registry.learn);
+        let augment = pipeline(&learning.data, &data.shape, tables)
+            .map_err(|error| self.source.option_error("data", error))?;
+        let engine = Engine::from_sources(data, sources, augment, learning, plan.seeds, tables, &shards)
+            .map_err(|error| self.learn_error(error))?;
+        self.check_model(plan, &engine)?;
+        self.check_evaluation(plan, &engine)?;
+        Ok(engine)
+    }
+
     /// Refuses what the rest of the scenario wants of the model and it does not have.
     fn check_model(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
         if plan.stop.target_accuracy.is_some() && learner.score().is_none() {
@@ -155,7 +178,7 @@ impl Written {
         let path = match section {
             // The default has no options, so there are too many nodes.
             "partition" if !self.source.has("partition") => "topology".to_owned(),
-            "model" | "data" | "partition" | "environment" | "attacks" => error.key,
+            "model" | "data" | "sites" | "partition" | "environment" | "attacks" => error.key,
             _ => format!("training.{}", error.key),
         };
         self.source.option_error(&path, error.error)

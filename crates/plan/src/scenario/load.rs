@@ -1,7 +1,7 @@
 //! From a file or a text to what a scenario says, with the files that it names.
 
 use super::compat::{self, Given};
-use super::data_files::{data_dir, forget_data_dir, own_files};
+use super::data_files::{data_dir, forget_data_dir, own_files, sites_dir};
 use super::file::ScenarioFile;
 use super::{Source, Written, aliases, laid_in, schema};
 use crate::plan::schedule::ScheduleFile;
@@ -138,7 +138,9 @@ impl Base {
         let is_found = foreign && !written.source.is_set("training.init_from");
         file.training.init_from =
             file.training.init_from.take().map(|file| if is_found { file } else { folder.join(file) });
-        if let Some(data) = own_files(&file.data, &folder) {
+        file.sites = file.sites.take().map(|dir| sites_dir(&dir, &folder, file.data_dir.as_deref()));
+        // The files of sites are relative to each site's folder.
+        if let Some(data) = own_files(&file.data, &folder).filter(|_| !file.has_sites()) {
             file.data = data;
         }
         if let Some(name) = file.schedule.take() {

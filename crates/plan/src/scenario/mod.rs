@@ -64,6 +64,7 @@ impl Written {
             name: None,
             description: String::new(),
             data_dir: None,
+            sites: self.file.sites.as_ref().and_then(|dir| dir.file_name()).map(Into::into),
             schedule: None,
             expect: crate::plan::Expect::default(),
             ..self.file.clone()

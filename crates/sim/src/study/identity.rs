@@ -60,7 +60,10 @@ pub(super) fn identity(written: &Written, files: &mut Contents) -> Value {
     (file.expect, file.deploy, file.seeds) = (Expect::default(), DeployFile::default(), SeedsFile::default());
     file.training.init_from = files.path(file.training.init_from);
     file.schedule = files.path(file.schedule);
-    if let Some(data) = data_files::map_own_files(&file.data, |name| files.of(Path::new(name))) {
+    file.sites = files.path(file.sites);
+    if file.sites.is_none()
+        && let Some(data) = data_files::map_own_files(&file.data, |name| files.of(Path::new(name)))
+    {
         file.data = data;
     }
     serialised(&file, written, Revision::SECOND)

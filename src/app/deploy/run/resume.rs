@@ -53,7 +53,7 @@ fn check_peers(session: &Session<'_>, cx: &Context<'_>) -> anyhow::Result<()> {
 /// Refuses changed data, and records that this release continues the run.
 fn check_inputs(session: &Session<'_>, dir: &Path) -> anyhow::Result<()> {
     // Hosts that still have their samples need none here, and each node checks its own.
-    let has_data = session.plan.deploy.settings.data_on_device.is_none();
+    let has_data = !session.plan.deploy.settings.has_data_on_hosts();
     let learner = has_data.then(|| session.learner().ok()).flatten();
     session.check_inputs(learner.as_deref())?;
     session.record(&RunDir::open(dir)?, learner.as_deref())?;

@@ -81,6 +81,9 @@ pub async fn install(
     machine: &str,
     program: Option<&Program>,
 ) -> Result<bool, RemoteError> {
+    if remote.is_restricted() {
+        return Ok(false);
+    }
     let pushed = match program {
         Some(program) => remote.push_program(&host.program, program).await?,
         None => false,

@@ -1,7 +1,7 @@
 //! Keeps a restarted node on the defaults, samples and frozen weights that it began with.
 
 use super::Place;
-use crate::deploy::node_file;
+use crate::deploy::{node_file, survey};
 use anyhow::Context;
 use hcddl_core::domain::digest::Digest;
 use hcddl_core::error::UserError;
@@ -23,9 +23,14 @@ pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan
 
 /// Records the fingerprint of a node's samples at its first start, and refuses others later. The controller cannot do this
 /// for data that is stored on the devices.
-pub(super) fn check_data(own: &Path, learner: &dyn Learner) -> anyhow::Result<()> {
+pub(super) fn check_data(place: &Place, plan: &Plan, learner: &dyn Learner) -> anyhow::Result<()> {
     let Some(data) = learner.capabilities().data else { return Ok(()) };
-    check_unchanged(&own.join(node_file::DATA), "data", data.fingerprint())
+    // The controller fetches the node's directory, but not the run's.
+    let path = match survey::withholds_fingerprints(plan) {
+        true => place.run.join(format!("{}-{}", plan.nodes[place.me.index()].name, node_file::DATA)),
+        false => place.own.join(node_file::DATA),
+    };
+    check_unchanged(&path, "data", data.fingerprint())
 }
 
 /// The digest of a node's frozen weights. They are neither sent nor checkpointed, so the node refuses a file that differs

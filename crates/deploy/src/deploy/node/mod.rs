@@ -13,6 +13,7 @@ mod evaluation;
 mod inputs;
 mod jobs;
 mod late;
+mod learner;
 mod limits;
 mod metrics;
 mod privacy;
@@ -37,12 +38,9 @@ pub use checkpoint::read_bytes as read_checkpoint;
 use hcddl_core::domain::{NodeId, NodeName};
 use hcddl_core::node::Reason;
 use hcddl_files::atomic;
-use hcddl_learn::Learner;
-use hcddl_learn::engine::Engine;
-use hcddl_learn::portion::Portion;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
-use hcddl_plan::scenario::{self, Written};
+use learner::learner;
 use process::Process;
 use stage::StageParts;
 use std::fs;
@@ -127,7 +125,7 @@ fn start(
         "deployment.json and scenario.yml name different nodes"
     );
     let learner = learner(place, deployment, &written, &plan, registry)?;
-    inputs::check_data(&place.own, learner.as_ref())?;
+    inputs::check_data(place, &plan, learner.as_ref())?;
     let frozen = inputs::check_frozen(place, &written, learner.as_ref())?;
     // Actors, links and timers; gradients have threads of their own.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
@@ -218,48 +216,6 @@ pub(crate) fn write_progress(place: &Place, progress: &NodeProgress) -> anyhow::
 pub fn evaluates(plan: &Plan, node: NodeId) -> bool {
     let plan = &plan.nodes[node.index()];
     plan.parent.is_none() && plan.role != Role::Worker
-}
-
-fn learner(
-    place: &Place,
-    deployment: &Deployment,
-    written: &Written,
-    plan: &Plan,
-    registry: &Registry,
-) -> anyhow::Result<Arc<dyn Learner>> {
-    // Servers must know how many samples their children have, though this process holds no more than its own.
-    let shards: Vec<Option<u32>> = plan.nodes.iter().map(|node| node.shard).collect();
-    if let Some(learner) = written.without_data(plan, registry, &shards)? {
-        return Ok(learner);
-    }
-    let name = &plan.nodes[place.me.index()].name;
-    let path = place.run.join("data").join(format!("{name}.bin"));
-    let holdings = match &deployment.settings.data_on_device {
-        Some(dir) => {
-            let mut written = written.clone();
-            written.file.data_dir = Some(dir.clone());
-            let plan = scenario::resolve(&written, registry)?;
-            let whole = written.holdings(&plan, registry)?;
-            // What others hold need not stay in memory.
-            let own: Vec<u32> = plan.nodes[place.me.index()].shard.into_iter().collect();
-            Portion::of(&whole, &own, evaluates(&plan, place.me)).holdings(&plan.learning, &registry.learn)
-        }
-        None => {
-            let bytes = fs::read(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
-            let portion = Portion::from_bytes(&bytes)
-                .map_err(|problem| anyhow::anyhow!("`{}` {problem}", path.display()))?;
-            portion.holdings(&plan.learning, &registry.learn)
-        }
-    };
-    let engine = holdings
-        .and_then(|holdings| Engine::of(holdings, &plan.learning, plan.seeds, &registry.learn, &shards));
-    let engine = engine.map_err(|error| written.learn_error(error))?;
-    let threads = match deployment.settings.threads {
-        0 => std::thread::available_parallelism().map_or(1, usize::from),
-        threads => usize::from(threads),
-    };
-    engine.offer_threads(threads);
-    Ok(Arc::new(engine))
 }
 
 /// The nodes that a node talks to: children dial their parents, of two peers the later one the earlier.

@@ -24,8 +24,9 @@ pub struct DeployFile {
     pub placement: BTreeMap<String, String>,
     /// First TCP port. Nodes on one host use consecutive ports.
     pub port: u16,
-    /// `push` sends each device the samples that it needs, cached by hash. An absolute path names a dataset directory
-    /// on every device, and the data then stays there.
+    /// `push` sends each device the samples that it needs, cached by hash. With `local`, each worker or peer reads
+    /// its own data from the folder that the inventory variable `hcddl_data` names, and no sample leaves its host. An
+    /// absolute path names a directory with the same dataset on every host.
     pub data: String,
     /// Failure detection timeout: a neighbour that is silent for this long is considered lost.
     pub detection: Duration,
@@ -134,16 +135,17 @@ impl DeployFile {
             "at most half of deploy.detection",
         )?;
         let data = PathBuf::from(&self.data);
-        let on_device = self.data != "push";
+        let data_local = self.data == "local";
+        let on_device = self.data != "push" && !data_local;
         source.check(
             !on_device || data.is_absolute(),
             "deploy.data",
             &self.data,
-            "push, or an absolute path",
+            "push, local, or an absolute path",
         )?;
         Ok(Settings {
             data_on_device: on_device.then_some(data),
-            data_local: false,
+            data_local,
             detection: self.detection.0,
             heartbeat: self.heartbeat.0,
             start_timeout: self.start_timeout.0,

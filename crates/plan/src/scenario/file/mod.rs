@@ -81,6 +81,10 @@ pub struct ScenarioFile {
     /// `hcddl data fetch`.
     #[serde(default)]
     pub data_dir: Option<PathBuf>,
+    /// A folder with one subfolder per worker or peer, relative to this file. Each node trains on all samples of its
+    /// subfolder, and the dataset's paths are relative to it. For `table` and `folders`. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites: Option<PathBuf>,
     /// How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`). Every
     /// partitioner also takes `test_share`, the fraction of each shard that is held out to form the test set.
     #[serde(default = "default_partition")]
@@ -132,6 +136,13 @@ pub struct ScenarioFile {
     /// Skip training and simulate only time, traffic, versions and staleness.
     #[serde(default)]
     pub timing_only: bool,
+}
+
+impl ScenarioFile {
+    /// Whether each worker or peer has a dataset of its own.
+    pub(super) fn has_sites(&self) -> bool {
+        self.sites.is_some() || self.deploy.data == "local"
+    }
 }
 
 fn no_model() -> Pick<Network> {

@@ -17,6 +17,7 @@ mod peers;
 mod platform;
 mod schedule;
 mod servers;
+mod sites;
 mod steps;
 mod stop;
 #[cfg(test)]
@@ -105,6 +106,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
         codecs: std::mem::take(&mut cx.codecs),
         warnings: Vec::new(),
     };
+    plan.learning.sites = sites::resolve(&mut cx, &plan)?;
     evaluation::complete(&mut cx, &mut plan)?;
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;

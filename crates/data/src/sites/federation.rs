@@ -1,0 +1,190 @@
+//! What every process knows about all sites: the schema and each site's size, but no sample.
+
+use super::{SiteSchema, at_site, refusal};
+use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale};
+use crate::shape::DataShape;
+use crate::source::DataSource;
+use hcddl_domain::OptionError;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What is known of one site's samples.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SiteRecord {
+    /// The name of the site.
+    pub name: String,
+    /// Number of training samples.
+    pub train: u32,
+    /// Number of test samples.
+    pub test: u32,
+    /// Whether it has a validation set.
+    pub has_validation: bool,
+    /// A digest of all its samples; withheld under differential privacy.
+    pub fingerprint: Option<String>,
+}
+
+impl SiteRecord {
+    fn of(name: &str, data: &DataSet) -> Self {
+        Self {
+            name: name.to_owned(),
+            train: data.train.len() as u32,
+            test: data.test.len() as u32,
+            has_validation: data.validation.is_some(),
+            fingerprint: Some(data.fingerprint().to_string()),
+        }
+    }
+
+    /// Whether these are the samples that were recorded.
+    pub(super) fn matches(&self, data: &DataSet) -> bool {
+        (self.train as usize, self.test as usize) == (data.train.len(), data.test.len())
+            && self.fingerprint.as_ref().is_none_or(|recorded| *recorded == data.fingerprint().to_string())
+    }
+}
+
+/// What a site reports once it has loaded its samples.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Description {
+    /// Its name and size.
+    pub record: SiteRecord,
+    shape: DataShape,
+    scale: Option<Scale>,
+    warnings: Vec<String>,
+}
+
+impl Description {
+    /// Describes a site's samples.
+    #[must_use]
+    pub fn of(name: &str, data: &DataSet) -> Self {
+        let scale = match data.train.features() {
+            Features::Bytes { scale, .. } => Some(scale.clone()),
+            Features::Floats(_) | Features::Tokens(_) => None,
+        };
+        Self { record: SiteRecord::of(name, data), shape: data.shape, scale, warnings: data.notes.clone() }
+    }
+
+    /// Drops what depends on the values of single samples, which no privacy budget accounts for.
+    #[must_use]
+    pub fn private(mut self) -> Self {
+        self.record.fingerprint = None;
+        self.warnings.clear();
+        self
+    }
+}
+
+/// Sites that have agreed on a schema.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Federation {
+    /// The site of each shard.
+    pub sites: Vec<SiteRecord>,
+    /// What they agreed on.
+    pub schema: SiteSchema,
+    /// What the user should know about their data.
+    pub warnings: Vec<String>,
+    shape: DataShape,
+    scale: Option<Scale>,
+}
+
+impl Federation {
+    /// Joins the descriptions of all sites, in the order of their shards.
+    ///
+    /// # Errors
+    /// When their samples differ in shape, or none has test samples.
+    pub fn new(schema: SiteSchema, sites: Vec<Description>) -> Result<Self, OptionError> {
+        if sites.iter().all(|site| site.record.test == 0) {
+            return Err(refusal("", "no site has test samples", "add a test file, or set `test_fraction`"));
+        }
+        let first = &sites[0];
+        if let Some(other) = sites.iter().find(|site| site.shape != first.shape) {
+            let (own, name, usual) = (other.shape.input, &first.record.name, first.shape.input);
+            let message = format!("its samples are {own}, those of `{name}` {usual}");
+            return Err(at_site(&other.record.name, refusal("", message, "set `resize`")));
+        }
+        let (shape, scale, warnings) = (first.shape, first.scale.clone(), warnings(&schema, &sites));
+        Ok(Self {
+            sites: sites.into_iter().map(|site| site.record).collect(),
+            schema,
+            warnings,
+            shape,
+            scale,
+        })
+    }
+
+    /// The dataset of a process without samples, and a source for each site.
+    #[must_use]
+    pub fn remote_sources(&self) -> (Arc<DataSet>, Vec<DataSource>) {
+        let empty = match &self.schema {
+            SiteSchema::Table(agreement) => agreement.empty_set(),
+            SiteSchema::Images(classes) => {
+                let pixels = self.scale.clone().map(|scale| Features::Bytes { pixels: Vec::new(), scale });
+                let features = pixels.unwrap_or(Features::Floats(Vec::new()));
+                let none = Samples::new(features, Labels::Classes(Vec::new()), self.shape.row_len());
+                let mut data = DataSet::new(self.shape, none.clone(), none);
+                data.names.classes.clone_from(classes);
+                data
+            }
+        };
+        self.sources_over(self.annotate(empty, Vec::new()))
+    }
+
+    /// As [`Federation::remote_sources`], in the process that holds the site of `shard`.
+    ///
+    /// # Errors
+    /// When `own` is not what that site described.
+    pub fn sources(&self, shard: u32, own: DataSet) -> Result<(Arc<DataSet>, Vec<DataSource>), OptionError> {
+        if !self.sites.get(shard as usize).is_some_and(|site| site.matches(&own)) {
+            let message = "this site's data has changed since the run began";
+            return Err(refusal("", message, "restore the original data, or start a new run"));
+        }
+        let owners = vec![shard; own.train.len()];
+        let (data, mut sources) = self.sources_over(self.annotate(own, owners));
+        sources[shard as usize] = DataSource::new(Arc::clone(&data));
+        Ok((data, sources))
+    }
+
+    fn sources_over(&self, data: DataSet) -> (Arc<DataSet>, Vec<DataSource>) {
+        let data = Arc::new(data);
+        let sources =
+            self.sites.iter().map(|site| DataSource::remote(Arc::clone(&data), site.train)).collect();
+        (data, sources)
+    }
+
+    /// Adds what is the same in every process. `owners` has the site of each training sample.
+    pub(super) fn annotate(&self, mut data: DataSet, owners: Vec<u32>) -> DataSet {
+        if self.sites.iter().any(|site| site.has_validation) {
+            data.validation.get_or_insert_with(|| data.test.select(&[]));
+        }
+        let names = self.sites.iter().map(|site| site.name.clone()).collect();
+        data.train = data.train.owned_by(Owners { of: owners, names });
+        data.notes.clone_from(&self.warnings);
+        match &self.schema {
+            SiteSchema::Table(agreed) => data.with_table(agreed.schema.clone(), agreed.decisions.clone()),
+            SiteSchema::Images(_) => data,
+        }
+    }
+}
+
+fn warnings(schema: &SiteSchema, sites: &[Description]) -> Vec<String> {
+    let mut all = match schema {
+        SiteSchema::Table(agreement) => agreement.warnings.clone(),
+        SiteSchema::Images(classes) => similar_classes(classes),
+    };
+    let mut seen = BTreeMap::new();
+    for Description { record: SiteRecord { name, fingerprint, .. }, warnings, .. } in sites {
+        all.extend(warnings.iter().map(|warning| format!("site `{name}`: {warning}")));
+        if let Some(twin) = fingerprint.as_ref().and_then(|fingerprint| seen.insert(fingerprint, name)) {
+            all.push(format!("the sites `{twin}` and `{name}` hold the same samples"));
+        }
+    }
+    all
+}
+
+/// Each site names its class folders on its own, so one class may be spelled in two ways.
+fn similar_classes(classes: &[String]) -> Vec<String> {
+    let mut seen = BTreeMap::new();
+    let similar = classes.iter().filter_map(|name| {
+        let other = seen.insert(name.to_lowercase().replace([' ', '_', '-'], ""), name)?;
+        Some(format!("`{other}` and `{name}` are two classes; rename the folders if they mean the same"))
+    });
+    similar.collect()
+}

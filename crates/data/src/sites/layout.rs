@@ -1,0 +1,62 @@
+//! Which subfolder belongs to which node.
+
+use super::refusal;
+use hcddl_domain::OptionError;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// Folders that archivers, interpreters and file systems add on their own.
+const NOT_SITES: [&str; 3] = ["__MACOSX", "__pycache__", "lost+found"];
+const NAMES_SHOWN: usize = 12;
+
+/// The name of a site's folder.
+#[must_use]
+pub fn name_of(folder: &Path) -> String {
+    folder.file_name().unwrap_or(folder.as_os_str()).to_string_lossy().into_owned()
+}
+
+/// The subfolders of `dir`, by name.
+///
+/// # Errors
+/// When `dir` cannot be read.
+pub fn subfolders(dir: &Path) -> Result<BTreeMap<String, PathBuf>, OptionError> {
+    let unreadable = |error: std::io::Error| {
+        let message = format!("cannot read the folder `{}`: {error}", dir.display());
+        refusal("", message, "name a folder with one subfolder per site")
+    };
+    let mut folders = BTreeMap::new();
+    for entry in std::fs::read_dir(dir).map_err(unreadable)? {
+        let path = entry.map_err(unreadable)?.path();
+        let name = name_of(&path);
+        if path.is_dir() && !name.starts_with('.') && !NOT_SITES.contains(&name.as_str()) {
+            folders.insert(name, path);
+        }
+    }
+    Ok(folders)
+}
+
+/// The folder of each node: the one with its name, or else the next free one in sorted order.
+///
+/// # Errors
+/// When `dir` cannot be read or does not have exactly one subfolder per node.
+pub fn assign(dir: &Path, nodes: &[String]) -> Result<Vec<PathBuf>, OptionError> {
+    let mut folders = subfolders(dir)?;
+    if folders.len() != nodes.len() {
+        return Err(wrong_count(dir, &folders, nodes.len()));
+    }
+    let named: Vec<Option<PathBuf>> = nodes.iter().map(|node| folders.remove(node)).collect();
+    let mut free = folders.into_values();
+    Ok(named.into_iter().filter_map(|folder| folder.or_else(|| free.next())).collect())
+}
+
+fn wrong_count(dir: &Path, folders: &BTreeMap<String, PathBuf>, nodes: usize) -> OptionError {
+    let (dir, count) = (dir.display(), folders.len());
+    if count == 0 {
+        let message = format!("`{dir}` has no subfolders for its {nodes} workers or peers");
+        return refusal("", message, "put each site's files into a subfolder of its own");
+    }
+    let mut names: Vec<&str> = folders.keys().take(NAMES_SHOWN).map(String::as_str).collect();
+    names.extend((count > NAMES_SHOWN).then_some("..."));
+    let message = format!("`{dir}` has {count} sites ({}) for {nodes} workers or peers", names.join(", "));
+    refusal("", message, format!("use one worker or peer per site, as in `topology: flat({count})`"))
+}

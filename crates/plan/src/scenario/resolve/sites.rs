@@ -1,0 +1,60 @@
+//! Workers and peers with datasets of their own: `sites` and `deploy.data: local`.
+
+use super::Resolver;
+use crate::plan::Plan;
+use hcddl_core::error::UserError;
+use hcddl_core::node::split::Split;
+use hcddl_learn::sites::{SiteReader, Sites, missing_schema};
+
+pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites>, UserError> {
+    let learning = &plan.learning;
+    if learning.learner.is_some() || learning.environment.is_some() {
+        let why = "the nodes of this scenario read no `dataset`";
+        cx.without_effect("sites", why);
+        if plan.deploy.settings.data_local {
+            cx.without_effect("deploy.data", why);
+        }
+        return Ok(None);
+    }
+    if !cx.file.has_sites() {
+        if plan.is_private() && learning.data.name == "table" && missing_schema(&learning.data).is_some() {
+            let text = "the table's scaling and categories are computed without noise and stored in the model, so \
+                        epsilon does not cover them; write them in `dataset.schema`";
+            cx.warnings.push(text.to_owned());
+        }
+        return Ok(None);
+    }
+    SiteReader::new(&learning.data, plan.seeds.data, None, cx.registry)
+        .map_err(|error| cx.source.option_error("data", error))?;
+    check_combinations(cx, plan)?;
+    cx.without_effect("partition", "each site trains on all of its own samples");
+    cx.without_effect("data.owner", "each site is one owner");
+    if learning.split.is_some() && plan.deploy.settings.data_local {
+        let text = "`training.split` sends each sample's activations to the server, and its label unless the split \
+                    is U-shaped, also with `deploy.data: local`";
+        cx.warnings.push(text.to_owned());
+    }
+    let trainers = plan.nodes.iter().filter(|node| node.shard.is_some());
+    Ok(Some(Sites::new(cx.file.sites.clone(), trainers.map(|node| node.name.to_string()).collect())))
+}
+
+fn check_combinations(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
+    let refuse = |path: &str, message: &str, next: &str| Err(cx.source.error(path, message, "", next));
+    if plan.deploy.settings.data_on_device.is_some() {
+        let message = "a directory holds the same data on every host, but `sites` hold different data";
+        return refuse("deploy.data", message, "use `local`, and set `hcddl_data` in the inventory");
+    }
+    if plan.learning.split == Some(Split::Columns) {
+        let message =
+            "vertical federated learning needs the same samples everywhere, but each site has its own";
+        return refuse("training.split", message, "use another split, or one dataset without sites");
+    }
+    if !plan.learning.drawn.is_empty() {
+        return refuse("attacks", "an attacker cannot draw samples from other sites", "use `samples: dealt`");
+    }
+    if let Some(key) = missing_schema(&plan.learning.data).filter(|_| plan.is_private()) {
+        let message = "private training needs a written schema: the sites would otherwise reveal aggregates without noise";
+        return refuse("data", message, &format!("write `{key}` from public knowledge of the data"));
+    }
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! Asks the hosts about data that stays on them, for `deploy check` and before a run.
+
+mod replicas;
+mod sites;
+
+use super::StartOptions;
+use super::run::program_path;
+use super::target::Target;
+use crate::app::Context;
+use anyhow::Context as _;
+use hcddl_deploy::deploy::controller::check::Findings;
+use hcddl_deploy::deploy::controller::{Fleet, HostRecord, Location, install};
+use hcddl_deploy::deploy::remote::{Program, RemoteError};
+use hcddl_deploy::deploy::survey::{self, Request, Task};
+use hcddl_plan::plan::Plan;
+use serde::de::DeserializeOwned;
+use std::io::Read;
+use std::sync::Arc;
+
+/// Whether the hosts read a dataset from their own disks.
+fn is_needed(plan: &Plan) -> bool {
+    !plan.pushes_samples() && plan.learning.learner.is_none() && plan.learning.environment.is_none()
+}
+
+/// A survey of the hosts, and what it found.
+pub(super) struct Survey<'a> {
+    target: &'a Target<'a>,
+    fleet: &'a Fleet,
+    /// The path of hcddl on each host; `None` for a host that cannot run it.
+    programs: &'a [Option<String>],
+    /// By host.
+    findings: Vec<Findings>,
+    /// By host: what fails a check but does not stop a run.
+    doubts: Vec<Option<String>>,
+}
+
+impl<'a> Survey<'a> {
+    /// Asks the hosts. Only a mistake in the scenario is an error; the hosts' problems are findings.
+    pub async fn run(
+        target: &'a Target<'a>,
+        fleet: &'a Fleet,
+        programs: &'a [Option<String>],
+    ) -> anyhow::Result<Self> {
+        let (plan, hosts) = (&target.session.plan, target.hosts.len());
+        let (findings, doubts) = (vec![Findings::default(); hosts], vec![None; hosts]);
+        let mut survey = Self { target, fleet, programs, findings, doubts };
+        match &plan.deploy.settings.data_on_device {
+            _ if !is_needed(plan) => {}
+            Some(dir) => survey.compare_replicas(dir).await,
+            None => survey.agree_on_schema().await?,
+        }
+        Ok(survey)
+    }
+
+    /// Gives each usable host its task, if it has one. A host that fails gets a finding instead of a reply.
+    async fn ask<T: DeserializeOwned + Send + 'static>(
+        &mut self,
+        task: impl Fn(usize) -> Option<Task>,
+    ) -> Vec<Option<T>> {
+        let asked = self.fleet.each(|host, remote| {
+            let request = task(host).map(|task| Request::new(&self.target.session.plan, task));
+            let job = request.zip(self.programs[host].clone());
+            async move {
+                let Some((request, program)) = job else { return Ok(None) };
+                request.ask(&remote, &program).await.map(Some)
+            }
+        });
+        let mut replies = Vec::new();
+        for (reply, findings) in asked.await.into_iter().zip(&mut self.findings) {
+            if let Err(error) = &reply
+                && let RemoteError::Failed { problem, .. } = &**error
+            {
+                findings.problems.push(problem.clone());
+            }
+            replies.push(reply.ok().flatten());
+        }
+        replies
+    }
+
+    /// Adds the findings to those of `deploy check`; returns whether the data lets a run start.
+    pub fn add_to(self, all: &mut [Findings]) -> bool {
+        let is_good = self.findings.iter().all(|findings| findings.problems.is_empty());
+        for ((all, own), doubt) in all.iter_mut().zip(self.findings).zip(self.doubts) {
+            all.facts.extend(own.facts);
+            all.problems.extend(own.problems.into_iter().chain(doubt));
+        }
+        is_good
+    }
+
+    /// Reports the findings, and fails if a host has a problem.
+    fn require(self, cx: &Context<'_>) -> anyhow::Result<()> {
+        let mut problems = Vec::new();
+        for ((host, findings), doubt) in self.target.hosts.iter().zip(self.findings).zip(self.doubts) {
+            doubt.iter().for_each(|doubt| cx.warn(&format!("`{}`: {doubt}", host.name)));
+            findings.facts.iter().for_each(|fact| cx.step("data", &format!("{}: {fact}", host.name)));
+            problems.extend(findings.problems.iter().map(|problem| format!("`{}`: {problem}", host.name)));
+        }
+        anyhow::ensure!(problems.is_empty(), "{}", problems.join("\nerror: "));
+        Ok(())
+    }
+}
+
+/// Installs the program and surveys the hosts of a run that is about to start.
+pub(super) async fn before_run(
+    options: &StartOptions,
+    target: &Target<'_>,
+    fleet: &Fleet,
+    locations: &[Location],
+    programs: &[Option<Arc<Program>>],
+) -> anyhow::Result<()> {
+    if !is_needed(&target.session.plan) {
+        return Ok(());
+    }
+    let own = options.programs.own_path()?;
+    let installed = fleet.each(|index, remote| {
+        let (host, program) = (target.hosts[index].clone(), programs[index].clone());
+        let (base, machine) = (locations[index].base.clone(), locations[index].probe.machine.clone());
+        let path = program_path(&host, &base, program.as_deref(), &own);
+        let host = HostRecord { host, base, program: path, nodes: target.nodes_of(index) };
+        async move { install(&remote, &host, &machine, program.as_deref()).await.map(|_| host.program) }
+    });
+    let mut paths = Vec::new();
+    for (installed, remote) in installed.await.into_iter().zip(&fleet.remotes) {
+        paths.push(remote.is_ok().then_some(installed).transpose()?);
+    }
+    Survey::run(target, fleet, &paths).await?.require(target.session.context())
+}
+
+/// A host's reply to the controller's request.
+pub fn answer(cx: &Context<'_>, input: impl Read) -> anyhow::Result<String> {
+    let request = serde_json::from_reader(input).context("expected a controller's request on stdin")?;
+    Ok(survey::answer(&request, cx.registry))
+}
