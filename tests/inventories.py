@@ -49,8 +49,8 @@ def variables(rng):
         "ansible_ssh_common_args": [f"-o ProxyJump=j{n}", "-o ProxyJump=j{{ hostvars['gate'].offset | default(0) }}"],
         "ansible_ssh_extra_args": [f'-4 -o "HostKeyAlias a#{n}" -l last{n}'],
         "login": [f"l{n}", "{% if far is defined %}x{% else %}y{% endif %}"],
-        "offset": [n, "{{ groups['all'] | length }}"],
-        "far": [True, False],
+        "offset": [n, "{{ groups['all'].index(inventory_hostname) }}"],
+        "far": [True, False, "{{ inventory_hostname.startswith('pi') }}"],
         "unused": ["{{ missing | no_such_filter }}"],
     }
     return {key: rng.choice(choices[key]) for key in rng.sample(sorted(choices), rng.randrange(4))}

@@ -104,6 +104,11 @@ fn check_and_run_name_host_and_cause() {
     };
     fails(&["check", "--set", "deploy.port=22"], &["FAIL h1", "cannot listen"]);
     fails(&["check", "--set", "data=mnist", "--set", "deploy.data=/nowhere"], &["FAIL h2", "/nowhere"]);
+    let no_udp =
+        "table inet udp_wall { chain in { type filter hook input priority 0; udp dport 7700 drop; }; }";
+    lab.lab(&["exec", "h1", "nft", no_udp]);
+    let lossy = "tiers.global={policy: sync, compression: {up: {name: dgt, share: 0.2, block: 64}}}";
+    fails(&["check", "--set", lossy], &["FAIL h2", "over UDP"]);
     lab.lab(&["make", "h1", "firewalled"]);
     fails(&["check"], &["ok   h1", "FAIL h2", "cannot reach `global` on `h1`"]);
     let cause = ["first commit", "`worker1` on `h2`"];

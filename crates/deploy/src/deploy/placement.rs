@@ -58,8 +58,9 @@ pub enum PlacementError {
 /// [`PlacementError`] for placements on unknown hosts, for too few hosts, for more ports than there are.
 pub fn place(plan: &Plan, pool: &[Host]) -> Result<Vec<Seat>, PlacementError> {
     // Several names of one machine are one host: a run has one directory there, and one supervisor.
-    let is_same =
-        |a: &Host, b: &Host| !a.local && !b.local && (a.destination(), a.port) == (b.destination(), b.port);
+    let is_same = |a: &Host, b: &Host| {
+        !a.local && !b.local && a.destination() == b.destination() && a.route() == b.route()
+    };
     let first = |host: usize| (0..host).find(|other| is_same(&pool[*other], &pool[host])).unwrap_or(host);
     let hosts: Vec<usize> = assign(plan, pool)?.into_iter().map(first).collect();
     // Names of one machine share its ports.

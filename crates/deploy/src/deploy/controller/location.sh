@@ -3,7 +3,7 @@
 # Whether files can be written in a directory and, if a program is pushed, executed there.
 usable() {
     trial=$(mktemp "$1/.hcddl-XXXXXX" 2>/dev/null) || return 1
-    chmod 700 "$trial" && { [ "$pushes" = false ] || [ -x "$trial" ]; }
+    chmod 700 "$trial" && { [ "$pushes" = false ] || "$trial" 2>/dev/null; }
     verdict=$?
     rm -f "$trial"
     return $verdict

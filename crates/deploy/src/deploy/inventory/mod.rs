@@ -62,6 +62,12 @@ impl Host {
         self.address.as_deref().unwrap_or(&self.name)
     }
 
+    /// Equal for several names of one machine. Behind different jump hosts, one address means different machines.
+    pub(crate) fn route(&self) -> (&str, Option<u16>, Option<String>) {
+        let proxy = |name| ssh_args::value(&self.ssh_args, 'J', name);
+        (self.destination(), self.port, proxy("proxyjump").or_else(|| proxy("proxycommand")))
+    }
+
     /// This machine.
     #[must_use]
     pub fn here() -> Self {
@@ -269,11 +275,11 @@ fn read_text(path: &Path) -> Result<String, String> {
 #[must_use]
 pub fn doubtful_addresses(pool: &[Host]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let mut at: BTreeMap<(&str, Option<u16>), Vec<&str>> = BTreeMap::new();
+    let mut at: BTreeMap<_, Vec<&str>> = BTreeMap::new();
     for host in pool.iter().filter(|host| !host.local) {
-        at.entry((host.destination(), host.port)).or_default().push(&host.name);
+        at.entry(host.route()).or_default().push(&host.name);
     }
-    for ((address, _), names) in at.iter().filter(|(_, names)| names.len() > 1) {
+    for ((address, ..), names) in at.iter().filter(|(_, names)| names.len() > 1) {
         let more = if names.len() > 4 { format!(" and {} more", names.len() - 4) } else { String::new() };
         let names = names[..names.len().min(4)].join(", ");
         warnings.push(format!(

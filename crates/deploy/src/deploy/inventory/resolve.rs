@@ -44,7 +44,8 @@ impl Variables {
             return Err(UserError::in_file(file, message, next));
         }
         let groups = raw.groups.iter().map(|group| group.name.clone()).zip(members).collect();
-        let warnings = std::mem::take(&mut raw.warnings);
+        let mut warnings = std::mem::take(&mut raw.warnings);
+        warnings.extend(misspellings(&raw, &layers));
         Ok(Self { file: file.to_owned(), names, groups, warnings, raw, layers, groups_of })
     }
 
@@ -55,6 +56,19 @@ impl Variables {
         let files = groups.clone().filter_map(|group| self.layers.groups.get(&group.name));
         own.chain(files).chain(groups.map(|group| &group.vars)).find_map(|vars| vars.get(key))
     }
+}
+
+/// Warnings about variables that are meant for a connection, but have no effect because of their case.
+fn misspellings(raw: &Raw, layers: &Layers) -> BTreeSet<String> {
+    let written = raw.hosts.iter().map(|host| &host.vars).chain(raw.groups.iter().map(|group| &group.vars));
+    let all = written.chain(layers.hosts.values()).chain(layers.groups.values()).flatten();
+    let warning = |(key, var): (&String, &Var)| {
+        let lower = key.to_lowercase();
+        let is_meant = lower.starts_with("ansible_") || lower.starts_with("hcddl_");
+        (is_meant && lower != *key)
+            .then(|| var.place.error(key, "has no effect", "", format!("write `{lower}`")).to_string())
+    };
+    all.filter_map(warning).collect()
 }
 
 fn priority(group: &Group) -> Result<i64, UserError> {

@@ -19,7 +19,7 @@ static JINJA: LazyLock<Environment<'static>> = LazyLock::new(|| {
     jinja.add_filter("bool", |value: Value| boolean(&value.to_string()).unwrap_or(false));
     jinja.add_filter("ternary", |test: Value, yes: Value, no: Value| if test.is_true() { yes } else { no });
     jinja.add_filter("expanduser", |path: String| super::config::expand_home(&path).display().to_string());
-    jinja.set_unknown_method_callback(string_method);
+    jinja.set_unknown_method_callback(python_method);
     jinja
 });
 
@@ -50,14 +50,24 @@ fn lookup(plugin: String, name: String) -> Result<String, Error> {
     }
 }
 
-/// Python's string methods that have a filter of the same meaning.
-fn string_method(state: &mut State, value: &Value, name: &str, args: &[Value]) -> Result<Value, Error> {
-    let filter = match name {
-        "split" | "replace" | "lower" | "upper" => name,
-        "strip" => "trim",
-        _ => return Err(ErrorKind::UnknownMethod.into()),
-    };
-    state.apply_filter(filter, &[std::slice::from_ref(value), args].concat())
+/// The methods of Python's strings and lists that inventories commonly use.
+fn python_method(state: &mut State, value: &Value, name: &str, args: &[Value]) -> Result<Value, Error> {
+    let all = [std::slice::from_ref(value), args].concat();
+    match (name, value.as_str(), args) {
+        ("split" | "replace" | "lower" | "upper", Some(_), _) => state.apply_filter(name, &all),
+        ("strip", Some(_), _) => state.apply_filter("trim", &all),
+        ("startswith", Some(text), [part]) if part.as_str().is_some() => {
+            Ok(text.starts_with(&part.to_string()).into())
+        }
+        ("endswith", Some(text), [part]) if part.as_str().is_some() => {
+            Ok(text.ends_with(&part.to_string()).into())
+        }
+        ("index", None, [wanted]) => {
+            let position = value.try_iter()?.position(|item| item == *wanted);
+            position.map(Value::from).ok_or_else(|| invalid(format!("`{wanted}` is not in the list")))
+        }
+        _ => Err(ErrorKind::UnknownMethod.into()),
+    }
 }
 
 /// The variables of one host.

@@ -46,7 +46,7 @@ fn read(file: &str, text: &str) -> Result<Document, UserError> {
     yaml::parse(&text).map_err(|error| {
         let place = Place { file: file.to_owned(), line: Some(error.line) };
         let line = text.lines().nth(error.line.saturating_sub(1)).unwrap_or_default();
-        if line.contains("{{") {
+        if line.contains(": {{") {
             let message = format!("`{}` has an unquoted Jinja template", line.trim());
             return place.error(&error.path, message, "", "put the whole value in quotes");
         }
