@@ -47,7 +47,8 @@ impl<'a> Target<'a> {
             cx.warn("`schedule` has no effect on real devices: it applies only to simulations");
         }
         let Pool { file: inventory, hosts: pool, data_dirs, warnings, .. } = options.hosts.pool()?;
-        let doubtful = doubtful_addresses(&pool);
+        let is_written = matches!(options.hosts, super::Hosts::Inventory(_));
+        let doubtful = if is_written { doubtful_addresses(&pool) } else { Vec::new() };
         for warning in session.plan.warnings.iter().chain(&warnings).chain(&doubtful) {
             cx.warn(warning);
         }
