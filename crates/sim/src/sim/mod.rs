@@ -9,6 +9,8 @@ mod behind;
 mod bonds;
 pub mod checkpoint;
 mod conductor;
+#[doc(hidden)]
+pub mod driven;
 mod effects;
 mod faults;
 mod heap;
