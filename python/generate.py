@@ -162,7 +162,7 @@ def reference() -> str:
         if name != "laws":
             lines += entry(f"hcddl.{name}", getattr(hcddl, name))
     lines += entry("hcddl.laws.check", hcddl.laws.check)
-    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["simulate"])):
+    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["run_app", "simulate"])):
         lines += source(module, names)
     return "\n".join(lines)
 

@@ -18,6 +18,7 @@ def main() -> int:
     command = next((one for one in commands if one and os.access(one, os.X_OK)), None)
     if command:
         os.environ.setdefault("HCDDL_PROGRAM", os.path.abspath(command))
+    os.environ["HCDDL_INTERPRETER"] = sys.executable
     sys.path.insert(0, os.getcwd())
     # These processes work in folders of their own, and find modules where this one does.
     places = [os.getcwd(), *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]

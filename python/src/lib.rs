@@ -11,6 +11,7 @@ mod cost;
 mod data;
 mod door;
 mod failure;
+mod flower;
 mod fold;
 mod latency;
 mod learner;
@@ -36,6 +37,8 @@ mod _hcddl {
     use super::calls::{check, explore, replay, report, simulate, study};
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
+    #[pymodule_export]
+    use super::flower::Federation;
     #[pymodule_export]
     use super::rows::{forget, is_built_in, names, register, trained_by};
     #[pymodule_export]

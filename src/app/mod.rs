@@ -45,6 +45,8 @@ pub(crate) mod device;
 mod error;
 mod explore;
 mod export;
+#[doc(hidden)]
+pub mod flower;
 pub(crate) mod gallery;
 pub(crate) mod import;
 mod input;

@@ -93,6 +93,7 @@ fn write(cx: &Context<'_>, options: &ReportOptions) -> anyhow::Result<files::Wri
 fn card(source: &mut Source, dir: &Path, cx: &Context<'_>) -> Vec<(String, String)> {
     let file = match source {
         Source::Run(run) if run.deployed => return validity::deployed(),
+        Source::Run(_) if dir.join(super::flower::APP_FILE).is_file() => return super::flower::card(dir, cx),
         Source::Run(_) => dir.join(file::PLAN),
         Source::Study(_) => dir.join("scenario.yml"),
     };

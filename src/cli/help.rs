@@ -8,7 +8,7 @@ use std::fmt::Write;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Main commands", &["init", "sim", "deploy"]),
     ("Scenario commands", &["check", "list", "topo", "data", "import", "schema"]),
-    ("Experiment commands", &["study", "explore", "test", "attack"]),
+    ("Experiment commands", &["study", "flower", "explore", "test", "attack"]),
     ("Result commands", &["report", "compare", "replay", "export"]),
     ("Other commands", &["profile", "node", "completions", "help"]),
 ];

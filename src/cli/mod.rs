@@ -15,6 +15,7 @@ mod data;
 mod deploy;
 mod explore;
 mod export;
+mod flower;
 mod help;
 mod import;
 mod init;
@@ -71,6 +72,8 @@ enum Command {
     Sim(Box<sim::SimArgs>),
     /// Run a parameter sweep over scenario keys and seeds
     Study(Box<study::StudyArgs>),
+    /// Run an unchanged Flower app on a simulated network and devices
+    Flower(Box<flower::FlowerArgs>),
     /// Validate a scenario and explain its settings
     Check(check::CheckArgs),
     /// Search event orderings for worst cases and invariant violations
@@ -238,6 +241,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
     match command {
         Command::Sim(args) => sim::execute(&args, registry),
         Command::Study(args) => study::execute(&args, registry),
+        Command::Flower(args) => flower::execute(&args),
         Command::Check(args) => check::execute(&args, registry),
         Command::Explore(args) => explore::execute(&args, registry),
         Command::Topo(args) => topo::execute(&args, registry),

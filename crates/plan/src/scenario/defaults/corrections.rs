@@ -94,7 +94,7 @@ const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::SECOND,
         affects: |plan| plan.learning.learner.is_some(),
-        text: "Flower clients are weighted by the number of examples that they report",
+        text: "Flower clients are weighted by the number of examples that they report, and are seeded",
     },
     Correction {
         until: Revision::SECOND,
