@@ -33,6 +33,7 @@ nav:
       - how-to/use-your-data.md
       - how-to/partition-data.md
       - how-to/train-across-sites.md
+      - how-to/evaluate-a-model.md
       - how-to/fine-tune-a-model.md
       - how-to/use-python.md
       - how-to/train-a-pytorch-model.md

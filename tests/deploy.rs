@@ -18,6 +18,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 mod controller;
+mod evaluation;
 mod frozen;
 mod hostile;
 mod joined;
