@@ -134,6 +134,7 @@ impl<'a, W: World> Stage<'a, W> {
         super::privacy::restore(&place, &mut core)?;
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
+        let over = super::evaluation::ended_before(plan, me, books.progress.commits);
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));
         Ok(Self {
             world,
@@ -156,7 +157,7 @@ impl<'a, W: World> Stage<'a, W> {
             orphan_since: None,
             finished_peers: BTreeSet::new(),
             next: VecDeque::from([(What::Start, Event::Start)]),
-            over: None,
+            over,
             is_spent: false,
             checkpoints: number.unwrap_or(0),
             checkpointed_at: None,
