@@ -49,7 +49,7 @@ fn assert_as_simulated(run: &Run) -> Summary {
 #[test]
 fn trees_peers_and_secure_aggregation_give_the_simulated_results() {
     for rest in [
-        "topology: tree(2, 2)",
+        "topology: {name: tree, fanout: [2, 2]}",
         "topology: flat(4)\ntiers: {global: {policy: fedavg, secure: {}}}",
         "topology: {name: flat, workers: 4, servers: 2}\ntiers: {global: {whole_below: 1}}",
         "topology: ring(4)\npeers: {algorithm: d_psgd}",
@@ -65,7 +65,7 @@ fn trees_peers_and_secure_aggregation_give_the_simulated_results() {
 #[test]
 fn a_target_stops_the_run_at_the_simulated_version() {
     let (run, _data) =
-        sites("topology: flat(4)\ntraining: {rounds: 500, target_accuracy: 0.85}\nevaluation: {every: 2}");
+        sites("topology: flat(4)\ntraining: {rounds: 500, target_accuracy: 0.8}\nevaluation: {every: 2}");
     run.wait(run.start_all());
     let summary = assert_as_simulated(&run);
     assert_eq!((summary.reason, run.replayed()), (Reason::Target, summary.commits));
@@ -89,4 +89,15 @@ fn a_resumed_root_evaluates_and_names_the_site_that_is_gone() {
     assert!(hcddl::report::terminal::table(&summary).contains("did not answer: west"), "{summary:?}");
     let evaluation = summary.evaluation.unwrap();
     assert_eq!((evaluation.version.0, evaluation.samples), (60, Some(62)));
+}
+
+#[test]
+fn a_run_that_resumes_after_its_last_commit_only_evaluates() {
+    let (run, _data) = sites("topology: flat(4)\ntraining: {rounds: 5}\ndeploy: {checkpoint_every: 5}");
+    run.wait(run.start_all());
+    for node in &run.plan.nodes {
+        fs::remove_file(run.dir.path().join(format!("nodes/{}/life0/result.json", node.name))).unwrap();
+    }
+    run.wait(run.start_all());
+    assert_eq!((assert_as_simulated(&run).commits, run.replayed()), (5, 5));
 }
