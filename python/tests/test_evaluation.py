@@ -2,11 +2,12 @@
 
 import json
 
-import hcddl
 import numpy as np
 import pandas as pd
 import pytest
 from sklearn import metrics
+
+import hcddl
 
 SITES = {"east": 150, "north": 60, "south": 90}
 

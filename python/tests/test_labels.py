@@ -3,10 +3,13 @@
 import csv
 import json
 
-import hcddl
 import pyarrow.parquet
+import pytest
+
+import hcddl
 
 
+@pytest.mark.filterwarnings("ignore:.*chance level")
 def test_labels_are_neither_numbers_nor_formulas(tmp_path, program):
     formulas = ["=1+1", "'=1+1", "@home", "-x"]
     axes = {
