@@ -74,7 +74,9 @@ def main(arguments: str) -> int:
         except KeyboardInterrupt:
             return _INTERRUPTED
         except HcddlError as error:
-            print(f"error: {error}", file=sys.stderr)
+            # The default scenario is passed as text, and this command has no --resume.
+            text = str(error).removeprefix("standard input: ").removesuffix(", or continue its run with --resume")
+            print(f"error: {text}", file=sys.stderr)
             return _FAILED if run and run.directory else _INVALID
         except Exception:  # noqa: BLE001 (the app's own)
             traceback.print_exc()
