@@ -169,8 +169,8 @@ impl Record {
 }
 
 fn trimmed(text: &str) -> Cell<'_> {
-    let text =
-        text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}' | '\u{1a}'));
+    let text = text
+        .trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}' | '\u{1a}' | '\0'));
     // The CSV parser keeps quotes that follow a space.
     match text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text) {
         "" => Cell::Empty,

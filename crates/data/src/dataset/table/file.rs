@@ -23,6 +23,8 @@ pub(super) struct TableFile {
     pub notations: Vec<Notation>,
     source: Box<dyn Source>,
     first_row: u64,
+    /// `Total` is a value of the first column, and does not mark a row of sums.
+    total_is_data: bool,
 }
 
 /// Rows of a scan that were not plain data.
@@ -53,6 +55,7 @@ impl TableFile {
         }
         let data = &head[header.titles + usize::from(header.record.is_some())..];
         let first_row = header.record.as_ref().map_or(head[header.titles].row, |record| record.row + 1);
+        let total_is_data = data.iter().filter(|record| is_total(record)).count() > 1;
         let last_seen = data.last().ok_or_else(no_rows)?.row;
         let mut evidence: Vec<Evidence> = (0..header.names.len()).map(|at| Evidence::of(data, at)).collect();
         // In a sorted log, the first day above 12 may come late.
@@ -72,6 +75,7 @@ impl TableFile {
             notations,
             source,
             first_row,
+            total_is_data,
         })
     }
 
@@ -135,10 +139,11 @@ impl TableFile {
         Ok(irregular)
     }
 
-    /// A comment, a footnote, or the header again where files were concatenated.
+    /// A comment, a footnote, a row of sums, or the header again where files were concatenated.
     fn is_remark(&self, record: &Record) -> bool {
         let is_named = |header: &&Record| header.cell(0) != Cell::Text("0");
         record.len() < self.header.names.len() && (record.len() == 1 || record.text[0].starts_with('#'))
+            || !self.total_is_data && is_total(record)
             || self
                 .header
                 .record
@@ -168,7 +173,10 @@ impl TableFile {
                     above + 1
                 )
             }),
-            irregular.remarks.rows().map(|rows| format!("comments or repeated headers are skipped ({rows})")),
+            irregular
+                .remarks
+                .rows()
+                .map(|rows| format!("comments, totals or repeated headers are skipped ({rows})")),
             irregular
                 .short
                 .rows()
@@ -180,6 +188,11 @@ impl TableFile {
     pub fn about(&self, text: &str) -> String {
         format!("{}: {text}", quoted(&self.name()))
     }
+}
+
+fn is_total(record: &Record) -> bool {
+    let Cell::Text(first) = record.cell(0) else { return false };
+    ["total", "total:", "totals", "grand total"].iter().any(|word| word.eq_ignore_ascii_case(first))
 }
 
 fn head(source: &dyn Source, skip_rows: u64) -> Result<Vec<Record>> {

@@ -65,7 +65,7 @@ pub(super) fn row() -> Row<BuildData> {
     Row {
         name: "table",
         summary: "your own table (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
-        example: "{name: table, train: train.csv, label: class, skip: [id], columns: {postcode: categorical}}",
+        example: "{name: table, train: train.csv, label: class, skip: [id]}",
         positional: &["train", "test"],
         options: hcddl_domain::options::<TableOptions>,
         build: |choice, _, context| {
@@ -77,7 +77,7 @@ pub(super) fn row() -> Row<BuildData> {
 fn open(choice: &Choice, context: &DataContext) -> Result<TableData, TableError> {
     let mut options = TableOptions::from_choice(choice)?;
     if options.train.as_os_str().is_empty() {
-        return Err(OptionError::new("", "missing field `train`", "the file to train on").into());
+        return Err(OptionError::new("", "`train` is not set", "the file to train on, or `sites`").into());
     }
     options.train = given("train", &options.train, context)?;
     options.test = options.test.map(|path| given("test", &path, context)).transpose()?;

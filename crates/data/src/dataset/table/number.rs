@@ -65,6 +65,7 @@ fn without_affixes(text: &str) -> (&str, f64) {
     }
     let text = bare(text);
     let negative = text.strip_prefix(['-', '−', '–']).or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
+    let negative = negative.or_else(|| text.strip_suffix('-').filter(|text| text.contains(['.', ','])));
     let (text, sign) = negative.map_or((text.strip_prefix('+').unwrap_or(text), 1.0), |text| (text, -1.0));
     text.strip_suffix('%').map_or((bare(text), sign), |text| (bare(text), sign * 100.0))
 }

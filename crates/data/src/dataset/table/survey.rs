@@ -10,7 +10,7 @@ use super::outputs::Outputs;
 use super::profile::Profile;
 use super::schema::{CLASSES_MAX, Kind};
 use super::summary::{ColumnSummary, Summary};
-use super::vocabulary::Counter;
+use super::vocabulary::{Counter, normalised};
 use hcddl_domain::OptionError;
 use std::path::Path;
 
@@ -180,13 +180,17 @@ impl Part {
         let mut outputs = Outputs::new(&self.file, self.outputs.clone(), &reading, &listed);
         let (missing, mut labels) = (Missing::new(&reading.missing), Counter::default());
         let (mut splits, mut unlabelled) = (Vec::new(), Tally::default());
+        let mut strata = Strata::default();
         let label_at = options.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
             let class = match label_at {
                 Some(_) => outputs.label(record).map(|label| labels.add(label)),
                 None => outputs.has_targets(record)?.then_some(0),
             };
-            let split = class.map(|class| if holdout.takes(class) { Split::Test } else { Split::Train });
+            let split =
+                class.map(
+                    |class| if holdout.takes(strata.of(class, &labels)) { Split::Test } else { Split::Train },
+                );
             splits.push(split);
             match class {
                 None => unlabelled.add(record.row, ""),
@@ -239,6 +243,21 @@ impl Part {
             "for regression, use `target` instead of `label`; otherwise list the `classes`",
         )
         .at("label")
+    }
+}
+
+/// Gives the spellings of a class one number, so that they do not change the split.
+#[derive(Default)]
+struct Strata {
+    classes: Counter,
+    of_label: Vec<usize>,
+}
+
+impl Strata {
+    fn of(&mut self, label: usize, labels: &Counter) -> usize {
+        let new = &labels.counts[self.of_label.len()..];
+        self.of_label.extend(new.iter().map(|(name, _)| self.classes.add(&normalised(name))));
+        self.of_label.get(label).copied().unwrap_or(0)
     }
 }
 

@@ -2,11 +2,31 @@
 
 use super::number::{self, Decimal};
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasherDefault, Hasher};
+
+/// Every text cell is looked up, and the standard hasher would take longer than parsing it.
+type NameMap<T> = HashMap<String, T, BuildHasherDefault<NameHasher>>;
+
+#[derive(Default)]
+struct NameHasher(u64);
+
+impl Hasher for NameHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 ^= twox_hash::XxHash3_64::oneshot(bytes);
+    }
+
+    /// A text ends with a constant byte.
+    fn write_u8(&mut self, _: u8) {}
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
+}
 
 /// Names in order of appearance, with their counts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Counter {
-    positions: HashMap<String, usize>,
+    positions: NameMap<usize>,
     pub counts: Vec<(String, u64)>,
 }
 
@@ -47,14 +67,14 @@ pub(super) fn normalised(name: &str) -> String {
 /// Finds names in a list.
 #[derive(Debug)]
 pub(super) struct Lookup {
-    exact: HashMap<String, usize>,
+    exact: NameMap<usize>,
     /// `None` where several names share a spelling.
-    similar: HashMap<String, Option<usize>>,
+    similar: NameMap<Option<usize>>,
 }
 
 impl Lookup {
     pub fn new<'a>(names: impl IntoIterator<Item = &'a String>) -> Self {
-        let (mut exact, mut similar) = (HashMap::new(), HashMap::new());
+        let (mut exact, mut similar) = (NameMap::default(), NameMap::default());
         for (at, name) in names.into_iter().enumerate() {
             exact.insert(name.clone(), at);
             similar.entry(normalised(name)).and_modify(|at| *at = None).or_insert(Some(at));

@@ -4,7 +4,7 @@ use super::{Record, Result, Source, TableError, TextFile, Visit};
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::vocabulary::Counter;
 use serde_json::Value;
-use std::io::BufReader;
+use std::io::{BufRead, BufReader, Cursor, Read};
 
 #[derive(Debug)]
 pub(super) struct Json {
@@ -40,8 +40,47 @@ fn not_records(file: &TextFile) -> TableError {
     TableError::file(&file.path, "is JSON, but does not have one object for each row", hint)
 }
 
+pub(super) fn is_comment(line: &[u8]) -> bool {
+    ["//", "#", "```"].iter().any(|start| line.starts_with(start.as_bytes()))
+}
+
+/// Empties comment lines, and turns the `NaN` and `Infinity` of Python's `json` module into `null`.
+struct Lenient<R> {
+    from: R,
+    line: Cursor<Vec<u8>>,
+}
+
+impl<R: BufRead> Read for Lenient<R> {
+    fn read(&mut self, to: &mut [u8]) -> std::io::Result<usize> {
+        if self.line.fill_buf()?.is_empty() {
+            let mut line = Vec::new();
+            self.from.read_until(b'\n', &mut line)?;
+            self.line = Cursor::new(if is_comment(&line) { vec![b'\n'] } else { with_nulls(&line) });
+        }
+        self.line.read(to)
+    }
+}
+
+fn with_nulls(mut line: &[u8]) -> Vec<u8> {
+    let (mut result, mut is_quoted, mut is_escaped) = (Vec::with_capacity(line.len()), false, false);
+    while let [byte, rest @ ..] = line {
+        let mut words = ["NaN", "Infinity", "-Infinity"].into_iter();
+        if !is_quoted && let Some(word) = words.find(|word| line.starts_with(word.as_bytes())) {
+            result.extend(b"null");
+            line = &line[word.len()..];
+            continue;
+        }
+        is_quoted ^= *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        result.push(*byte);
+        line = rest;
+    }
+    result
+}
+
 fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Result<()> {
-    for value in serde_json::Deserializer::from_reader(BufReader::new(file.reader()?)).into_iter::<Value>() {
+    let lenient = Lenient { from: BufReader::new(file.reader()?), line: Cursor::default() };
+    for value in serde_json::Deserializer::from_reader(BufReader::new(lenient)).into_iter::<Value>() {
         let value = value.map_err(|error| TableError::damaged(&file.path, "JSON Lines", error))?;
         for object in value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice) {
             if !object.is_object() {

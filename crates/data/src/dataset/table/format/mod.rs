@@ -68,10 +68,11 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
     }
     let text = TextFile { path: path.to_owned(), encoding: encoding(&start, format)? };
     let start = head(path, text.reader()?, 1 << 20)?;
-    if start.contains(&0) {
+    if start.iter().take_while(|byte| **byte != b'\n').any(|byte| *byte == 0) {
         return Err(TableError::file(path, "is a binary file of an unknown format", SAVE_AS));
     }
-    let first = start.trim_ascii_start();
+    let comments = start.split_inclusive(|byte| *byte == b'\n').take_while(|line| json::is_comment(line));
+    let first = start[comments.map(<[u8]>::len).sum()..].trim_ascii_start();
     if first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{") {
         return Ok(Box::new(json::Json::open(text)?));
     }
