@@ -48,6 +48,11 @@ pub fn check(cx: &Context<'_>, scenario: &Scenario, overrides: &Overrides) -> Re
         let look = learner.look();
         explain::with_samples(&mut lines, look.lines);
         look.doubts.iter().for_each(|doubt| cx.warn(doubt));
-        Ok(Checked { name: session.plan.name, lines, warnings: session.plan.warnings, data_warnings: notes })
+        // Only a warning: the scenario may be meant for other machines.
+        let too_large =
+            hcddl_plan::footprint::ensure_simulation(&session.plan, learner.as_ref(), cx.registry).err();
+        let warnings =
+            session.plan.warnings.into_iter().chain(too_large.map(|error| error.message)).collect();
+        Ok(Checked { name: session.plan.name, lines, warnings, data_warnings: notes })
     })
 }

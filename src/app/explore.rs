@@ -77,7 +77,7 @@ fn search(cx: &Context<'_>, options: &SearchOptions) -> anyhow::Result<Search> {
     let session = session::load(&options.scenario, &options.overrides, cx)?;
     let plan = &session.plan;
     plan.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
-    let learner = session.learner()?;
+    let learner = session.learner_to_simulate()?;
     let dir = RunDir::create(options.out.as_deref(), &format!("explore-{}", plan.name))?;
     dir.write(file::PLAN, &session.effective()?)?;
     session.record(&dir, Some(learner.as_ref()))?;

@@ -145,6 +145,14 @@ impl Session<'_> {
         Ok(learner)
     }
 
+    /// As [`Session::learner`], but refuses a simulation that cannot fit in memory.
+    pub fn learner_to_simulate(&self) -> Result<Arc<dyn Learner>, UserError> {
+        let learner = self.learner()?;
+        hcddl_plan::footprint::ensure_simulation(&self.plan, learner.as_ref(), self.cx.registry)
+            .map_err(|error| self.option_error("model", error))?;
+        Ok(learner)
+    }
+
     /// Reads the data and deals them out.
     ///
     /// # Errors

@@ -203,7 +203,7 @@ fn run(
         cx.warn(warning);
     }
     // Everything that can be wrong is found before anything is written.
-    let learner = session.learner()?;
+    let learner = session.learner_to_simulate()?;
     if session.has("evaluation.best") && !learner.has_validation() {
         cx.warn("`evaluation.best` has no effect: the data has no validation split");
     }

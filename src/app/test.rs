@@ -129,7 +129,7 @@ fn attempt(
     }
     let seeds = Some(session.plan.seeds);
     let engine = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
-    let learner = match session.learner() {
+    let learner = match session.learner_to_simulate() {
         Ok(learner) => learner,
         Err(error) => return (seeds, vec![error.to_string()]),
     };

@@ -11,7 +11,8 @@ const UNCHECKED_BYTES: u64 = 16 << 20;
 /// # Errors
 /// [`OptionError`] with the need and the limit.
 pub fn ensure(bytes: u64, what: &str) -> Result<(), OptionError> {
-    if bytes <= UNCHECKED_BYTES {
+    if bytes <= UNCHECKED_BYTES || std::env::var_os("HCDDL_MEMORY_CHECK").is_some_and(|value| value == "off")
+    {
         return Ok(());
     }
     let (room, source) = room(&|path| std::fs::read_to_string(path).ok());
@@ -20,7 +21,7 @@ pub fn ensure(bytes: u64, what: &str) -> Result<(), OptionError> {
     }
     let message =
         format!("{what} would need about {} of memory, but {source} leaves {}", size(bytes), size(room));
-    let hint = "make it smaller, or use a machine with more memory".to_owned();
+    let hint = "make it smaller or use a larger machine; HCDDL_MEMORY_CHECK=off tries anyway".to_owned();
     Err(OptionError { hint, ..OptionError::new("", message, "") })
 }
 

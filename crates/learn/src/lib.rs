@@ -47,7 +47,7 @@ use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};
 #[doc(hidden)]
 pub use hcddl_data::sites;
-pub use hcddl_data::{DataSource, Look, augment, batch, dataset as data, partition};
+pub use hcddl_data::{DataSource, Look, augment, batch, dataset as data, memory, partition};
 use hcddl_domain::NodeId;
 pub use hcddl_domain::operation::Operations;
 pub use hcddl_domain::work::{Cost, Train, Trained};

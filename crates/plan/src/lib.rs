@@ -12,6 +12,7 @@ pub mod factory;
 // Public for the tests of the crates above alone.
 #[doc(hidden)]
 pub mod fixture;
+pub mod footprint;
 #[cfg(test)]
 mod laws;
 pub mod measure;

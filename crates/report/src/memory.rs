@@ -1,21 +1,11 @@
-//! The memory that a plan will need, estimated before it runs: a gradient step's buffers and the vectors as long as the model that a
-//! node holds at once. The program itself and the data set come on top, and so do the moments of a server's optimiser and
-//! what secure aggregation keeps. A split network is counted as a whole one.
+//! The memory that a plan will need, in words.
 
 use super::terminal::bytes;
-use hcddl_core::domain::{NodeId, OptionError};
-use hcddl_core::policy::local::Vectors;
+use hcddl_core::domain::OptionError;
 use hcddl_learn::Learner;
-use hcddl_plan::measure::outcome::RunnerKind;
-use hcddl_plan::plan::{Plan, Role};
+use hcddl_plan::footprint::Footprint;
+use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
-
-/// What a simulated node costs without tensors, with its connections and events (`cargo bench --bench table -- 131,072`), and what its
-/// actor adds.
-const NODE_BYTES: u64 = 2800;
-const ACTOR_BYTES: u64 = 16_000;
-/// Vectors of every node: the model that it has, the one that comes, and what it makes of them.
-const OWN_VECTORS: usize = 3;
 
 /// Estimates in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,44 +28,9 @@ impl Memory {
     /// # Errors
     /// A policy of the plan is not in this registry.
     pub fn of(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
-        let vectors = |count: usize| (count as u64).saturating_mul(4 * learner.params_len() as u64);
-        let optimizer = &plan.learning.rule.optimizer;
-        let remembered = if optimizer.persistent() { optimizer.moments() } else { 0 };
-        // Numbers of vectors: of the largest of each kind, and of a simulation, whose nodes share what they send each other.
-        let (mut trainer, mut server, mut all) = (0, 0, 0);
-        for node in &plan.nodes {
-            if let Some(tier) = node.role.tier().map(|tier| &plan.tiers[tier]) {
-                let (row, choice) = registry.policies.resolve(&tier.policy)?;
-                let built = (row.build)(&choice, registry)?;
-                let Vectors { kept, up, served, down } =
-                    registry.method_of_tier(tier)?.map(|m| m.vectors()).unwrap_or_default();
-                let kept = kept + remembered + usize::from(tier.compress_up.is_some());
-                let children = node.children.len();
-                let at_once = if built.rounds { built.policy.updates(children) } else { children };
-                let held = OWN_VECTORS + served + at_once * (1 + up);
-                (trainer, server) = (trainer.max(kept + up + down), server.max(held));
-                all += held + children * kept;
-            } else if node.role == Role::Peer {
-                trainer = trainer.max(remembered + node.neighbours.len());
-                all += OWN_VECTORS + remembered;
-            }
-        }
-        let batches = (0..plan.nodes.len() as u32)
-            .map(NodeId)
-            .map(|id| learner.batch_of(id).min(learner.shard_len(id)));
-        let buffers = learner.operations(batches.max().unwrap_or(1).max(1)).working_set as u64;
-        // One copy serves all nodes and threads of a process.
-        let frozen = learner.capabilities().frozen.map_or(0, |frozen| 4 * frozen.params_len() as u64);
-        let step = buffers.saturating_sub(frozen).max(vectors(2)) + vectors(optimizer.moments());
-        let (tensors, thread) = if plan.timing_only { (0, 0) } else { (vectors(all), step) };
-        let nodes = plan.nodes.len() as u64;
-        Ok(Self {
-            trainer: frozen + step + vectors(OWN_VECTORS + trainer),
-            server: if server == 0 { 0 } else { frozen + vectors(server) },
-            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + frozen),
-            thread,
-            actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
-        })
+        let Footprint { trainer, server, simulation, thread, actors, .. } =
+            Footprint::of(plan, learner, registry)?;
+        Ok(Self { trainer, server, simulation, thread, actors })
     }
 
     /// A subject and a sentence each, as [`super::explain::plan`] has them.

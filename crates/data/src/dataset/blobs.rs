@@ -58,6 +58,10 @@ fn make(options: &Options, context: &DataContext) -> Result<DataSet, OptionError
         let message = format!("{samples} samples of {features} features do not fit into memory");
         return Err(OptionError::new("samples", message, format!("at most {most_values} values in all")));
     }
+    crate::memory::ensure(
+        4 * (samples + test_samples + 2 * classes) as u64 * features as u64,
+        "the samples",
+    )?;
     let mut stream = Stream::new(context.seed, "blobs", 0, 0);
     let centres: Vec<f64> = (0..classes * features).map(|_| stream.normal()).collect();
     let draw = |count: usize, part: u64| {

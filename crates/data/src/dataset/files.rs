@@ -173,6 +173,7 @@ impl<R: Read> Read for Unpacked<R> {
 
 /// All that a file holds.
 pub(super) fn read_bytes(path: &Path) -> Result<Vec<u8>, OptionError> {
+    crate::memory::ensure(path.metadata().map_or(0, |file| file.len()), &format!("`{}`", path.display()))?;
     let mut bytes = Vec::new();
     let read = open(path)?.read_to_end(&mut bytes);
     read.map_err(|e| wrong(path, &format!("cannot be read: {e}"), ""))?;

@@ -153,6 +153,15 @@ fn part(
             let allowed = format!("{width}x{height} like the other images, or set `resize`");
             return Err(file_error(message, allowed));
         }
+        if part.classes.is_empty() {
+            let bytes =
+                images.len() as u64 * u64::from(width) * u64::from(height) * if options.grey { 1 } else { 3 };
+            crate::memory::ensure(
+                bytes,
+                &format!("{} images of {width}x{height} pixels (see `resize`)", images.len()),
+            )?;
+            part.pixels.reserve_exact(bytes as usize);
+        }
         part.transparent += usize::from(image.was_transparent);
         image.append([width, height], options.grey, &mut part.pixels);
         part.classes.push(*class);

@@ -79,6 +79,11 @@ fn load(options: &Options, path: &Path) -> Result<DataSet, OptionError> {
     let allowed = "above 0, less than 1";
     OptionError::check(test_share > 0.0 && test_share < 1.0, "test_share", test_share, allowed)?;
     let speakers = speakers(path)?;
+    let windows: usize = speakers.iter().map(|(_, text)| text.len().saturating_sub(window) / stride).sum();
+    crate::memory::ensure(
+        4 * windows as u64 * window as u64,
+        &format!("{windows} windows of {window} characters"),
+    )?;
     let split = |text: &[char]| text.len() - (text.len() as f64 * test_share) as usize;
     let seen: BTreeSet<char> = speakers.iter().flat_map(|(_, text)| &text[..split(text)]).copied().collect();
     let vocabulary: BTreeMap<char, u32> = seen.into_iter().zip(UNKNOWN + 1..).collect();

@@ -26,6 +26,7 @@ pub(super) fn apply(
     }
     let tensors = network.tensors();
     let selected = select(&plan.freeze, &fixed, &network.parameters())?;
+    crate::memory::ensure(4 * network.params_len() as u64, "the model")?;
     let layout = Layout::new(selected, &start.complete(&tensors, || network.init(seed)));
     let mut random = Vec::new();
     for ((name, _), is_frozen) in tensors.iter().zip(layout.flags()) {

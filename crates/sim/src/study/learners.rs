@@ -48,6 +48,8 @@ impl Learners {
     ) -> Result<Arc<dyn Learner>, UserError> {
         let make = || {
             let learner = written.learner(plan, study.registry())?;
+            hcddl_plan::footprint::ensure_simulation(plan, learner.as_ref(), study.registry())
+                .map_err(|error| written.source.option_error("model", error))?;
             learner.offer_runs(self.threads);
             Ok(learner)
         };

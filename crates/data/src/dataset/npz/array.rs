@@ -81,7 +81,7 @@ pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Arr
     let entry = archive.by_name(&format!("{name}.npy")).map_err(|e| {
         wrong(path, &format!("has no array `{name}` that can be read: {e}"), names.join(", "))
     })?;
-    let packed = entry.compressed_size();
+    let (packed, unpacked) = (entry.compressed_size(), entry.size());
     let bad = |message: String, allowed: &str| wrong(path, &format!("array `{name}` {message}"), allowed);
     let broken = |e: std::io::Error| bad(format!("cannot be read: {e}"), "a NumPy array");
     let mut from = Unpacked::new(entry, packed);
@@ -94,6 +94,13 @@ pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Arr
     let Some(length) = length else {
         return Err(bad(format!("claims the shape {shape:?}"), "a shape of its size"));
     };
+    // All but bytes are also held as f64.
+    let value_bytes = if (letter, size) == ('u', 1) { 1 } else { size as u64 + 8 };
+    let values = unpacked.min(length as u64) / size as u64;
+    crate::memory::ensure(
+        values.saturating_mul(value_bytes),
+        &format!("the array `{name}` of `{}`", path.display()),
+    )?;
     // Grows as data arrives: a damaged header must not reserve gigabytes.
     let mut bytes = Vec::new();
     from.by_ref().take(length as u64).read_to_end(&mut bytes).map_err(broken)?;

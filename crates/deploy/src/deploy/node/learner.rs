@@ -38,6 +38,7 @@ pub(super) fn learner(
         threads => usize::from(threads),
     };
     engine.offer_threads(threads);
+    hcddl_plan::footprint::ensure_node(plan, &engine, place.me)?;
     Ok(Arc::new(engine))
 }
 
