@@ -295,12 +295,16 @@ fn deal(
     }
     let mut held = Vec::new();
     if let Some(share) = options.test_share {
-        let written = ["test", "test_rows", "limit_test"]
+        let written = ["test", "test_rows", "test_fraction", "limit_test"]
             .into_iter()
             .filter(|key| plan.data.options.contains_key(*key));
         data.notes.extend(written.map(|key| match key {
-            "test_rows" => "the rows of `dataset.test_rows` are unused: `partition.test_share` tests on samples of the nodes".to_owned(),
-            _ => format!("`dataset.{key}` has no effect: `partition.test_share` tests on samples of the nodes"),
+            "test_rows" | "test_fraction" => format!(
+                "the rows of `dataset.{key}` are unused: `partition.test_share` tests on samples of the nodes"
+            ),
+            _ => {
+                format!("`dataset.{key}` has no effect: `partition.test_share` tests on samples of the nodes")
+            }
         }));
         if !plan.drawn.is_empty() {
             let message = "attackers sample from the whole dataset (`samples: drawn`), so held-out samples would also be trained on";
