@@ -45,6 +45,7 @@ mod split;
 mod stats;
 mod storm;
 mod study;
+mod table;
 mod traces;
 mod uplink;
 mod user_files;

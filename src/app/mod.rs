@@ -2,6 +2,7 @@
 //!
 //! | Task | Calls |
 //! |---|---|
+//! | Write a scenario | [`init()`] |
 //! | Simulate | [`simulate()`], [`study()`], [`merge_studies`] |
 //! | Train on real hosts | [`deploy::start`], [`deploy::status`], [`deploy::stop`], [`deploy::fetch`], [`deploy::resume`] |
 //! | Use a finished run | [`replay()`], [`report()`], [`export()`] |
@@ -49,6 +50,7 @@ mod export;
 pub mod flower;
 pub(crate) mod gallery;
 pub(crate) mod import;
+mod init;
 mod input;
 pub(crate) mod node;
 pub(crate) mod observer;
@@ -65,6 +67,7 @@ pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
 pub use hcddl_core::error::UserError;
+pub use init::{InitOptions, init};
 pub use input::{Overrides, Scenario};
 pub use observer::{Event, Observer};
 pub use replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, replay};

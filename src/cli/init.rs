@@ -1,9 +1,10 @@
 //! `hcddl init [FILE]`
 
-use super::{Ending, Usage, output};
+use crate::app::{self, InitOptions};
+use crate::cli::terminal::context;
+use crate::cli::{Ending, output};
 use clap::Args;
-use std::fs::OpenOptions;
-use std::io::{ErrorKind, Write};
+use hcddl_plan::registry::Registry;
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
@@ -14,30 +15,34 @@ pub struct InitArgs {
     /// Replace the file if it exists
     #[arg(long)]
     force: bool,
+    /// Your data: a table, a folder with a subfolder of images per class, or a folder with a subfolder per site
+    #[arg(long, value_name = "PATH")]
+    data: Option<PathBuf>,
+    /// The table's column of class labels: its name, or its number from 0
+    #[arg(long, value_name = "COLUMN", conflicts_with = "target")]
+    label: Option<String>,
+    /// A column of numbers to predict, for regression; may be repeated
+    #[arg(long, value_name = "COLUMN")]
+    target: Vec<String>,
+    /// A column to leave out; may be repeated
+    #[arg(long, value_name = "COLUMN")]
+    skip: Vec<String>,
+    /// A table of test rows [default: a random fifth of each class]
+    #[arg(long, value_name = "FILE")]
+    test: Option<PathBuf>,
+    /// Another option of the dataset, such as missing=-999; may be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    data_option: Vec<String>,
 }
 
-/// A scenario that runs as it is, each key explained.
-pub const TEMPLATE: &str = include_str!("init.yml");
-
-pub fn execute(args: &InitArgs) -> anyhow::Result<Ending> {
-    if args.file.as_os_str() == "-" {
-        output::result(TEMPLATE)?;
-        return Ok(Ending::Done);
-    }
-    let file = args.file.display();
-    let mut open = OpenOptions::new();
-    open.write(true).truncate(args.force).create(args.force).create_new(!args.force);
-    let written = open.open(&args.file).and_then(|mut opened| opened.write_all(TEMPLATE.as_bytes()));
-    match written {
-        Ok(()) => {
-            output::result(&format!("wrote {file}; next: hcddl check {file}, then hcddl sim {file}\n"))?;
-            Ok(Ending::Done)
-        }
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            Err(Usage(format!("`{file}` exists; name another file, or replace it with --force")).into())
-        }
-        Err(error) => {
-            Err(Usage(format!("cannot write `{file}`: {error}; name a file in a folder that exists")).into())
-        }
-    }
+pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
+    let InitArgs { file, force, data, label, target: targets, skip, test, data_option: data_options } = args;
+    let file = Some(file).filter(|file| file.as_os_str() != "-");
+    let options = InitOptions { file, force, data, test, label, targets, skip, data_options };
+    let text = app::init(&context(registry), &options)?;
+    output::result(&match options.file.as_ref().map(|file| file.display()) {
+        Some(file) => format!("wrote {file}; next: hcddl check {file}, then hcddl sim {file}\n"),
+        None => text,
+    })?;
+    Ok(Ending::Done)
 }

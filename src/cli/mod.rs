@@ -247,7 +247,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Topo(args) => topo::execute(&args, registry),
         Command::List(args) => list::execute(&args, registry),
         Command::Data(args) => data::execute(&args, registry),
-        Command::Init(args) => init::execute(&args),
+        Command::Init(args) => init::execute(args, registry),
         Command::Import(args) => import::execute(&args, registry),
         Command::Test(args) => test::execute(&args, registry),
         Command::Node(args) => node::execute(&args, registry),

@@ -26,7 +26,8 @@ fn every_policy_runs_as_itself_on_the_init_file() {
     let registry = Registry::default();
     for row in registry.policies.rows() {
         let written =
-            load(&file("src/cli/init.yml"), &[format!("tiers.global.policy={}", row.example)]).unwrap();
+            load(&file("src/app/init/digits.yml"), &[format!("tiers.global.policy={}", row.example)])
+                .unwrap();
         let plan = resolve(&written, &registry).unwrap();
         let (tier, own) = (&plan.tiers[0], crate::common::composition(row.example));
         assert_eq!((&tier.fold, &tier.optimizer, tier.update), (&own.fold, &Some(own.optimizer), own.update));

@@ -1,0 +1,97 @@
+//! Recognises what kind of data a path holds.
+
+use super::InitOptions;
+use crate::app::Usage;
+use hcddl_learn::data::folders::class_counts;
+use hcddl_learn::data::table::files_in;
+use hcddl_learn::sites::subfolders;
+use std::path::{Path, PathBuf};
+
+pub(super) struct Layout {
+    /// Absolute, like the other paths here.
+    pub path: PathBuf,
+    pub kind: Kind,
+}
+
+pub(super) enum Kind {
+    Table {
+        train: PathBuf,
+        test: Option<PathBuf>,
+    },
+    Images,
+    /// So many sites with tables.
+    TableSites(usize),
+    /// So many sites with image folders.
+    ImageSites(usize),
+}
+
+impl Layout {
+    pub fn of(given: &Path, options: &InitOptions) -> Result<Self, Usage> {
+        let path = existing("--data", given)?;
+        let test = options.test.as_deref().map(|test| existing("--test", test)).transpose()?;
+        let has_output = options.label.is_some() || !options.targets.is_empty();
+        let kind = match (path.is_dir(), test) {
+            (false, test) => Kind::Table { train: path.clone(), test },
+            (true, None) => of_folder(&path, has_output)?,
+            (true, Some(_)) => return Err(Usage("--test needs a file as --data, not a folder".to_owned())),
+        };
+        let (layout, given) = (Self { path, kind }, given.display());
+        if layout.has_images() && options.has_table_options() {
+            return Err(Usage(format!(
+                "`{given}` holds images, whose folders are their labels; remove --label, --target and --skip"
+            )));
+        }
+        if !layout.has_images() && !has_output {
+            return Err(Usage(format!(
+                "name the column of `{given}` to predict: --label COLUMN for classes, or --target COLUMN for numbers"
+            )));
+        }
+        Ok(layout)
+    }
+
+    pub fn has_images(&self) -> bool {
+        matches!(self.kind, Kind::Images | Kind::ImageSites(_))
+    }
+
+    pub fn sites(&self) -> Option<usize> {
+        match self.kind {
+            Kind::TableSites(count) | Kind::ImageSites(count) => Some(count),
+            Kind::Table { .. } | Kind::Images => None,
+        }
+    }
+}
+
+fn existing(flag: &str, path: &Path) -> Result<PathBuf, Usage> {
+    let absolute = path.metadata().and_then(|_| std::path::absolute(path));
+    absolute.map_err(|error| {
+        Usage(format!("{flag}: cannot read `{}`: {error}; name a table or a folder", path.display()))
+    })
+}
+
+/// Image folders often hold a table of metadata, so `has_output` decides which of the two is meant.
+fn of_folder(folder: &Path, has_output: bool) -> Result<Kind, Usage> {
+    let below = subfolders(folder).map_err(|error| Usage(error.to_string()))?;
+    let own = files_in(folder);
+    let tables = || {
+        let single = |name: &str| Some(files_in(below.get(name)?).ok()?.0);
+        if let Some(train) = single("train") {
+            return Some(Kind::Table { train, test: single("test") });
+        }
+        let sites = below.values().filter(|site| files_in(site).is_ok()).count();
+        match own.clone() {
+            Ok((train, test)) if sites < below.len().max(2) => Some(Kind::Table { train, test }),
+            _ => (2 * sites >= below.len().max(2)).then_some(Kind::TableSites(below.len())),
+        }
+    };
+    let images = || match class_counts(folder) {
+        Ok(_) => Some(Kind::Images),
+        Err(_) => {
+            below.values().any(|site| class_counts(site).is_ok()).then_some(Kind::ImageSites(below.len()))
+        }
+    };
+    let kind = if has_output { tables().or_else(images) } else { images().or_else(tables) };
+    kind.ok_or_else(|| {
+        let cause = own.err().filter(|_| has_output).map_or_else(|| format!("`{}` has no images in class folders", folder.display()), |error| error.to_string());
+        Usage(format!("{cause}; --data takes a table with --label, a folder with a subfolder of images per class, or a folder with a subfolder per site"))
+    })
+}

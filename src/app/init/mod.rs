@@ -1,0 +1,102 @@
+//! Writes a scenario to start from.
+
+mod layout;
+mod template;
+
+use crate::app::{Context, Error, Overrides, Scenario, Usage, UserError, session};
+use layout::Layout;
+use std::fs::OpenOptions;
+use std::io::{ErrorKind, Write};
+use std::path::{Path, PathBuf};
+
+/// Options of [`init()`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct InitOptions {
+    /// The file to write, if any.
+    pub file: Option<PathBuf>,
+    /// Replaces the file if it exists.
+    pub force: bool,
+    /// A table, a folder with a training and a test table, an image folder, or a folder of sites. Default: built-in digits.
+    pub data: Option<PathBuf>,
+    /// A table of test rows, if `data` is a file.
+    pub test: Option<PathBuf>,
+    /// A table's column of class labels.
+    pub label: Option<String>,
+    /// A table's columns of regression targets, instead of `label`.
+    pub targets: Vec<String>,
+    /// A table's columns to leave out.
+    pub skip: Vec<String>,
+    /// Further options of the dataset with YAML values, such as `missing=[-999]`.
+    pub data_options: Vec<String>,
+}
+
+/// Returns a commented scenario and writes it to `options.file`, like `hcddl init`.
+///
+/// ```
+/// # use hcddl::app::{self, *};
+/// # let registry = hcddl::Registry::default();
+/// # let cx = Context::new(&registry);
+/// # let folder = tempfile::tempdir()?;
+/// # let table = folder.path().join("pets.csv");
+/// # std::fs::write(&table, "mass,pet\n".to_owned() + &"4,cat\n20,dog\n".repeat(10))?;
+/// let mut options = InitOptions::default();
+/// options.data = Some(table);
+/// options.label = Some("pet".into());
+/// assert!(app::init(&cx, &options)?.contains("name: table"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The data cannot be read, or the file exists or cannot be written.
+pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
+    cx.call(|| {
+        let text = match &options.data {
+            Some(data) => for_data(cx, data, options)?,
+            None if options.has_table_options() || !options.data_options.is_empty() => {
+                return Err(Usage("options about data need --data PATH".to_owned()).into());
+            }
+            None => include_str!("digits.yml").to_owned(),
+        };
+        if let Some(file) = &options.file {
+            write(file, &text, options.force)?;
+        }
+        Ok(text)
+    })
+}
+
+impl InitOptions {
+    fn has_table_options(&self) -> bool {
+        self.test.is_some() || self.label.is_some() || !self.targets.is_empty() || !self.skip.is_empty()
+    }
+}
+
+/// Loads the data through a draft of the scenario, which validates it and gives its size.
+fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
+    let layout = Layout::of(data, options)?;
+    let draft = Scenario::text(template::scenario(&layout, options, None, 0)?);
+    let holdings = session::load(&draft, &Overrides::default(), cx).and_then(|session| session.holdings());
+    let samples = holdings.map_err(without_place)?.data.train.len();
+    let file = std::path::absolute(options.file.as_deref().unwrap_or(Path::new("-")))?;
+    Ok(template::scenario(&layout, options, file.parent(), samples)?)
+}
+
+/// The user has never seen the draft, so its line numbers would not help.
+fn without_place(error: UserError) -> Usage {
+    let allowed =
+        if error.allowed.is_empty() { String::new() } else { format!("allowed: {}", error.allowed) };
+    let options = "init takes the dataset's options as --data-option KEY=VALUE".to_owned();
+    let parts = [error.message, allowed, error.next_step, options];
+    Usage(parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; "))
+}
+
+fn write(path: &Path, text: &str, force: bool) -> Result<(), Usage> {
+    let opened = OpenOptions::new().write(true).truncate(force).create(force).create_new(!force).open(path);
+    let file = path.display();
+    opened.and_then(|mut opened| opened.write_all(text.as_bytes())).map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => {
+            Usage(format!("`{file}` exists; name another file, or replace it with --force"))
+        }
+        _ => Usage(format!("cannot write `{file}`: {error}; name a file in a folder that exists")),
+    })
+}
