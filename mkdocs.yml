@@ -30,6 +30,7 @@ nav:
   - Tutorial: tutorial.md
   - How-to guides:
       - how-to/write-a-scenario.md
+      - how-to/train-on-a-table.md
       - how-to/use-your-data.md
       - how-to/partition-data.md
       - how-to/train-across-sites.md
