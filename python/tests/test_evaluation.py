@@ -50,7 +50,9 @@ def compare(got, truth, outputs):
         return
     binary, predicted = outputs.shape[1] == 2, outputs.argmax(1)
     scores = np.exp(outputs) / np.exp(outputs).sum(1, keepdims=True)
-    assert got["auroc"] == pytest.approx(metrics.roc_auc_score(truth, scores[:, 1] if binary else scores, multi_class="ovr"), abs=2e-3)
+    assert got["auroc"] == pytest.approx(
+        metrics.roc_auc_score(truth, scores[:, 1] if binary else scores, multi_class="ovr"), abs=2e-3
+    )
     assert got["accuracy"] == pytest.approx(metrics.accuracy_score(truth, predicted))
     assert got["f1"] == pytest.approx(metrics.f1_score(truth, predicted, average="binary" if binary else "macro"))
     assert got["balanced_accuracy"] == pytest.approx(metrics.balanced_accuracy_score(truth, predicted))

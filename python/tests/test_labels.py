@@ -24,7 +24,9 @@ def test_labels_are_neither_numbers_nor_formulas(tmp_path, program):
     study.report()
     program("export", study.dir, "--format", "parquet")
     for table in (study.runs, pyarrow.parquet.ParquetFile(study.dir / "runs.parquet").read()):
-        assert {name: set(table[name].to_pylist()) for name in axes} == {name: set(levels) for name, levels in axes.items()}
+        assert {name: set(table[name].to_pylist()) for name in axes} == {
+            name: set(levels) for name, levels in axes.items()
+        }
     for path in study.dir.rglob("*.csv"):
         cells = [cell for row in csv.reader(path.read_text().splitlines()) for cell in row]
         assert not [cell for cell in cells if cell.startswith(("=", "+", "@", "-x"))], path
