@@ -299,7 +299,8 @@ impl<'a> Seen<'a> {
         let engine = SimOptions { runner: RunnerKind::Direct, ..SimOptions::default() };
         let mut watch = Watch::default();
         let interrupt = Arc::new(AtomicBool::new(false));
-        session.run(session.learner()?, &engine, &mut watch, interrupt, None)?;
+        let learner = session.learner_without_samples()?.map_or_else(|| session.learner(), Ok)?;
+        session.run(learner, &engine, &mut watch, interrupt, None)?;
         Ok(watch.0)
     }
 }

@@ -33,6 +33,7 @@ fn replay_needs_a_copy_of_every_site() {
     fs::rename(farms.path("farms"), farms.path("copy")).unwrap();
     farms.run(&["replay", "run"], false, &["stayed on the sites' hosts", "--data-dir"]);
     farms.run(&["report", "run"], true, &[]);
+    farms.run(&["profile", "run"], true, &["time per round"]);
     fs::rename(farms.path("copy/east"), farms.path("copy/zurich")).unwrap();
     farms.run(&["replay", "run", "--data-dir", "copy"], true, &["have the digests of the run"]);
     farms.edit("copy/west/train.csv", |text| text.replacen("30.0", "31.0", 1));
