@@ -139,3 +139,31 @@ async fn a_restricted_device_takes_no_scripts_programs_or_paths() {
     }
     assert_eq!(std::fs::read_dir(fleet.site.path("pi3")).unwrap().count(), 0);
 }
+
+#[test]
+fn restricted_devices_train_on_their_own_folders() {
+    let fleet = Fleet::new("data: local");
+    let scenario =
+        std::fs::read_to_string(fleet.site.path("s.yml")).unwrap().replace("rounds: 5000", "rounds: 3");
+    let table = "{name: table, train: rows.csv, test: rows.csv, label: y}";
+    std::fs::write(fleet.site.path("s.yml"), scenario.replace("blobs", table)).unwrap();
+    for folder in ["north", "south"] {
+        let rows: Vec<String> = (0..40).map(|i| format!("{i}.5,{}", i / 20)).collect();
+        std::fs::create_dir(fleet.site.path(folder)).unwrap();
+        std::fs::write(fleet.site.path(folder).join("rows.csv"), format!("x,y\n{}\n", rows.join("\n")))
+            .unwrap();
+    }
+    let _devices = [
+        fleet.device("pi1", "pi1.token"),
+        fleet.device("pi2", "pi2.token --data-dir north"),
+        fleet.device("pi3", "device.token --name pi3 --data-dir south"),
+    ];
+    let elsewhere =
+        fleet.site.command("home", &fleet.deploy("--set data.train=../north/rows.csv")).output().unwrap();
+    assert!(
+        !elsewhere.status.success() && String::from_utf8_lossy(&elsewhere.stderr).contains("../north"),
+        "{elsewhere:?}"
+    );
+    let said = fleet.site.expect(0, &fleet.deploy(""));
+    assert!(said.contains("program pushed to 0, 0 data files pushed"), "{said}");
+}

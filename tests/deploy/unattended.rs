@@ -16,7 +16,10 @@ const BASE: &str = "run/local";
 fn crashed_nodes_and_supervisors_come_back() {
     let site = Site::new("");
     let controller = site.spawn("controller", "deploy s.yml --local --out run");
-    site.reach(BASE, "global", 0, 12);
+    site.reach(BASE, "global", 0, 22);
+    let (_, log) = order::read(&site.run_dir(BASE).unwrap().join("nodes/global/order.log")).unwrap();
+    let checkpoints = log.iter().filter(|entry| matches!(entry.what, What::Checkpoint { .. }));
+    assert!(checkpoints.is_sorted_by(|first, next| next.now.since(first.now).seconds() >= 5.0));
     let agent = || site.json(BASE, "agent.json");
     signal(&agent()["nodes"][1]["pid"], Signal::KILL);
     site.reach(BASE, "worker1", 1, 2);

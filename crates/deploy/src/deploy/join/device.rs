@@ -63,7 +63,10 @@ pub async fn serve_on(
                 pause = REDIAL.0;
                 let terms = terms.clone();
                 tokio::spawn(async move {
-                    if let Err(error) = run(&terms, script, connection).await {
+                    // A command that follows a run ends by hanging up.
+                    if let Err(error) = run(&terms, script, connection).await
+                        && error.kind() != io::ErrorKind::UnexpectedEof
+                    {
                         tracing::warn!("a script of the controller was cut off: {error}");
                     }
                 });
