@@ -77,6 +77,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
             // What can be chosen by name.
             "model",
             "candle",
+            "description",
             "environment",
             "poison",
             "halves",
@@ -95,6 +96,7 @@ const LAYERS: [(&str, &[&str]); 18] = [
             "pretrained",
             "engine",
             "portion",
+            "saved",
             "ppo",
             "reference",
             // How fast they are here.

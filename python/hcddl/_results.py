@@ -20,7 +20,8 @@ import pyarrow.parquet
 
 from ._cells import has_labels, read_csv
 from ._errors import HcddlError
-from ._hcddl import format_problem, report, trained_by
+from ._hcddl import format_problem, predict, report, trained_by
+from ._predict import as_file, as_table
 
 
 def _remove(directory: str, process: int) -> None:
@@ -201,6 +202,13 @@ class Run(_Directory):
 
         origin = self._origin or trained_by(self.dir / "plan.yml")
         return state_dict(self.weights, origin, self.summary.seeds[1], module)
+
+    def predict(self, data: Any) -> pa.Table:
+        """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts."""
+        from ._commands import _call
+
+        with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:
+            return as_table(*_call(predict, self.dir, as_file(data, Path(folder))))
 
     @property
     def plot(self) -> "Plot":

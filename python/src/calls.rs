@@ -129,6 +129,20 @@ pub fn report(py: Python<'_>, directory: PathBuf, out: Option<PathBuf>, stop: St
     call(py, stop, false, move |cx| Ok(app::report(cx, &options)?.page))
 }
 
+type Columns<T> = Vec<(String, Vec<T>)>;
+
+/// Applies a model to a file and returns the text columns and the numeric ones.
+#[pyfunction]
+pub fn predict(
+    py: Python<'_>,
+    model: PathBuf,
+    input: PathBuf,
+    stop: Stop<'_>,
+) -> Outcome<(Columns<String>, Columns<f64>)> {
+    let options = app::PredictOptions::new(model, input);
+    call(py, stop, false, move |cx| app::predict(cx, &options).map(|table| (table.text, table.numbers)))
+}
+
 /// Validates a scenario and returns its explanation.
 #[pyfunction]
 pub fn check(py: Python<'_>, source: Source, sets: Vec<String>, stop: Stop<'_>) -> Outcome<String> {

@@ -34,7 +34,7 @@ use pyo3::prelude::pymodule;
 #[pymodule]
 mod _hcddl {
     #[pymodule_export]
-    use super::calls::{check, explore, replay, report, simulate, study};
+    use super::calls::{check, explore, predict, replay, report, simulate, study};
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]

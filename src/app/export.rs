@@ -1,8 +1,8 @@
 //! Converts results to the formats of other tools.
 
-use crate::app::{Context, Error, Usage};
+use crate::app::{Context, Error, Usage, model};
 use anyhow::Context as _;
-use hcddl_report::export::{jsonl, npz, parquet, tensorboard};
+use hcddl_report::export::{jsonl, npz, onnx, parquet, tensorboard};
 use hcddl_report::read::csv::Csv;
 use hcddl_report::read::{Run, Source};
 use hcddl_report::sheet::Sheet;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ExportOptions {
-    /// The directory of a run, or of a study for Parquet.
+    /// The directory of a run, or of a study for Parquet. ONNX also takes a model file.
     pub dir: PathBuf,
     /// The output format.
     pub format: ExportFormat,
@@ -44,6 +44,8 @@ pub enum ExportFormat {
     Hips,
     /// results.npz, with per-peer metrics named as in DiNNO's result files.
     Npz,
+    /// model.onnx, the final model with its preprocessing.
+    Onnx,
 }
 
 /// Converts results for other tools, like `hcddl export`, and returns the paths of the files.
@@ -70,10 +72,29 @@ pub fn export(cx: &Context<'_>, options: &ExportOptions) -> Result<Vec<PathBuf>,
 }
 
 fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBuf>> {
-    let source = Source::read(&options.dir)?;
-    let out = options.out.as_deref().unwrap_or(&options.dir);
-    let files = match (options.format, &source) {
-        (ExportFormat::Parquet, _) => tables(&options.dir, &source)?,
+    let files = convert(cx, options)?;
+    let beside = options.dir.parent().filter(|_| options.dir.is_file());
+    let out = options.out.as_deref().or(beside).unwrap_or(&options.dir);
+    cx.check_cancelled()?;
+    std::fs::create_dir_all(out).with_context(|| format!("cannot create `{}`", out.display()))?;
+    let mut paths = Vec::new();
+    for (name, bytes) in files {
+        let path = out.join(name);
+        std::fs::write(&path, bytes).with_context(|| format!("cannot write `{}`", path.display()))?;
+        paths.push(path);
+    }
+    Ok(paths)
+}
+
+fn convert(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+    if options.format == ExportFormat::Onnx {
+        let bytes = onnx::file(&model::load(cx, &options.dir)?).map_err(|error| Usage(error.to_string()))?;
+        // best.safetensors must not replace the export of the final model.
+        let name = model::path(&options.dir).with_extension("onnx");
+        return Ok(vec![(name.file_name().unwrap_or_default().to_string_lossy().into_owned(), bytes)]);
+    }
+    Ok(match (options.format, &Source::read(&options.dir)?) {
+        (ExportFormat::Parquet, source) => tables(&options.dir, source)?,
         (ExportFormat::Tensorboard, Source::Run(run)) => events(run)?,
         (ExportFormat::Jsonl, Source::Run(run)) => {
             vec![("run.jsonl".to_owned(), jsonl::lines(run)?.into_bytes())]
@@ -86,21 +107,12 @@ fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBu
             })?;
             vec![("results.npz".to_owned(), bytes)]
         }
-        (_, Source::Study(_)) => {
+        _ => {
             let text =
                 "a study has no single curve: export one of its runs, or the study with --format parquet";
             return Err(Usage(text.to_owned()).into());
         }
-    };
-    cx.check_cancelled()?;
-    std::fs::create_dir_all(out).with_context(|| format!("cannot create `{}`", out.display()))?;
-    let mut paths = Vec::new();
-    for (name, bytes) in files {
-        let path = out.join(name);
-        std::fs::write(&path, bytes).with_context(|| format!("cannot write `{}`", path.display()))?;
-        paths.push(path);
-    }
-    Ok(paths)
+    })
 }
 
 fn events(run: &Run) -> anyhow::Result<Vec<(String, Vec<u8>)>> {

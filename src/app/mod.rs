@@ -5,7 +5,7 @@
 //! | Write a scenario | [`init()`] |
 //! | Simulate | [`simulate()`], [`study()`], [`merge_studies`] |
 //! | Train on real hosts | [`deploy::start`], [`deploy::status`], [`deploy::stop`], [`deploy::fetch`], [`deploy::resume`] |
-//! | Use a finished run | [`replay()`], [`report()`], [`export()`] |
+//! | Use a finished run | [`replay()`], [`report()`], [`export()`], [`predict()`] |
 //!
 //! Each call takes a [`Context`] and options, and returns a result or an [`Error`]. A run that stalls or is cancelled
 //! midway still has a result: check its [`Ending`]. No call prints or installs a signal handler. Progress and warnings
@@ -52,8 +52,10 @@ pub(crate) mod gallery;
 pub(crate) mod import;
 mod init;
 mod input;
+mod model;
 pub(crate) mod node;
 pub(crate) mod observer;
+mod predict;
 pub(crate) mod profile;
 mod replay;
 mod report;
@@ -67,9 +69,11 @@ pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
 pub use hcddl_core::error::UserError;
+pub use hcddl_report::export::predictions::Predictions;
 pub use init::{InitOptions, init};
 pub use input::{Overrides, Scenario};
 pub use observer::{Event, Observer};
+pub use predict::{PredictOptions, predict};
 pub use replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, replay};
 pub use report::{ReportOptions, report};
 pub use simulate::{SimulateOptions, SimulatedRun, Simulation, simulate};

@@ -1,4 +1,4 @@
-//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz`
+//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz|onnx`
 
 use crate::app::{self, ExportFormat, ExportOptions};
 use crate::cli::terminal::context;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Directory of a run, or of a study for Parquet
+    /// Directory of a run, or of a study for Parquet; for ONNX also a model file
     #[arg(value_name = "RUN")]
     dir: PathBuf,
     /// Output format
@@ -32,6 +32,8 @@ enum Format {
     Hips,
     /// results.npz, with per-peer metrics named as in DiNNO's result files
     Npz,
+    /// model.onnx, the final model with its preprocessing
+    Onnx,
 }
 
 pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -40,6 +42,7 @@ pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending>
         Format::Jsonl => ExportFormat::Jsonl,
         Format::Parquet => ExportFormat::Parquet,
         Format::Hips => ExportFormat::Hips,
+        Format::Onnx => ExportFormat::Onnx,
         Format::Npz => ExportFormat::Npz,
     };
     let options = ExportOptions { format, dir: args.dir.clone(), out: args.out.clone() };

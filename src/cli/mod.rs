@@ -24,6 +24,7 @@ mod list;
 mod log;
 mod node;
 mod output;
+mod predict;
 mod profile;
 mod replay;
 mod report;
@@ -102,7 +103,9 @@ enum Command {
     Report(report::ReportArgs),
     /// Compare two runs or studies, or a deployment with its simulation
     Compare(compare::CompareArgs),
-    /// Export results to TensorBoard, JSON Lines, Parquet and other formats
+    /// Apply a trained model to a table, images or text
+    Predict(predict::PredictArgs),
+    /// Export a model to ONNX, or results to TensorBoard, Parquet and other formats
     Export(export::ExportArgs),
     /// Train on real devices, or with processes on this machine
     Deploy(Box<deploy::DeployArgs>),
@@ -256,6 +259,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Attack(args) => attack::execute(&args, registry),
         Command::Report(args) => report::execute(&args, registry),
         Command::Compare(args) => compare::execute(&args),
+        Command::Predict(args) => predict::execute(args, registry),
         Command::Export(args) => export::execute(&args, registry),
         Command::Deploy(args) => deploy::execute(&args, registry),
         Command::Survey => deploy::survey(registry),

@@ -28,6 +28,9 @@ pub struct Capabilities<'a> {
     pub has_slow_jobs: bool,
     /// Supports AUROC, F1 and similar metrics, and evaluation at the sites.
     pub scoring: Option<&'a dyn Scoring>,
+    /// Describes its architecture and preprocessing in model files.
+    #[doc(hidden)]
+    pub description: Option<&'a crate::description::Description>,
     /// Plays episodes that a report can show.
     pub episodes: Option<&'a dyn Episodes>,
     /// Measures the success of attacks.

@@ -20,6 +20,7 @@ use super::augment::Pipeline;
 use super::batch::Batch;
 use super::capability::Capabilities;
 use super::data::{Average, DataSet, Names, Order, Samples};
+use super::description::Description;
 use super::frozen::FrozenWeights;
 use super::layer::Linear;
 use super::local::{Buffers, LocalRule};
@@ -46,7 +47,7 @@ use std::sync::{Arc, Mutex};
 /// Samples of one evaluation part.
 pub const EVAL_PART_SAMPLES: usize = 500;
 /// Samples of one forward pass within a part; bounds the working memory.
-const EVAL_BATCH_SAMPLES: usize = 50;
+pub(crate) const EVAL_BATCH_SAMPLES: usize = 50;
 
 /// Builds the learner of a plan. `shards` tells for each node, in order, which shard it holds.
 ///
@@ -77,6 +78,7 @@ fn statistics_in_gradients() -> OptionError {
 #[derive(Debug)]
 pub struct Engine {
     network: Network,
+    description: Option<Description>,
     /// Its layers if all are fully connected, else none.
     dense: Vec<Linear>,
     /// The schema that all sources share, and the central test and validation sets. Training reads only `sources`.
@@ -202,6 +204,7 @@ impl Engine {
             rule: plan.rule.clone(),
             own_rules: plan.own_rules().collect(),
             data_seed: seeds.data,
+            description: Description::of(&plan.model, &plan.data, &data, tables),
             dense: network
                 .layers()
                 .map(|layer| layer.as_linear().cloned())
@@ -352,6 +355,7 @@ impl Learner for Engine {
             inference: Some(self),
             scoring: Some(self),
             attacks: Some(self),
+            description: self.description.as_ref(),
             split_learning: Some(self),
             overlap: Some(self),
             private_training: Some(self),

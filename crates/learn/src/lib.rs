@@ -14,6 +14,8 @@ pub mod calibrate;
 pub mod candle;
 pub mod capability;
 pub mod columns;
+#[doc(hidden)]
+pub mod description;
 pub mod engine;
 pub mod environment;
 mod frozen;
@@ -36,6 +38,8 @@ pub mod quadratic;
 #[cfg(feature = "candle")]
 pub mod reference;
 pub mod safetensors;
+#[doc(hidden)]
+pub mod saved;
 pub mod schedule;
 pub mod slices;
 pub mod split;

@@ -16,6 +16,10 @@ fn len(tensors: &Tensors) -> usize {
 /// # Errors
 /// When there are more or fewer values than the tensors hold.
 pub fn to_bytes(tensors: &Tensors, values: &[f32]) -> Result<Vec<u8>, String> {
+    serialize(tensors, values, None)
+}
+
+fn serialize(tensors: &Tensors, values: &[f32], description: Option<String>) -> Result<Vec<u8>, String> {
     if values.len() != len(tensors) {
         return Err(format!("{} values for tensors of {}", values.len(), len(tensors)));
     }
@@ -28,7 +32,8 @@ pub fn to_bytes(tensors: &Tensors, values: &[f32]) -> Result<Vec<u8>, String> {
         let view = TensorView::new(Dtype::F32, shape.clone(), own).map_err(|e| e.to_string())?;
         views.push((name.as_str(), view));
     }
-    safetensors::serialize(views, None).map_err(|e| e.to_string())
+    let metadata = description.map(|json| [(crate::description::KEY.to_owned(), json)].into());
+    safetensors::serialize(views, metadata).map_err(|e| e.to_string())
 }
 
 /// The values in a file's bytes, in the flat order of `tensors`.
@@ -80,14 +85,17 @@ pub fn load(path: &Path, tensors: &Tensors) -> Result<Vec<f32>, String> {
     from_bytes(&bytes, tensors).map_err(|message| format!("`{}`: {message}", path.display()))
 }
 
-/// The bytes of a file with a learner's whole model: these trainable values and its frozen weights.
+/// The bytes of a file with a learner's whole model: these trainable values, its frozen weights and its description.
 ///
 /// # Errors
 /// As [`to_bytes`].
 pub fn model_to_bytes(learner: &dyn Learner, values: &[f32]) -> Result<Vec<u8>, String> {
+    let description = learner.capabilities().description.and_then(|it| serde_json::to_string(it).ok());
+    // A header may have 100 MB, and escaping can double the text. The weights must be saved in any case.
+    let description = description.filter(|json| json.len() < 45_000_000);
     match learner.capabilities().frozen.and_then(|frozen| Some((frozen, frozen.whole(values)?))) {
-        Some((frozen, whole)) => to_bytes(frozen.whole_tensors(), &whole),
-        None => to_bytes(&learner.tensors(), values),
+        Some((frozen, whole)) => serialize(frozen.whole_tensors(), &whole, description),
+        None => serialize(&learner.tensors(), values, description),
     }
 }
 

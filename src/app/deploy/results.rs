@@ -30,6 +30,7 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
+    crate::app::model::write_names(dir).context("cannot write names.json")?;
     let path = dir.join("results.txt");
     hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))?;

@@ -16,6 +16,8 @@ pub(crate) mod look;
 mod normalise;
 mod npz;
 mod overview;
+#[doc(hidden)]
+pub mod raw;
 mod samples;
 mod sources;
 mod synthetic;

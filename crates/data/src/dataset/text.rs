@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 /// The token of letters that the training text does not have; 0 is the padding.
 const UNKNOWN: u32 = 1;
+/// The default of `window`.
+pub(super) const WINDOW: usize = 80;
 
 /// A. Karpathy's excerpt of Shakespeare's plays.
 pub fn tinyshakespeare() -> Row<BuildData> {
@@ -60,7 +62,7 @@ struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { window: 80, stride: 10, test_share: 0.1 }
+        Self { window: WINDOW, stride: 10, test_share: 0.1 }
     }
 }
 

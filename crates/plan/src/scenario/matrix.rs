@@ -128,7 +128,9 @@ impl<'a> Reader<'a> {
     ) -> Result<Self, Problem> {
         let (named, named_trip) = said(heading).unwrap_or(("", None));
         let own = if unit.is_empty() { named } else { unit };
-        if let Some(told) = told.unit.filter(|told| !own.is_empty() && *told != own) {
+        // In a bandwidth, the case tells bits from bytes.
+        let same = |unit: &str| unit == own || told.of == Of::Latency && unit.eq_ignore_ascii_case(own);
+        if let Some(told) = told.unit.filter(|told| !own.is_empty() && !same(told)) {
             return Err((line, format!("the unit is `{own}` here, but `unit: {told}` in the scenario")));
         }
         let trip = trip.or(named_trip);

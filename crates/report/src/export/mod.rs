@@ -2,5 +2,9 @@
 
 pub mod jsonl;
 pub mod npz;
+#[doc(hidden)]
+pub mod onnx;
 pub mod parquet;
+#[doc(hidden)]
+pub mod predictions;
 pub mod tensorboard;

@@ -82,9 +82,18 @@ pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Arr
         wrong(path, &format!("has no array `{name}` that can be read: {e}"), names.join(", "))
     })?;
     let (packed, unpacked) = (entry.compressed_size(), entry.size());
+    parse(Unpacked::new(entry, packed), unpacked, path, name)
+}
+
+/// Reads an array in the format of an .npy file, of at most `unpacked` bytes.
+pub(super) fn parse(
+    mut from: impl Read,
+    unpacked: u64,
+    path: &Path,
+    name: &str,
+) -> Result<Array, OptionError> {
     let bad = |message: String, allowed: &str| wrong(path, &format!("array `{name}` {message}"), allowed);
     let broken = |e: std::io::Error| bad(format!("cannot be read: {e}"), "a NumPy array");
-    let mut from = Unpacked::new(entry, packed);
     let npy::Head { kind, fortran, shape } = npy::read(&mut from).map_err(broken)?;
     let Some((big, letter, size, decode)) = decoder(&kind) else {
         return Err(bad(format!("holds `{kind}`"), KINDS));

@@ -96,12 +96,38 @@ struct Part {
 
 type Archive = zip::ZipArchive<BufReader<File>>;
 
+fn archive(path: &Path) -> Result<Archive, OptionError> {
+    let file = File::open(path).map_err(|e| wrong(path, &format!("cannot be opened: {e}"), ""))?;
+    zip::ZipArchive::new(BufReader::new(file))
+        .map_err(|e| wrong(path, &format!("cannot be read: {e}"), "an .npz file"))
+}
+
+/// Values and shape of the samples to predict for: an .npy file, or the only array or `x_test` of an .npz file.
+pub(super) fn features(path: &Path) -> Result<(Vec<f32>, Vec<usize>), OptionError> {
+    let Array { numbers, shape } = if path.extension().is_some_and(|end| end.eq_ignore_ascii_case("npz")) {
+        let mut archive = archive(path)?;
+        let only = archive.file_names().flatten().next().filter(|_| archive.len() == 1);
+        let name = only.map_or("x_test".to_owned(), |name| name.trim_end_matches(".npy").to_owned());
+        array::read(&mut archive, path, &name)?
+    } else {
+        array::parse(
+            super::files::open(path)?,
+            u64::MAX,
+            path,
+            &path.file_stem().unwrap_or_default().to_string_lossy(),
+        )?
+    };
+    let values = match numbers {
+        Numbers::Bytes(bytes) => bytes.into_iter().map(f32::from).collect(),
+        Numbers::Others(values) => values.into_iter().map(|value| value as f32).collect(),
+    };
+    Ok((values, shape))
+}
+
 fn load(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSet, OptionError> {
     let options: Options = choice.options()?;
     let path = given("file", &options.file, context)?;
-    let file = File::open(&path).map_err(|e| wrong(&path, &format!("cannot be opened: {e}"), ""))?;
-    let mut archive = zip::ZipArchive::new(BufReader::new(file))
-        .map_err(|e| wrong(&path, &format!("cannot be read: {e}"), "an .npz file"))?;
+    let mut archive = archive(&path)?;
     let limit = options.classes.unwrap_or(1 << 16);
     let allowed = "1 to 65536";
     OptionError::check((1..=1 << 16).contains(&limit), "classes", limit, allowed)?;
@@ -255,7 +281,7 @@ fn looks_channels_last(shape: &[usize]) -> bool {
 }
 
 /// `[n, h, w, c]` as `[n, c, h, w]`.
-fn channels_first<T: Copy>(values: &[T], [channels, height, width]: [usize; 3]) -> Vec<T> {
+pub(super) fn channels_first<T: Copy>(values: &[T], [channels, height, width]: [usize; 3]) -> Vec<T> {
     let area = height * width;
     let image = |image: &[T]| -> Vec<T> {
         (0..channels * area).map(|i| image[(i % area) * channels + i / area]).collect()

@@ -1,0 +1,77 @@
+//! A trained model with its preprocessing as an ONNX file (opset 17).
+
+mod graph;
+mod inputs;
+mod layers;
+mod proto;
+
+use graph::{Element, Graph, Value, int};
+use hcddl_learn::model::Output;
+use hcddl_learn::saved::SavedModel;
+use prost::Message;
+
+/// Why a model cannot be exported.
+#[derive(Debug, thiserror::Error)]
+pub enum OnnxError {
+    /// A layer that is not built in.
+    #[error("the custom layer `{0}` cannot be exported to ONNX; export the model from its own framework")]
+    Layer(&'static str),
+    /// Beyond the limit of protobuf.
+    #[error("the model exceeds the 2 GiB of an ONNX file; use model.safetensors")]
+    TooLarge,
+}
+
+/// The bytes of the file.
+///
+/// # Errors
+/// [`OnnxError`].
+pub fn file(model: &SavedModel) -> Result<Vec<u8>, OnnxError> {
+    let mut graph = Graph::default();
+    let x = inputs::add(&mut graph, &model.signature);
+    let mut layers = layers::Layers { graph: &mut graph, weights: &model.weights };
+    let y = model.network.layers().try_fold(x, |x, layer| layers.add(x, layer))?;
+    outputs(&mut graph, model, y);
+    let names = proto::Entry {
+        key: if model.is_classifier() { "classes" } else { "targets" }.to_owned(),
+        value: serde_json::json!(model.signature.output_names()).to_string(),
+    };
+    let opset = |domain: &str, version| proto::OperatorSet { domain: domain.to_owned(), version };
+    let has_ml = graph.proto.node.iter().any(|node| node.domain == graph::ML);
+    let file = proto::Model {
+        ir_version: 8,
+        producer_name: "hcddl".to_owned(),
+        producer_version: hcddl_plan::release::VERSION.to_owned(),
+        graph: Some(proto::Graph { name: "model".to_owned(), ..graph.proto }),
+        opset_import: [opset("", 17)].into_iter().chain(has_ml.then(|| opset(graph::ML, 2))).collect(),
+        metadata_props: vec![names],
+    };
+    if i32::try_from(file.encoded_len()).is_ok() {
+        Ok(file.encode_to_vec())
+    } else {
+        Err(OnnxError::TooLarge)
+    }
+}
+
+fn outputs(graph: &mut Graph, model: &SavedModel, mut y: Value) {
+    let (shape, mut free) = (model.signature.shape, vec!["batch"]);
+    let width = shape.output_len();
+    if shape.sequence && !matches!(shape.output, Output::Classes(_)) {
+        let steps = graph.steps(y, width);
+        y = graph.transpose(steps, &[1, 0, 2]);
+        free.push("steps");
+    }
+    if model.is_classifier() {
+        let best = graph.op_with("ArgMax", &[y], vec![int("axis", -1), int("keepdims", 0)]);
+        let classes = graph.texts(model.signature.output_names());
+        let (prediction, probabilities) = (graph.op("Gather", &[classes, best]), graph.op("Softmax", &[y]));
+        graph.output("prediction", prediction, Element::Text, (&free, &[]));
+        graph.output("probabilities", probabilities, Element::Float, (&free, &[width]));
+    } else {
+        let (factors, offsets): (Vec<f64>, Vec<f64>) =
+            (0..width).map(|output| model.signature.output_scale(output)).unzip();
+        y = graph.cast(y, Element::Double);
+        y = graph.with_doubles("Mul", y, &factors);
+        y = graph.with_doubles("Add", y, &offsets);
+        graph.output("prediction", y, Element::Double, (&free, &[width]));
+    }
+}

@@ -1,0 +1,76 @@
+//! A model's predictions as a table.
+
+use hcddl_learn::data::raw::Inputs;
+use hcddl_learn::saved::SavedModel;
+use hcddl_runtime::record::cell::escape;
+use std::io::{self, Write};
+
+/// Named columns with a row for each sample, or for each token of a tagged sentence.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Predictions {
+    /// The file or text that each row is about, if any, then the class as `prediction`.
+    pub text: Vec<(String, Vec<String>)>,
+    /// `probability_CLASS` for each class. Regression has `prediction`, or `prediction_TARGET` for each of several targets.
+    pub numbers: Vec<(String, Vec<f64>)>,
+    /// The number of rows for which the input names one of the model's classes.
+    pub labelled: usize,
+    /// The accuracy on those rows, if there are any.
+    pub accuracy: Option<f64>,
+}
+
+impl Predictions {
+    /// Names the columns of [`SavedModel::predict`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(model: &SavedModel, inputs: Inputs, outputs: Vec<Vec<f64>>) -> Self {
+        let (names, mut text) = (model.signature.output_names(), inputs.keys);
+        let (labelled, mut accuracy) = (inputs.labels.iter().flatten().count(), None);
+        if model.is_classifier() {
+            // The first of equal classes wins, as in evaluation.
+            let best = |row: usize| {
+                (1..outputs.len()).fold(0, |best, class| {
+                    if outputs[class][row] > outputs[best][row] { class } else { best }
+                })
+            };
+            let classes: Vec<usize> = (0..outputs[0].len()).map(best).collect();
+            let correct = classes
+                .iter()
+                .zip(inputs.labels)
+                .filter(|(class, label)| label.map(usize::from) == Some(**class));
+            accuracy = (labelled > 0).then(|| correct.count() as f64 / labelled as f64);
+            text.push(("prediction".to_owned(), classes.iter().map(|class| names[*class].clone()).collect()));
+        }
+        let heading = |name: &String| match (model.is_classifier(), names.len()) {
+            (true, _) => format!("probability_{name}"),
+            (false, 1) => "prediction".to_owned(),
+            (false, _) => format!("prediction_{name}"),
+        };
+        Self { text, numbers: names.iter().map(heading).zip(outputs).collect(), labelled, accuracy }
+    }
+
+    /// The number of rows.
+    #[must_use]
+    pub fn rows(&self) -> usize {
+        self.numbers.first().map_or(0, |(_, column)| column.len())
+    }
+
+    /// Writes the table. Text that a spreadsheet would run as a formula gets a leading apostrophe.
+    ///
+    /// # Errors
+    /// Those of the writer.
+    pub fn write_csv(&self, to: &mut dyn Write) -> io::Result<()> {
+        let mut csv = csv::Writer::from_writer(to);
+        csv.write_record(
+            self.text.iter().map(|(name, _)| name).chain(self.numbers.iter().map(|(name, _)| name)),
+        )?;
+        for row in 0..self.rows() {
+            for (_, column) in &self.text {
+                csv.write_field(escape(column.get(row).map_or("", String::as_str)).as_bytes())?;
+            }
+            // Unlike `Display`, `Debug` writes tiny probabilities with an exponent.
+            csv.write_record(self.numbers.iter().map(|(_, column)| format!("{:?}", column[row])))?;
+        }
+        csv.flush()
+    }
+}

@@ -1,0 +1,87 @@
+//! Applies a trained model to new data.
+
+use crate::app::{Context, Error, Usage, model};
+use hcddl_files::atomic::Replacement;
+use hcddl_report::export::predictions::Predictions;
+use std::path::{Path, PathBuf};
+
+/// Options of [`predict()`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PredictOptions {
+    /// A run directory or a model file.
+    pub model: PathBuf,
+    /// A table, an image, a folder of images, a text file or a NumPy array.
+    pub input: PathBuf,
+    /// A CSV file to write. Default: none.
+    pub out: Option<PathBuf>,
+}
+
+impl PredictOptions {
+    /// Sets the required options; the others have their defaults.
+    #[must_use]
+    pub fn new(model: impl Into<PathBuf>, input: impl Into<PathBuf>) -> Self {
+        Self { model: model.into(), input: input.into(), out: None }
+    }
+}
+
+/// Preprocesses raw input as in training and predicts, like `hcddl predict`.
+///
+/// ```
+/// # use hcddl::app::{self, *};
+/// # let registry = hcddl::Registry::default();
+/// # let cx = Context::new(&registry);
+/// # let folder = tempfile::tempdir()?;
+/// # let (run, input) = (folder.path().join("run"), folder.path().join("digit.csv"));
+/// # let text = "{topology: flat(2), model: softmax, training: {rounds: 2}}";
+/// # let mut options = SimulateOptions::new(Scenario::text(text));
+/// # options.out = Some(run.clone());
+/// # app::simulate(&cx, &options)?;
+/// std::fs::write(&input, ["16"; 64].join(","))?;
+/// let predictions = app::predict(&cx, &PredictOptions::new(&run, &input))?;
+/// assert_eq!((predictions.rows(), predictions.numbers.len()), (1, 10));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+///
+/// # Errors
+/// The model cannot be loaded, the input does not fit it, or the output cannot be written.
+pub fn predict(cx: &Context<'_>, options: &PredictOptions) -> Result<Predictions, Error> {
+    cx.call(|| {
+        let out = options.out.as_deref().map(|path| create(path, options)).transpose()?;
+        let model = model::load(cx, &options.model)?;
+        let inputs = model.signature.encode(&options.input).map_err(|error| Usage(error.to_string()))?;
+        let input = options.input.display();
+        anyhow::ensure!(!inputs.samples.is_empty(), Usage(format!("`{input}` holds no samples")));
+        inputs.warnings.iter().for_each(|warning| cx.warn(warning));
+        let outputs = model.predict(&inputs.samples, || cx.check_cancelled().is_ok());
+        cx.check_cancelled()?;
+        if let Some(row) =
+            outputs.iter().find_map(|column| column.iter().position(|value| !value.is_finite()))
+        {
+            anyhow::bail!(Usage(format!(
+                "prediction {} of `{input}` is not finite; check its values",
+                row + 1
+            )));
+        }
+        let predictions = Predictions::new(&model, inputs, outputs);
+        if let Some(mut out) = out {
+            predictions.write_csv(&mut out)?;
+            out.keep()?;
+        }
+        Ok(predictions)
+    })
+}
+
+fn create(out: &Path, options: &PredictOptions) -> Result<Replacement, Usage> {
+    let is_out =
+        |path: &Path| out.canonicalize().is_ok_and(|out| path.canonicalize().is_ok_and(|path| path == out));
+    if is_out(&options.input) || is_out(&model::path(&options.model)) {
+        return Err(Usage(format!("--out would overwrite `{}`; choose another file", out.display())));
+    }
+    if out.is_dir() || !out.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv")) {
+        return Err(Usage(format!("--out: expected a file that ends in .csv, found `{}`", out.display())));
+    }
+    let created =
+        out.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| Replacement::create(out));
+    created.map_err(|error| Usage(format!("cannot write `{}`: {error}", out.display())))
+}
