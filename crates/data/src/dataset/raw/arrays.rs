@@ -34,12 +34,15 @@ pub(super) fn read(signature: &Signature, path: &Path, is_numpy: bool) -> Result
             fits(&[height, width, channels]).then(|| channels_first(&values, image)).ok_or_else(unfit)?;
     }
     let (features, labels) = (encode(signature, values, outer[0], path)?, unlabelled(outer[0]));
-    Ok(Inputs::new(match *outer {
+    let samples = match *outer {
         [count, steps] => {
             Samples::sequences(features, labels, len, (0..=count).map(|i| (i * steps) as u32).collect())
         }
         _ => Samples::new(features, labels, len),
-    }))
+    };
+    let warning =
+        (!is_numpy).then(|| "the model has no column names, so columns are read by position".to_owned());
+    Ok(Inputs { warnings: warning.into_iter().collect(), ..Inputs::new(samples) })
 }
 
 fn encode(
@@ -76,7 +79,10 @@ fn encode(
 }
 
 fn csv(path: &Path) -> Result<(Vec<f32>, Vec<usize>), OptionError> {
-    let contents = read_text(path)?;
+    // Spreadsheets write separators for cleared rows and columns.
+    let whole = read_text(path)?;
+    let lines: Vec<&str> = whole.lines().map(|line| line.trim_end_matches([',', ';', '\t', ' '])).collect();
+    let contents = lines.join("\n");
     let mut builder = ::csv::ReaderBuilder::new();
     builder
         .has_headers(false)
