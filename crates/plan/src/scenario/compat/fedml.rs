@@ -399,7 +399,7 @@ fn server_optimizer(reading: &mut Reading) -> Result<Value, UserError> {
     let momentum: f64 = keep(reading, "server_momentum", "tiers.global.optimizer.beta")?.unwrap_or(0.0);
     Ok(match name.to_lowercase().as_str() {
         "sgd" if momentum > 0.0 => json!({"name": "momentum", "lr": lr, "beta": momentum}),
-        "sgd" => json!({"name": "sgd", "lr": lr}),
+        "sgd" | "fedavg" => json!({"name": "sgd", "lr": lr}),
         // PyTorch's, as its server uses it.
         "adagrad" => json!({"name": "adagrad", "lr": lr, "eps": 1e-10}),
         name @ ("adam" | "yogi") => json!({"name": name, "lr": lr}),
