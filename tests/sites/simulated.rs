@@ -78,3 +78,24 @@ fn a_run_replays_from_moved_sites_but_not_from_changed_ones() {
     farms.edit("moved/east/train.csv", |text| text.replacen("5.0", "6.0", 1));
     farms.run(&["replay", "run", "--data-dir", "moved"], false, &["have changed"]);
 }
+
+#[test]
+fn a_class_is_the_same_in_every_unicode_form() {
+    let farms = Farms::new();
+    for (site, name) in [("east", "b\u{e4}r"), ("west", "ba\u{308}r")] {
+        for file in ["train", "test"] {
+            farms.edit(&format!("farms/{site}/{file}.csv"), |text| text.replace("dog", name));
+        }
+    }
+    assert_eq!(sizes_and_classes(&farms).1, "b\u{e4}r cat fox");
+}
+
+#[test]
+fn a_table_that_no_site_reads_draws_a_warning() {
+    let farms = Farms::new();
+    farms.edit("s.yml", |text| text.replace("train: train.csv, test: test.csv, ", ""));
+    fs::copy(farms.path("farms/west/train.csv"), farms.path("farms/west/june.csv")).unwrap();
+    let said =
+        farms.run(&["check", "s.yml"], true, &["site `west`: the folder has tables that are not read (1)"]);
+    assert!(!said.contains("site `east`: the folder"), "{said}");
+}

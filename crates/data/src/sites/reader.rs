@@ -157,7 +157,11 @@ impl<'a> SiteReader<'a> {
     pub fn load(&self, site: &Site, schema: &SiteSchema) -> Result<DataSet, OptionError> {
         let mut data = match (site, schema) {
             (Site::Table(data), SiteSchema::Table(agreement)) => {
-                data.load(&agreement.schema).map_err(|error| self.error(error))?
+                let mut loaded = data.load(&agreement.schema).map_err(|error| self.error(error))?;
+                if self.table.as_ref().is_some_and(|table| table.train.as_os_str().is_empty()) {
+                    loaded.notes.extend(data.unread_tables());
+                }
+                loaded
             }
             (Site::Images(directory, counts), SiteSchema::Images(classes)) => {
                 self.check_classes(directory, counts, classes)?;

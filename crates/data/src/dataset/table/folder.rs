@@ -1,5 +1,6 @@
 //! Finds the training and test tables of a folder by their names.
 
+use super::TableData;
 use super::error::{Result, TableError, listed};
 use crate::dataset::files::entries;
 use std::path::{Path, PathBuf};
@@ -28,15 +29,32 @@ fn has_word(path: &Path, words: &[&str]) -> bool {
     name(path).to_lowercase().split(|c: char| !c.is_alphabetic()).any(|word| words.contains(&word))
 }
 
+fn tables_in(folder: &Path) -> Result<Vec<PathBuf>> {
+    let mut tables = entries(folder)?;
+    let has_usual = tables.iter().any(|path| has_extension(path, &EXTENSIONS));
+    tables.retain(|path| has_extension(path, if has_usual { &EXTENSIONS } else { &GENERIC_EXTENSIONS }));
+    Ok(tables)
+}
+
+impl TableData {
+    /// A warning about other tables beside the training file. It gives no names, since it may leave the device.
+    pub(crate) fn unread_tables(&self) -> Option<String> {
+        let (train, test) = (&self.options.train, self.options.test.as_ref());
+        let tables = tables_in(train.parent()?).ok()?;
+        let count = tables.iter().filter(|path| *path != train && Some(*path) != test).count();
+        (count > 0).then(|| {
+            format!("the folder has tables that are not read ({count}); merge them into the training file, or set `dataset.train` to confirm")
+        })
+    }
+}
+
 /// A folder's training table and its test table, if it has one. They have `train` and `test` in their names; a single table
 /// may have any name.
 ///
 /// # Errors
 /// [`TableError`] if there is no table, or if the names do not show which to take.
 pub fn files_in(folder: &Path) -> Result<(PathBuf, Option<PathBuf>)> {
-    let mut tables = entries(folder)?;
-    let has_usual = tables.iter().any(|path| has_extension(path, &EXTENSIONS));
-    tables.retain(|path| has_extension(path, if has_usual { &EXTENSIONS } else { &GENERIC_EXTENSIONS }));
+    let tables = tables_in(folder)?;
     let (test, mut train): (Vec<_>, Vec<_>) =
         tables.iter().cloned().partition(|path| has_word(path, &["test", "testing"]));
     if train.len() > 1 {

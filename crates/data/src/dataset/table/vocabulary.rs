@@ -3,6 +3,7 @@
 use super::number::{self, Decimal};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
+use unicode_normalization::UnicodeNormalization;
 
 /// Every text cell is looked up, and the standard hasher would take longer than parsing it.
 type NameMap<T> = HashMap<String, T, BuildHasherDefault<NameHasher>>;
@@ -55,9 +56,10 @@ impl Counter {
     }
 }
 
-/// What the spellings of a name share: case, spacing, a final full stop and the notation of a number do not count.
+/// What the spellings of a name share: case, spacing, Unicode form, a final full stop and the notation of a number do not count.
 pub(super) fn normalised(name: &str) -> String {
-    if let Some(value) = number::parse(name, Decimal::Point).filter(|value| value.abs() < 1e15) {
+    let name: String = name.nfkc().collect();
+    if let Some(value) = number::parse(&name, Decimal::Point).filter(|value| value.abs() < 1e15) {
         return value.to_string();
     }
     let words = name.trim_end_matches('.').split(|c: char| c.is_whitespace() || c == '_');
