@@ -59,6 +59,19 @@ fn a_node_that_ends_before_its_next_commit_has_the_model_and_metrics_of_its_chec
     }
 }
 
+#[test]
+fn a_root_that_resumes_after_its_last_commit_makes_no_more() {
+    let run =
+        Run::new("topology: flat(2)\nmodel: softmax\ntraining: {rounds: 5}\ndeploy: {checkpoint_every: 5}");
+    run.wait(run.start_all());
+    let result = |node: &str, life: u32| run.dir.path().join(format!("nodes/{node}/life{life}/result.json"));
+    run.plan.nodes.iter().for_each(|node| fs::remove_file(result(&node.name, 0)).unwrap());
+    run.wait(run.start_all());
+    let root: NodeResult =
+        serde_json::from_slice(&fs::read(result(&run.plan.nodes[0].name, 1)).unwrap()).unwrap();
+    assert_eq!((root.version, run.replayed()), (5, 5));
+}
+
 fn write_samples(folder: &Path, scale: u32) {
     let rows: Vec<String> = (0..60).map(|i| format!("{},{},{}", i * scale % 7, i % 2, i % 2)).collect();
     fs::write(folder.join("samples.csv"), format!("a,b,label\n{}\n", rows.join("\n"))).unwrap();

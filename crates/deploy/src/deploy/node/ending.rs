@@ -8,6 +8,7 @@ use crate::deploy::trace::Row;
 use crate::transport::links::Input;
 use hcddl_core::domain::{NodeId, Span, Time};
 use hcddl_core::node::Reason;
+use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -85,6 +86,12 @@ impl Farewell {
 const FAREWELL: Span = Span::from_millis(5000);
 /// Between two notices that the run is over, or that a node has finished or cannot go on.
 pub(super) const AGAIN: Span = Span::from_millis(500);
+
+/// A root that was stopped after its last checkpoint resumes with all its commits. It must evaluate, not train on.
+pub(super) fn ended_before(plan: &Plan, me: NodeId, commits: u64) -> Option<End> {
+    let is_root = plan.peers.is_none() && super::evaluates(plan, me);
+    (is_root && commits >= plan.stop.rounds?).then(|| End::of(Reason::Rounds))
+}
 
 impl<W: World> Stage<'_, W> {
     /// What another process says beside the nodes.

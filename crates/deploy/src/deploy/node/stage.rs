@@ -134,7 +134,7 @@ impl<'a, W: World> Stage<'a, W> {
         super::privacy::restore(&place, &mut core)?;
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
-        let over = super::evaluation::ended_before(plan, me, books.progress.commits);
+        let over = super::ending::ended_before(plan, me, books.progress.commits);
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));
         Ok(Self {
             world,

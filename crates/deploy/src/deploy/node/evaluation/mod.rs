@@ -46,13 +46,6 @@ impl SiteEvaluation {
     }
 }
 
-/// A root that is stopped during the last evaluation may resume with all its commits. It must evaluate, not train on.
-pub(super) fn ended_before(plan: &Plan, me: NodeId, commits: u64) -> Option<End> {
-    let is_root_of_sites =
-        plan.learning.sites.is_some() && plan.peers.is_none() && super::evaluates(plan, me);
-    (is_root_of_sites && commits >= plan.stop.rounds?).then(|| End::of(Reason::Rounds))
-}
-
 impl<W: World> Stage<'_, W> {
     pub(super) fn evaluates_at_sites(&self) -> bool {
         self.plan.learning.sites.is_some() && self.plan.peers.is_none()
