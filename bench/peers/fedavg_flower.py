@@ -65,7 +65,10 @@ def serve(grid, _context):
 
 def main():
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as scratch:
-        os.environ["FLWR_HOME"] = scratch
+        os.environ.update(FLWR_HOME=scratch, HOME=scratch)
+        # Without this file Ray asks the clouds' metadata services where it runs, even with usage statistics off.
+        with open(os.path.join(scratch, "ray_bootstrap_config.yaml"), "w") as file:
+            file.write("provider: {type: local}\n")
         config = {
             "init_args": {"num_cpus": 1, "log_to_driver": False, "_temp_dir": scratch},
             "client_resources": {"num_cpus": 1, "num_gpus": 0},
