@@ -139,7 +139,9 @@ class Evaluation(TypedDict, total=False):
     at_start: bool
     """Whether the untrained model is evaluated too."""
     metrics: list[str]
-    """The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss."""
+    """The metrics to record (`hcddl list metrics`). Default in reinforcement learning: reward and loss. With
+    sites or the dataset `table`, the default adds AUROC, F1, balanced accuracy and the confusion matrix, or
+    MAE and R squared."""
     per_node: bool
     """Also evaluate each peer's model, and report the minimum, mean and maximum."""
     before_round: bool
@@ -150,6 +152,9 @@ class Evaluation(TypedDict, total=False):
     fine_tune: int
     """Personalisation: local fine-tuning steps that each client applies to a copy of the global model before
     the `clients` metric evaluates it. Does not affect training."""
+    baselines: bool
+    """After the run, train a model at each site alone and compare it with the federated one. A simulation
+    also trains one on the pooled samples."""
     best: str
     """How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
     `val_accuracy`."""
@@ -623,8 +628,9 @@ class Deploy(TypedDict, total=False):
     port: int
     """First TCP port. Nodes on one host use consecutive ports."""
     data: str
-    """`push` sends each device the samples that it needs, cached by hash. An absolute path names a dataset
-    directory on every device, and the data then stays there."""
+    """`push` sends each device the samples that it needs, cached by hash. With `local`, each worker or peer
+    reads its own data from the folder that the inventory variable `hcddl_data` names, and no sample leaves
+    its host. An absolute path names a directory with the same dataset on every host."""
     detection: Union[str, float]
     """Failure detection timeout: a neighbour that is silent for this long is considered lost."""
     heartbeat: Union[str, float]
@@ -637,6 +643,17 @@ class Deploy(TypedDict, total=False):
     """Use mutual TLS between nodes. `false` is meant for benchmarks and causes a warning."""
     checkpoint_every: int
     """Commits of the global server between checkpoints; 0 disables them."""
+    checkpoint_interval: Union[Union[str, float], None]
+    """The shortest time between two checkpoints. If neither this nor `checkpoint_every` is set, it is between
+    5s and 30min, chosen so that the run writes 0.8 GB a day."""
+    restarts: int
+    """How often in a row a crashed node or a rebooted host is restarted; 0 disables restarts."""
+    min_workers: Union[int, None]
+    """The fewest reachable workers or peers with which a run starts or resumes. If unset, one is enough, but
+    a run in which some never took part exits with 1."""
+    autostart: Union[str, None]
+    """Install a `systemd` user service or a `cron` entry that rejoins the run after a reboot. The run then
+    continues without a controller."""
     threads: int
     """Compute threads of each node; 0 for all cores of its device."""
     paced: bool
@@ -707,6 +724,9 @@ class Scenario(TypedDict, total=False):
     data_dir: Union[str, None]
     """Dataset directory, relative to this file. Default: the environment variable `HCDDL_DATA`, else the
     cache of `hcddl data fetch`."""
+    sites: Union[str, None]
+    """A folder with one subfolder per worker or peer, relative to this file. Each node trains on all samples
+    of its subfolder, and the dataset's paths are relative to it. For `table` and `folders`. Default: none."""
     partition: Choice
     """How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`).
     Every partitioner also takes `test_share`, the fraction of each shard that is held out to form the test

@@ -52,4 +52,6 @@ def test_frozen_training_matches_pytorch(tmp_path, model, frozen):
         torch.nn.functional.cross_entropy(module(torch.tensor(X)), torch.tensor(Y)).backward()
         optimizer.step()
     for name, value in state(tuned).items():
-        torch.testing.assert_close(value, module.state_dict()[name], rtol=0, atol=0 if name.startswith(frozen) else 1e-6)
+        torch.testing.assert_close(
+            value, module.state_dict()[name], rtol=0, atol=0 if name.startswith(frozen) else 1e-6
+        )
