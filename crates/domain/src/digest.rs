@@ -78,8 +78,10 @@ impl Chain {
     /// Appends one record.
     #[inline]
     pub fn push(&mut self, words: &[u64]) {
-        for word in words {
-            self.pending.extend_from_slice(&word.to_le_bytes());
+        if cfg!(target_endian = "little") {
+            self.pending.extend_from_slice(bytemuck::cast_slice(words));
+        } else {
+            self.pending.extend(words.iter().flat_map(|word| word.to_le_bytes()));
         }
         self.words += words.len() as u64;
         if self.pending.len() >= CHAIN_BLOCK_BYTES {

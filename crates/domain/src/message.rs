@@ -14,11 +14,14 @@ use thin_vec::{ThinVec, thin_vec};
 #[serde(transparent)]
 pub struct Kind(Cow<'static, str>);
 
+const PIECE: &str = "piece";
+const LATE_PIECE: &str = "late_piece";
+
 impl Kind {
     /// A piece of an update that may get lost.
-    pub const PIECE: Self = Self::new("piece");
+    pub const PIECE: Self = Self::new(PIECE);
     /// A piece of an update that may come too late.
-    pub const LATE_PIECE: Self = Self::new("late_piece");
+    pub const LATE_PIECE: Self = Self::new(LATE_PIECE);
 
     /// A kind known when the crate was built.
     #[must_use]
@@ -27,6 +30,7 @@ impl Kind {
     }
 
     /// Its name.
+    #[inline]
     #[must_use]
     pub fn name(&self) -> &str {
         &self.0
@@ -271,11 +275,12 @@ impl Message {
     #[inline]
     #[must_use]
     pub fn lane(&self) -> Lane {
-        match self.bodies.is_empty() {
-            true => Lane::Control,
-            false if self.kind == Kind::PIECE => Lane::Datagram,
-            false if self.kind == Kind::LATE_PIECE => Lane::Background,
-            false => Lane::Model,
+        // By name, because each comparison with a constant `Kind` would build and drop one.
+        match self.kind.name() {
+            _ if self.bodies.is_empty() => Lane::Control,
+            PIECE => Lane::Datagram,
+            LATE_PIECE => Lane::Background,
+            _ => Lane::Model,
         }
     }
 
