@@ -138,19 +138,25 @@ fn own_optimizers(cx: &mut Resolver<'_>, why: &str) {
 const ENVIRONMENT_BATCH: usize = 1000;
 
 /// What only samples have.
-const NOT_IN_ENVIRONMENTS: [&str; 6] =
-    ["data", "data_dir", "partition", "training.shuffle", "training.drop_last", "training.shard_limit"];
+const NOT_IN_ENVIRONMENTS: [&str; 5] =
+    ["data", "partition", "training.shuffle", "training.drop_last", "training.shard_limit"];
+
+/// The key `data_dir`, unless it holds this machine's default, which a run's plan.yml records without the user's doing.
+fn chosen_data_dir(cx: &Resolver<'_>) -> Option<&'static str> {
+    let default = crate::scenario::data_files::data_dir().and_then(|dir| std::path::absolute(dir).ok());
+    (cx.file.data_dir != default).then_some("data_dir")
+}
 
 fn environment(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
     let Some(pick) = &cx.file.environment else { return Ok(None) };
-    for path in NOT_IN_ENVIRONMENTS {
+    for path in NOT_IN_ENVIRONMENTS.into_iter().chain(chosen_data_dir(cx)) {
         cx.without_effect(path, "the nodes learn from episodes in an environment");
     }
     cx.named(pick, "environment").map(Some)
 }
 
 /// What only models and data have.
-const NOT_IN_LEARNERS: [&str; 4] = ["model", "environment", "data", "data_dir"];
+const NOT_IN_LEARNERS: [&str; 3] = ["model", "environment", "data"];
 /// What only a learner with datasets follows.
 const DATA_SETTINGS: [&str; 5] =
     ["partition", "training.batch", "training.shuffle", "training.drop_last", "training.shard_limit"];
@@ -159,7 +165,8 @@ fn learner(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
     let Some(pick) = &cx.file.learner else { return Ok(None) };
     let learner = cx.named(pick, "learner")?;
     let reads_data = cx.registry.learner_reads_data(Some(&learner));
-    for path in NOT_IN_LEARNERS.into_iter().chain(DATA_SETTINGS.into_iter().filter(|_| !reads_data)) {
+    let replaced = NOT_IN_LEARNERS.into_iter().chain(chosen_data_dir(cx));
+    for path in replaced.chain(DATA_SETTINGS.into_iter().filter(|_| !reads_data)) {
         cx.without_effect(path, "the `learner` replaces the model and data");
     }
     Ok(Some(learner))
