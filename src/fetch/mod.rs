@@ -3,6 +3,7 @@
 
 mod http;
 mod unpack;
+#[cfg(feature = "testing")]
 pub(crate) use unpack::bytes as unpack_bytes;
 
 use hcddl_learn::data::File;
