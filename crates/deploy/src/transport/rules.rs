@@ -1,6 +1,6 @@
 //! What one end of an edge decides: when it dials, whom it lets in, when it takes silence for a loss, what it keeps until
 //! the two have met. What happens goes in, with the time and a random number; what is to be done comes out. Nothing here
-//! waits or touches a socket: [`super::edge`] does what comes out with real connections, the storm (`hcddl_storm`) with
+//! waits or touches a socket: `edge.rs` does what comes out with real connections, the storm (`hcddl_storm`) with
 //! modelled ones.
 
 use super::hello::Purpose;

@@ -1,5 +1,5 @@
 //! What lies around the stage of a node: its clock, its links, its threads, its disk. A process has real ones
-//! ([`super::process`]); the storm (`hcddl_storm`) has modelled ones, and may break any of them.
+//! (`process.rs`); the storm (`hcddl_storm`) has modelled ones, and may break any of them.
 
 use super::checkpoint::Saved;
 use crate::deploy::deployment::NodeProgress;
