@@ -55,6 +55,6 @@ pub fn join(
 }
 
 fn host_name() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+    let system = rustix::system::uname();
+    Some(system.nodename().to_str().ok()?.to_owned()).filter(|name| !name.is_empty())
 }

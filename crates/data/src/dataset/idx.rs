@@ -192,7 +192,7 @@ fn read(path: &Path, rank: usize) -> Result<(Vec<usize>, Vec<u8>), OptionError> 
 }
 
 /// Larger counts and sizes than this are taken for a damaged header.
-const VALUES_MAX: usize = 1 << 32;
+const VALUES_MAX: usize = (u32::MAX as usize).saturating_add(1);
 
 /// What is wrong, and what was expected.
 type Wrong = (String, String);

@@ -244,6 +244,7 @@ fn piece_of<'a>(payload: &Payload<'a>, index: usize) -> Option<Cow<'a, [u8]>> {
 }
 
 /// Asks the kernel for large pages under a new buffer: clearing it by pages of 4 KiB takes longer than filling it.
+#[cfg(target_os = "linux")]
 fn in_large_pages<T>(buffer: &[T]) {
     const LARGE: usize = 2 << 20;
     let (start, end) = (buffer.as_ptr() as usize, buffer.as_ptr() as usize + size_of_val(buffer));
@@ -254,6 +255,9 @@ fn in_large_pages<T>(buffer: &[T]) {
             unsafe { rustix::mm::madvise(start as *mut _, end - start, rustix::mm::Advice::LinuxHugepage) };
     }
 }
+
+#[cfg(not(target_os = "linux"))]
+fn in_large_pages<T>(_: &[T]) {}
 
 fn from_little_endian(values: &mut [f32]) {
     if cfg!(target_endian = "big") {

@@ -123,8 +123,19 @@ pub fn is_paused(pid: u32) -> bool {
 /// Whether a process was started for a run directory: its command line names it.
 #[must_use]
 pub fn works_for(pid: u32, dir: &Path) -> bool {
+    if !cfg!(target_os = "linux") {
+        return ps_shows_argument(pid, dir);
+    }
     let command = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     command.split(|byte| *byte == 0).any(|word| word == dir.as_os_str().as_encoded_bytes())
+}
+
+/// macOS has no `/proc`. `ps` joins the arguments with spaces.
+fn ps_shows_argument(pid: u32, argument: &Path) -> bool {
+    let ps = std::process::Command::new("ps").args(["-ww", "-o", "args=", "-p", &pid.to_string()]).output();
+    ps.is_ok_and(|ps| {
+        String::from_utf8_lossy(&ps.stdout).replace('\n', " ").contains(&format!(" {} ", argument.display()))
+    })
 }
 
 /// Whether next to nothing can be written below a directory any more.
@@ -184,6 +195,18 @@ fn process_ticks(stat: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[ignore = "needs ps"]
+    fn ps_finds_a_run_directory_among_the_arguments() {
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", "read line", "/my runs/a1"]).stdin(std::process::Stdio::piped());
+        let mut child = shell.spawn().unwrap();
+        assert!(ps_shows_argument(child.id(), Path::new("/my runs/a1")));
+        assert!(!ps_shows_argument(child.id(), Path::new("/my runs/a")));
+        child.wait().unwrap();
+        assert!(!ps_shows_argument(child.id(), Path::new("/my runs/a1")));
+    }
 
     #[test]
     fn procfs_is_understood() {
