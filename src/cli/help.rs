@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Scenario commands", &["check", "list", "topo", "data", "import", "schema"]),
     ("Experiment commands", &["study", "flower", "explore", "test", "attack"]),
     ("Result commands", &["report", "compare", "replay", "predict", "export"]),
-    ("Other commands", &["profile", "node", "completions", "help"]),
+    ("Other commands", &["profile", "node", "completions", "man", "help"]),
 ];
 
 /// Parses a command line. Building the help of all commands is slow, so that happens only if clap has something to print.
@@ -42,7 +42,7 @@ fn grouped_template(cli: &Command) -> String {
     format!("{text}\n{header}Options:{header:#}\n{{options}}{{after-help}}")
 }
 
-fn examples(path: &str) -> Vec<&'static str> {
+pub(super) fn examples(path: &str) -> Vec<&'static str> {
     let heading = format!("[{path}]");
     let lines = include_str!("examples.txt").lines().skip_while(|line| *line != heading);
     lines.skip(1).take_while(|line| !line.is_empty()).collect()

@@ -22,6 +22,7 @@ mod init;
 pub mod interrupt;
 mod list;
 mod log;
+mod man;
 mod node;
 mod output;
 mod predict;
@@ -125,6 +126,8 @@ enum Command {
     Schema(schema::SchemaArgs),
     /// Print a completion script for a shell
     Completions(completions::CompletionsArgs),
+    /// Write a man page for every command
+    Man(man::ManArgs),
 }
 
 impl Command {
@@ -268,6 +271,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Remote(args) => deploy::remote(&args, registry),
         Command::Schema(args) => schema::execute(&args, registry),
         Command::Completions(args) => completions::execute(&args),
+        Command::Man(args) => man::execute(&args),
     }
 }
 
