@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 18] = [
+const LAYERS: [(&str, &[&str]); 19] = [
     ("crates/files", &["atomic", "bytes", "columns", "npy"]),
+    ("crates/download", &[]),
     (
         "crates/kernels",
         &[

@@ -1,11 +1,11 @@
 //! Downloads the files of a data set: a transfer that breaks off is continued, what arrived is checked by length
 //! and SHA-256, archives are unpacked, and only then does a file get its name.
 
-mod http;
 mod unpack;
 #[cfg(feature = "testing")]
 pub(crate) use unpack::bytes as unpack_bytes;
 
+use hcddl_download::{Client, DownloadError, without_credentials};
 use hcddl_learn::data::File;
 use sha2::{Digest, Sha256};
 use std::io::Read;
@@ -86,6 +86,21 @@ impl FetchError {
         move |error| Self::Io { doing, path, error }
     }
 
+    fn download(url: &str, error: DownloadError) -> Self {
+        let url = without_credentials(url);
+        match error {
+            DownloadError::Refused { status, .. } => Self::Refused { url, status },
+            DownloadError::Network { problem, attempts } => Self::Broken { url, problem, attempts },
+            DownloadError::Io { path, error } => Self::Io { doing: "write", path, error },
+            DownloadError::Settings(problem) => {
+                Self::io("download", Path::new(&url))(std::io::Error::other(problem))
+            }
+            other => {
+                Self::wrong(Path::new(&url), format!("was not kept: {other}; --url-base names a mirror"))
+            }
+        }
+    }
+
     fn wrong(path: &Path, problem: impl Into<String>) -> Self {
         Self::Wrong { path: path.to_owned(), problem: problem.into() }
     }
@@ -115,12 +130,14 @@ impl Fetch {
         let most = file.bytes.filter(|_| !file.is_gzip());
         // Whole, but not yet unpacked: an earlier command ended there.
         let whole = file.sha256.is_some() && part.exists() && verify(&part, file).is_ok();
-        let bytes = if whole { 0 } else { http::download(&url, &part, most, self.patience, progress)? };
+        let client = Client::from_env().with_backoff(self.patience);
+        let bytes = if whole { Ok(0) } else { client.download(&url, &part, most, progress) };
+        let bytes = bytes.map_err(|error| FetchError::download(&url, error))?;
         if let Err(error) = verify(&part, file) {
             let _ = std::fs::remove_file(&part);
             let FetchError::Wrong { problem, .. } = error else { return Err(error) };
             let problem = format!("{problem}; it is removed: try again, or another mirror with --url-base");
-            return Err(FetchError::wrong(&target, format!("from {url} {problem}")));
+            return Err(FetchError::wrong(&target, format!("from {} {problem}", without_credentials(&url))));
         }
         // Unpacked before the archive gets its name: where that is, its content is whole.
         let unpacked = if file.is_archive() { unpack::archive(&part, file, folder)? } else { 0 };
@@ -129,13 +146,13 @@ impl Fetch {
     }
 }
 
-/// Compares a file with its known length and hash; of a plain `.gz`, of what it unpacks to. One of which nothing
-/// is known passes.
+/// Compares a file with its known length and hash; of a plain `.gz`, of what it unpacks to. A compressed file
+/// without a known hash must pass the checks of its own format.
 ///
 /// # Errors
 /// [`FetchError::Wrong`] with what differs; [`FetchError::Io`] when it cannot be read.
 pub fn verify(path: &Path, file: &File) -> Result<(), FetchError> {
-    let (Some(expected), Some(bytes)) = (file.sha256, file.bytes) else { return Ok(()) };
+    let (Some(expected), Some(bytes)) = (file.sha256, file.bytes) else { return verify_format(path, file) };
     let open = std::fs::File::open(path).map_err(FetchError::io("open", path))?;
     let (hash, length) = if file.is_gzip() {
         // One byte more than expected is enough to know: it may unpack to any number.
@@ -152,6 +169,20 @@ pub fn verify(path: &Path, file: &File) -> Result<(), FetchError> {
         return Err(FetchError::wrong(path, format!("has the SHA-256 {hash}; expected {expected}")));
     }
     Ok(())
+}
+
+/// Checks the CRC of a gzip stream, or the directory of a zip archive, whose CRCs are checked as it is unpacked.
+fn verify_format(path: &Path, file: &File) -> Result<(), FetchError> {
+    let open =
+        || std::fs::File::open(path).map(std::io::BufReader::new).map_err(FetchError::io("open", path));
+    let checked = match file.path.rsplit('.').next() {
+        Some("gz") => {
+            std::io::copy(&mut flate2::bufread::MultiGzDecoder::new(open()?), &mut std::io::sink()).map(drop)
+        }
+        Some("zip") => zip::ZipArchive::new(open()?).map(drop).map_err(std::io::Error::other),
+        _ => Ok(()),
+    };
+    checked.map_err(|error| FetchError::wrong(path, format!("cannot be unpacked: {error}")))
 }
 
 /// SHA-256 in hexadecimal, and the length.

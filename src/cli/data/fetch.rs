@@ -7,7 +7,6 @@ use crate::fetch::{Fetch, Fetched};
 use clap::Args;
 use hcddl_learn::data::File;
 use hcddl_plan::registry::Registry;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
@@ -37,17 +36,8 @@ pub fn execute(args: &FetchArgs, registry: &Registry) -> anyhow::Result<Ending> 
 }
 
 fn one(fetch: &Fetch, file: &File) -> anyhow::Result<String> {
-    let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(10));
-    let template = "{msg} [{bar:24}] {bytes} of {total_bytes}, {bytes_per_sec}";
-    bar.set_style(ProgressStyle::with_template(template).expect("a fixed template").progress_chars("=> "));
-    bar.set_message(file.path);
-    let result = fetch.file(file, &mut |done, total| {
-        if let Some(total) = total {
-            bar.set_length(total);
-        }
-        bar.set_position(done);
-    });
-    bar.finish_and_clear();
+    let mut progress = hcddl_download::terminal_progress();
+    let result = fetch.file(file, &mut |done, total| progress(file.path, done, total));
     Ok(match result? {
         Fetched::Before => format!("here already  {}\n", file.path),
         Fetched::Now { bytes, unpacked, checked } => {
