@@ -83,6 +83,7 @@ nav:
       - Which settings work together: compatibility.md
       - Python: python-reference.md
       - inventories.md
+      - downloads.md
       - Output files: output-files.md
       - Formats and compatibility: formats.md
       - Changelog: project/CHANGELOG.md

@@ -11,6 +11,7 @@ mod contention;
 mod deploy;
 mod determinism;
 mod device;
+mod download;
 mod energy;
 mod evaluation;
 mod explore;
