@@ -5,11 +5,15 @@
 
 use crate::deploy::deployment::NodeProgress;
 use crate::transport::gate::Gate;
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::get;
+use axum::serve::Listener;
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, DuplexStream};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
@@ -19,6 +23,9 @@ const HEAD_MAX: usize = 8 << 10;
 const CALLERS: (usize, usize) = (16, 8);
 /// How long a request may take.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// A connection that is kept alive would hold its place.
+const HEADERS: [(&str, &str); 2] =
+    [("content-type", "text/plain; version=0.0.4; charset=utf-8"), ("connection", "close")];
 
 /// Answers whoever asks.
 pub(super) struct Exporter {
@@ -41,24 +48,14 @@ impl Exporter {
         let listener = TcpListener::bind(address).await?;
         let page = Arc::new(Mutex::new(String::new()));
         let shown = Arc::clone(&page);
+        let metrics =
+            move || std::future::ready((HEADERS, shown.lock().expect("nobody panics with it").clone()));
+        let routes = Router::new()
+            .route("/metrics", get(metrics))
+            .fallback(|| async { (StatusCode::NOT_FOUND, HEADERS, "metrics are at /metrics\n") });
+        let listener = Limited { listener, gate: Gate::new(CALLERS.0, CALLERS.1) };
         let task = tokio::spawn(async move {
-            let gate = Gate::new(CALLERS.0, CALLERS.1);
-            loop {
-                match listener.accept().await {
-                    Ok((stream, address)) => {
-                        let Some(pass) = gate.enter(address.ip()) else { continue };
-                        let shown = Arc::clone(&shown);
-                        tokio::spawn(async move {
-                            let _ = tokio::time::timeout(PATIENCE, answer(stream, &shown)).await;
-                            drop(pass);
-                        });
-                    }
-                    Err(error) => {
-                        gate.cannot_accept(&error);
-                        tokio::time::sleep(Duration::from_millis(100)).await;
-                    }
-                }
-            }
+            let _ = axum::serve(listener, routes).await;
         });
         Ok(Self { page, task })
     }
@@ -69,26 +66,55 @@ impl Exporter {
     }
 }
 
-async fn answer(mut stream: TcpStream, page: &Mutex<String>) -> std::io::Result<()> {
-    let mut head = Vec::new();
-    while !head.windows(4).any(|end| end == b"\r\n\r\n") && head.len() < HEAD_MAX {
-        if stream.read_buf(&mut head).await? == 0 {
-            return Ok(());
+/// Limits the number, size and duration of requests, which `axum::serve` does not: callers must not starve the node.
+struct Limited {
+    listener: TcpListener,
+    gate: Arc<Gate>,
+}
+
+impl Listener for Limited {
+    type Io = DuplexStream;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (DuplexStream, SocketAddr) {
+        loop {
+            match TcpListener::accept(&self.listener).await {
+                Ok((stream, address)) => {
+                    let Some(pass) = self.gate.enter(address.ip()) else { continue };
+                    let (ours, servers) = tokio::io::duplex(HEAD_MAX);
+                    tokio::spawn(async move {
+                        let _ = tokio::time::timeout(PATIENCE, relay(stream, ours)).await;
+                        drop(pass);
+                    });
+                    return (servers, address);
+                }
+                Err(error) => {
+                    self.gate.cannot_accept(&error);
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                }
+            }
         }
     }
-    let (status, body) = if head.starts_with(b"GET /metrics ") || head.starts_with(b"GET /metrics?") {
-        ("200 OK", page.lock().expect("nobody panics with it").clone())
-    } else {
-        ("404 Not Found", "metrics are at /metrics\n".to_owned())
+
+    fn local_addr(&self) -> std::io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+}
+
+async fn relay(mut caller: TcpStream, server: DuplexStream) {
+    let (request, mut to_caller) = caller.split();
+    let (mut response, mut to_server) = tokio::io::split(server);
+    let ask = async {
+        // A caller may close its half before the answer, as netcat does; the server would take that for a cancellation.
+        if let Ok(1..) = tokio::io::copy(&mut request.take(HEAD_MAX as u64), &mut to_server).await {
+            tokio::time::sleep(PATIENCE / 5).await;
+        }
     };
-    let kind = "text/plain; version=0.0.4; charset=utf-8";
-    let length = body.len();
-    let head = format!(
-        "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-    );
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body.as_bytes()).await?;
-    stream.shutdown().await
+    tokio::select! {
+        biased;
+        _ = tokio::io::copy(&mut response, &mut to_caller) => {}
+        () = ask => {}
+    }
 }
 
 fn page(run: &str, node: &str, progress: &NodeProgress) -> String {
@@ -136,6 +162,7 @@ fn page(run: &str, node: &str, progress: &NodeProgress) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::io::AsyncWriteExt;
 
     #[tokio::test]
     async fn whoever_asks_is_answered_and_whoever_stalls_holds_up_nobody() {
