@@ -23,6 +23,7 @@ mod frozen;
 mod hostile;
 mod joined;
 mod led;
+mod live;
 mod observed;
 mod privacy;
 mod resumed;

@@ -44,7 +44,7 @@ pub(super) fn execute(
             variant.record_variant(&dir, learner.as_ref())?;
             let text = variant.effective()?;
             dir.write(file::PLAN, &text)?;
-            let mut recorder = Recorder::create(&dir, plan, RecorderOptions::default())?;
+            let mut recorder = Recorder::create(&dir, plan, RecorderOptions::default())?.with_monitor(plan);
             let command: Vec<String> =
                 std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
             let again: Vec<String> = command.iter().map(|word| quote(word)).collect();

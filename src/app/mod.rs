@@ -62,6 +62,7 @@ mod report;
 pub(crate) mod session;
 mod simulate;
 mod study;
+mod tensorboard;
 pub(crate) mod test;
 
 pub use context::{CancelToken, Context};

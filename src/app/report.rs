@@ -68,7 +68,15 @@ fn write(cx: &Context<'_>, options: &ReportOptions) -> anyhow::Result<files::Wri
     let mut subjects = Vec::new();
     for dir in &options.dirs {
         cx.check_cancelled()?;
-        let mut source = Source::read(dir)?;
+        let mut source = Source::read_so_far(dir)?;
+        if let Source::Run(run) = &source
+            && let Some(state) = run.unfinished()
+        {
+            cx.note(
+                state,
+                &format!("`{}` has not finished; the report shows its results so far", dir.display()),
+            );
+        }
         if let Some(meter) = &options.meter {
             match (&mut source, options.dirs.len()) {
                 (Source::Run(run), 1) if run.deployed => run.take_meter(meter)?,

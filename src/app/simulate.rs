@@ -14,6 +14,7 @@ use hcddl_plan::scenario::load::Base;
 use hcddl_report::export::npz;
 use hcddl_report::progress::Both;
 use hcddl_report::read::csv::Csv;
+use hcddl_report::read::unfinished::Unfinished;
 use hcddl_runtime::record::repeat::Repeat;
 use hcddl_runtime::record::rundir::{file, file_name};
 use hcddl_runtime::record::{Recorder, RecorderOptions, RunDir, checkpoint};
@@ -42,6 +43,8 @@ pub struct SimulateOptions {
     pub timeline: bool,
     /// Wall-clock time between checkpoints. Default: 30 s; above 100,000 nodes, only on cancellation.
     pub checkpoint_every: Option<Duration>,
+    /// Writes TensorBoard events to `tensorboard/` in the run directory. Later commands on the run continue them.
+    pub tensorboard: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -73,6 +76,7 @@ impl SimulateOptions {
             clock: Clock::Virtual,
             timeline: true,
             checkpoint_every: None,
+            tensorboard: false,
         }
     }
 
@@ -146,6 +150,13 @@ pub fn simulate(cx: &Context<'_>, options: &SimulateOptions) -> Result<Simulatio
             Start::New(scenario) => scenario.read()?,
             Start::Resume(dir) => {
                 options.check_resume()?;
+                if Unfinished::of(dir)? == Some(Unfinished::Running) {
+                    return Err(Usage(format!(
+                        "`{}` is still running; stop it before you resume it",
+                        dir.display()
+                    ))
+                    .into());
+                }
                 let session = session::of_run(RunDir::open(dir)?.path(), &options.overrides, cx)?;
                 return run(options, &session, None, cx);
             }
@@ -224,6 +235,7 @@ fn run(
     }
     let resume: Option<Checkpoint> = is_resumed.then(|| checkpoint::read(dir.path())).transpose()?;
     let (mut recorder, mut repeat) = open(options, session, learner.as_ref(), &dir, resume.as_ref())?;
+    let _tensorboard = super::tensorboard::follow(cx, dir.path(), options.tensorboard);
     let engine = options.engine(&session.plan, dir.path());
     let interrupt = cx.interrupt();
     cx.emit(Event::SimulationStarted(&session.plan, dir.path()));
@@ -288,7 +300,7 @@ fn open(
     let seeds = [plan.seeds.data, plan.seeds.init, plan.seeds.interleaving];
     let repeat = Repeat::new(command, dir.path(), &text, seeds);
     dir.write(file::REPEAT, &repeat.to_json())?;
-    Ok((recorder, repeat))
+    Ok((recorder.with_monitor(plan), repeat))
 }
 
 /// Writes what was measured at each peer as arrays of NumPy.
@@ -305,7 +317,7 @@ fn save_peers(dir: &RunDir, name: &str) -> anyhow::Result<()> {
 /// Writes what only the end knows.
 pub(super) fn finish(
     dir: &RunDir,
-    recorder: Recorder,
+    mut recorder: Recorder,
     repeat: &mut Repeat,
     learner: &dyn Learner,
     result: &RunResult,
@@ -314,6 +326,7 @@ pub(super) fn finish(
         let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
         Ok(dir.write(file, &bytes)?)
     };
+    let _running = recorder.take_monitor();
     let mut warnings = recorder.finish(&result.summary)?;
     warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));
     repeat.finish(&result.summary);

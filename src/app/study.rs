@@ -142,6 +142,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
     let mut dir = StudyDir::open(&out, StudyJson::of(&study, options.shard), &copies)?;
     study.record(&dir)?;
+    let _live = study.show_live(&out);
     let pending = dir.pending();
     let (all, left) = (dir.json.numbers().len() as u64, pending.len() as u64);
     cx.step("study directory", &out.display().to_string());

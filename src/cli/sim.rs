@@ -38,6 +38,9 @@ pub struct SimArgs {
     /// Wall-clock time between checkpoints [default: 30s; above 100,000 nodes, only on Ctrl-C]
     #[arg(long, value_name = "DURATION")]
     checkpoint_every: Option<Duration>,
+    /// Write TensorBoard events to the run directory during the run
+    #[arg(long)]
+    tensorboard: bool,
 }
 
 // How the simulator runs; nothing here changes a result in virtual time.
@@ -104,6 +107,7 @@ pub fn execute(args: &SimArgs, registry: &Registry) -> anyhow::Result<Ending> {
         runner,
         clock,
         timeline: !args.no_timeline,
+        tensorboard: args.tensorboard,
         checkpoint_every: args.checkpoint_every.map(|every| std::time::Duration::from_nanos(every.0.0)),
         ..start
     };

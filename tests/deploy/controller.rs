@@ -119,7 +119,10 @@ fn a_local_run_ends_with_its_results_and_nothing_else() {
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
     files.sort();
-    assert_eq!(files, ["deploy.json", "deployment.json", "hosts", "nodes", "plan.yml", "provenance.json"]);
+    assert_eq!(
+        files,
+        ["deploy.json", "deployment.json", "hosts", "live", "nodes", "plan.yml", "provenance.json"]
+    );
     assert_eq!(
         fs::read_to_string(site.path("out/nodes/worker2/log.txt")).unwrap(),
         "worker2 begins\nworker2 ends\n"

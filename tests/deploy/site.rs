@@ -96,6 +96,10 @@ pub fn signal(pid: &Value, signal: Signal) {
 }
 
 impl Background {
+    pub fn suspend(&self) {
+        signal(&self.0.id().into(), Signal::STOP);
+    }
+
     #[track_caller]
     pub fn says(&mut self, text: &str) {
         let said = || fs::read_to_string(&self.1).unwrap();

@@ -3,7 +3,8 @@
 use hcddl_core::domain::{NodeId, Params, Time, Version};
 use hcddl_core::node::{Effect, Event};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
-use hcddl_plan::plan::{Plan, StopPlan};
+use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
+use hcddl_plan::plan::{Fault, Plan, StopPlan};
 use hcddl_runtime::record::pace::Pace;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeMap;
@@ -138,6 +139,7 @@ impl Runs {
 }
 
 /// Two observers, told in this order. Only the first one's position is remembered.
+/// Only the first gets snapshots, frames and faults.
 pub struct Both<'a>(pub &'a mut dyn Observer, pub &'a mut dyn Observer);
 
 impl Observer for Both<'_> {
@@ -167,6 +169,22 @@ impl Observer for Both<'_> {
     fn progress(&mut self, progress: &Progress) {
         self.0.progress(progress);
         self.1.progress(progress);
+    }
+
+    fn snapshot(&mut self, snapshot: &Snapshot<'_>) {
+        self.0.snapshot(snapshot);
+    }
+
+    fn wants_snapshots(&self) -> bool {
+        self.0.wants_snapshots()
+    }
+
+    fn frame(&mut self, snapshot: &Snapshot<'_>, until: Time) -> NextFrame {
+        self.0.frame(snapshot, until)
+    }
+
+    fn fault(&mut self, plan: &Plan, now: Time, fault: &Fault) {
+        self.0.fault(plan, now, fault);
     }
 
     fn position(&mut self) -> Vec<u8> {

@@ -27,6 +27,8 @@ pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Dep
     let results = results::gather_so_far(&dir, status.is_some(), cx)?;
     // It may have finished meanwhile.
     let status = status.filter(|_| !results.summary.reason.is_complete());
+    hcddl_deploy::deploy::live::settle(&dir, Some(&results.summary), status.is_some());
+    let _tensorboard = crate::app::tensorboard::follow(cx, &dir, options.tensorboard);
     Ok(Deployed { run: record.run, dir, ending, status, results: Some(results) })
 }
 

@@ -136,6 +136,7 @@ pub async fn clean(cx: &Context<'_>, options: &RunOptions, cache: bool) -> anyho
     if cleaned {
         record.cleaned = true;
         record.write(&dir)?;
+        hcddl_deploy::deploy::live::settle(&dir, None, false);
     }
     Ok(Stopped { record, ending: ending(cleaned) })
 }

@@ -26,6 +26,8 @@ pub struct StartOptions {
     pub out: Option<PathBuf>,
     /// Returns once the run has started, and leaves it running.
     pub detach: bool,
+    /// Writes TensorBoard events to `tensorboard/` in the run directory. Later commands on the run continue them.
+    pub tensorboard: bool,
 }
 
 impl StartOptions {
@@ -40,6 +42,7 @@ impl StartOptions {
             connection: Connection::default(),
             out: None,
             detach: false,
+            tensorboard: false,
         }
     }
 }
@@ -56,13 +59,21 @@ pub struct RunOptions {
     pub take_over: bool,
     /// For `resume`: the registration endpoint, instead of the one that the run recorded.
     pub join: Option<JoinOptions>,
+    /// For `resume`, `watch` and `fetch`: as [`StartOptions::tensorboard`].
+    pub tensorboard: bool,
 }
 
 impl RunOptions {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(run: impl Into<PathBuf>) -> Self {
-        Self { run: run.into(), connection: Connection::default(), take_over: false, join: None }
+        Self {
+            run: run.into(),
+            connection: Connection::default(),
+            take_over: false,
+            join: None,
+            tensorboard: false,
+        }
     }
 }
 

@@ -17,6 +17,7 @@ use hcddl_deploy::deploy::controller::{
     self, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
 };
 use hcddl_deploy::deploy::inventory::Host;
+use hcddl_deploy::deploy::live::Mirror;
 use hcddl_deploy::deploy::remote::{Program, RemoteError};
 use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_learn::Learner;
@@ -43,6 +44,7 @@ struct Run<'a> {
     record: Record,
     fleet: Fleet,
     interrupt: Arc<AtomicBool>,
+    mirror: Arc<Mirror>,
     /// Nobody else writes into `dir`.
     _hold: Hold,
 }
@@ -140,15 +142,18 @@ async fn deploy(
         reach,
         roster,
         parcel: None,
+        mirror: Mirror::new(&dir, plan),
         dir,
         record,
         fleet,
         interrupt,
         _hold: hold,
     };
+    run.mirror.start(&run.record);
     let started = run.start(&probes, &programs, parcel).await;
     if let Err(error) = started {
         run.end().await;
+        run.mirror.finish(None);
         let interrupted = run.result(Ending::Interrupted);
         run.fleet.close().await;
         // What is left somewhere is found by the record here.
@@ -157,6 +162,7 @@ async fn deploy(
         }
         return if run.interrupt.load(Ordering::SeqCst) { Ok(interrupted) } else { Err(error) };
     }
+    let _tensorboard = crate::app::tensorboard::follow(cx, &run.dir, options.tensorboard);
     if let Some(states) = run.stall_at_start().await? {
         let deployment = Deployment::read(&run.dir)?;
         return Err(run.abandon(plan, &deployment, &states).await);

@@ -2,18 +2,25 @@
 
 use super::run::succeeded;
 use super::{Deployed, RunOptions, Status, known};
-use crate::app::{Context, Ending, Event};
-use hcddl_deploy::deploy::controller::{End, Following, Mode, Record};
+use crate::app::{Context, Ending, Event, Overrides, session};
+use hcddl_deploy::deploy::controller::{End, Following, HostState, Mode, Record};
+use hcddl_deploy::deploy::live::Mirror;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub async fn watch(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Deployed> {
     let dir = known::find(&options.run)?;
+    let _tensorboard = crate::app::tensorboard::follow(cx, &dir, options.tensorboard);
+    let mirror =
+        session::of_run(&dir, &Overrides::default(), cx).map(|session| Mirror::new(&dir, &session.plan));
+    let mirror =
+        mirror.inspect_err(|error| cx.warn(&format!("the run directory is not updated: {error:#}"))).ok();
     let (end, status) = loop {
         if known::read(&dir)?.cleaned {
             break (End::Finished, known::status(cx, options).await?);
         }
-        if let Some(ended) = follow(cx, options).await? {
+        if let Some(ended) = follow(cx, options, mirror.as_ref()).await? {
             break ended;
         }
     };
@@ -31,9 +38,18 @@ pub async fn watch(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Dep
 }
 
 /// Returns `None` when a controller has changed the run's hosts or removed it from them.
-async fn follow(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Option<(End, Status)>> {
+async fn follow(
+    cx: &Context<'_>,
+    options: &RunOptions,
+    mirror: Option<&Arc<Mirror>>,
+) -> anyhow::Result<Option<(End, Status)>> {
     let (dir, record, fleet, reach) = known::open(cx, options).await?;
-    let mut following = Following::new(&record, Mode::Watch);
+    let mut following = Following::new(&record, Mode::Watch).with_mirror(mirror.cloned());
+    mirror.inspect(|mirror| mirror.take_over(&record));
+    let show = |hosts: &[HostState]| {
+        mirror.inspect(|mirror| mirror.update(&record, hosts));
+        cx.emit(Event::Hosts(&record, hosts));
+    };
     for (index, host) in record.hosts.iter().enumerate() {
         let link = reach.link(&fleet, index);
         // A device's name is no address for SSH.
@@ -43,7 +59,7 @@ async fn follow(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Option
     }
     let interrupt = cx.interrupt();
     let end = tokio::select! {
-        end = following.until_end(&interrupt, |hosts| cx.emit(Event::Hosts(&record, hosts))) => Some(end),
+        end = following.until_end(&interrupt, show) => Some(end),
         () = changed(&dir, &record) => None,
     };
     let hosts = following.into_states();

@@ -110,7 +110,7 @@ pub fn run(
         session.plan.stop.target_accuracy = None;
         let plan = &session.plan;
         let recording = RecorderOptions { timeline: options.timeline, ..RecorderOptions::default() };
-        let mut recorder = Recorder::create(&dir, plan, recording)?;
+        let mut recorder = Recorder::create(&dir, plan, recording)?.with_monitor(plan);
         let parts = Parts {
             plan,
             registry: cx.registry,

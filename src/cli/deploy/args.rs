@@ -155,6 +155,7 @@ impl KnownArgs {
             connection: self.reach.connection(),
             take_over: self.take_over,
             join: None,
+            tensorboard: false,
         }
     }
 }

@@ -37,6 +37,9 @@ pub struct RunArgs {
     /// A program to start for each node instead of hcddl, by its path on the hosts
     #[arg(long, value_name = "PATH", hide = true)]
     node_program: Option<PathBuf>,
+    /// Write TensorBoard events to the run directory during the run
+    #[arg(long)]
+    tensorboard: bool,
 }
 
 pub fn execute(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -47,12 +50,22 @@ pub fn execute(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let programs = Programs { node_program: args.node_program.clone(), ..args.target.programs()? };
     let deployed = if let Some(run) = args.resume.clone() {
         let join = if let Ok(Hosts::Join(join)) = args.target.hosts() { Some(join) } else { None };
-        let options =
-            RunOptions { run, connection: args.target.reach.connection(), take_over: args.take_over, join };
+        let options = RunOptions {
+            run,
+            connection: args.target.reach.connection(),
+            take_over: args.take_over,
+            join,
+            tensorboard: args.tensorboard,
+        };
         deploy::resume(cx, &options, &programs)?
     } else {
-        let options =
-            StartOptions { programs, out: args.out.clone(), detach: args.detach, ..args.target.options()? };
+        let options = StartOptions {
+            programs,
+            out: args.out.clone(),
+            detach: args.detach,
+            tensorboard: args.tensorboard,
+            ..args.target.options()?
+        };
         deploy::start(cx, &options)?
     };
     show(args, &deployed)?;

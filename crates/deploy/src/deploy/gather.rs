@@ -2,7 +2,7 @@
 //! measured instead of modelled times. Times are of one clock, the root's, which starts with its process; evaluations
 //! of peers are each by its own.
 
-mod peers;
+pub(super) mod peers;
 mod sites;
 mod tables;
 
@@ -153,7 +153,7 @@ const BYTES_MAX: u64 = 1 << 30;
 const WORD_MAX: usize = 80;
 
 /// Whether a name of a column is what our own tables have: nothing that a terminal or a spreadsheet would obey.
-fn is_column(name: &str) -> bool {
+pub(super) fn is_column(name: &str) -> bool {
     let plain = |c: char| c.is_alphanumeric() || matches!(c, '_' | '[' | ']' | '.' | '-' | ' ');
     !name.is_empty() && name.len() <= 200 && !name.starts_with(['-', '.', ' ']) && name.chars().all(plain)
 }

@@ -28,6 +28,8 @@ pub mod interim;
 pub mod inventory;
 pub mod join;
 mod ledger;
+#[doc(hidden)]
+pub mod live;
 pub mod node;
 pub mod placement;
 pub mod remote;

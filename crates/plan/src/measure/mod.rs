@@ -11,3 +11,5 @@ pub mod metrics;
 pub mod outcome;
 pub mod presence;
 pub mod privacy;
+#[doc(hidden)]
+pub mod snapshot;

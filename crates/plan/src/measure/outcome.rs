@@ -1,7 +1,8 @@
 //! What a run reports, while it runs and at its end. Pure data: the record and report modules take it.
 
 use super::evaluation::EvaluationSummary;
-use crate::plan::Plan;
+use super::snapshot::{NextFrame, Snapshot};
+use crate::plan::{Fault, Plan};
 use hcddl_core::domain::{NodeId, Params, Span, Time, Version};
 use hcddl_core::node::{Contribution, Effect, Event, Reason};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -35,6 +36,22 @@ pub trait Observer: Send {
     fn wants_events(&self) -> bool {
         false
     }
+    /// The present state: at the start, about twice per wall-clock second, and at the end.
+    #[doc(hidden)]
+    fn snapshot(&mut self, _snapshot: &Snapshot<'_>) {}
+    /// Whether `snapshot` should be called now.
+    #[doc(hidden)]
+    fn wants_snapshots(&self) -> bool {
+        false
+    }
+    /// A state that lasts up to the virtual time `until`.
+    #[doc(hidden)]
+    fn frame(&mut self, _snapshot: &Snapshot<'_>, _until: Time) -> NextFrame {
+        NextFrame::NEVER
+    }
+    /// A fault is about to happen.
+    #[doc(hidden)]
+    fn fault(&mut self, _plan: &Plan, _now: Time, _fault: &Fault) {}
 }
 
 /// Watches nothing.

@@ -9,6 +9,7 @@
 use super::super::read::Run;
 use crc::{CRC_32_ISCSI, Crc};
 use hcddl_core::error::UserError;
+use hcddl_runtime::record::live::evaluations;
 use prost::Message;
 
 /// A scalar of a run at a step.
@@ -79,6 +80,31 @@ pub fn file(scalars: &[Scalar]) -> Vec<u8> {
     bytes
 }
 
+/// Records that continue an event file with rows of `metrics.csv`. With `restart`, readers discard all earlier points.
+#[doc(hidden)]
+#[must_use]
+pub fn events(csv: &str, restart: bool) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if restart {
+        let session_log = Some(SessionLog { status: SessionLog::START });
+        record(&mut bytes, &Event { session_log, ..Event::default() }.encode_to_vec());
+    }
+    for row in evaluations(csv) {
+        let number = |count: Option<u64>| count.map(|count| count as f64);
+        let totals =
+            [("updates", number(row.updates)), ("bytes", number(row.bytes)), ("energy_j", row.energy_j)];
+        let all = row.values.iter().map(|(name, value)| (name.as_str(), Some(*value))).chain(totals);
+        let values = all.filter_map(|(name, value)| {
+            Some(Value { tag: format!("evaluation/{name}"), simple_value: value? as f32 })
+        });
+        let summary = Some(Summary { value: values.collect() });
+        let event =
+            Event { wall_time: row.at.seconds(), step: Some(row.version.0), summary, ..Event::default() };
+        record(&mut bytes, &event.encode_to_vec());
+    }
+    bytes
+}
+
 #[derive(Message)]
 struct Event {
     #[prost(double, required, tag = "1")]
@@ -89,6 +115,18 @@ struct Event {
     file_version: String,
     #[prost(message, optional, tag = "5")]
     summary: Option<Summary>,
+    #[prost(message, optional, tag = "7")]
+    session_log: Option<SessionLog>,
+}
+
+#[derive(Message)]
+struct SessionLog {
+    #[prost(int32, tag = "1")]
+    status: i32,
+}
+
+impl SessionLog {
+    const START: i32 = 1;
 }
 
 #[derive(Message)]

@@ -1,6 +1,6 @@
 //! commits.csv. A long run has millions of commits of few nodes, so rows are small and share the names.
 
-use super::csv::Csv;
+use super::csv::{Csv, Extent};
 use hcddl_core::error::UserError;
 use std::collections::HashMap;
 use std::path::Path;
@@ -66,12 +66,16 @@ impl Commits {
     /// # Errors
     /// [`UserError`] when it is missing or damaged.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
+        Self::read_up_to(path, Extent::All, next_step)
+    }
+
+    pub(super) fn read_up_to(path: &Path, extent: Extent, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
         // Vectors that grow leave as much again behind, which the allocator keeps for a while. Whatever fails here, reading will tell.
         let lines = super::csv::lines(path).unwrap_or(0);
         let _ = (commits.rows.try_reserve_exact(lines), commits.contributors.try_reserve_exact(lines));
         let mut numbers: HashMap<String, u32> = HashMap::new();
-        Csv::each(path, next_step, |csv| commits.push(csv, &mut numbers))?;
+        Csv::each_up_to(path, extent, next_step, |csv| commits.push(csv, &mut numbers))?;
         Ok(commits)
     }
 

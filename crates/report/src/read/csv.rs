@@ -3,7 +3,7 @@
 use hcddl_core::error::UserError;
 use hcddl_runtime::record::cell::unescape;
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read, Seek};
 use std::path::Path;
 
 /// A file or a part of it, all of it text, one field behind the other: a long run has hundreds of thousands of evaluations.
@@ -30,16 +30,44 @@ pub(super) fn lines(path: &Path) -> std::io::Result<usize> {
     Ok(lines)
 }
 
+/// How much of a file is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    All,
+    /// Leaves out a last line that is still being written, or that a kill has torn.
+    WholeLines,
+}
+
+fn open(path: &Path, extent: Extent) -> std::io::Result<std::io::Take<File>> {
+    let mut file = File::open(path)?;
+    if extent == Extent::All {
+        return Ok(file.take(u64::MAX));
+    }
+    // The writer may be faster than this reader.
+    let mut present = BufReader::new((&file).take(file.metadata()?.len()));
+    let (mut line, mut length) = (Vec::new(), 0);
+    while present.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+        length += line.len() as u64;
+        line.clear();
+    }
+    file.rewind()?;
+    Ok(file.take(length))
+}
+
 impl Csv {
     /// Reads a file.
     ///
     /// # Errors
     /// [`UserError`] when it is missing or a row has other fields than the header.
     pub fn read(path: &Path, next_step: &str) -> Result<Self, UserError> {
+        Self::read_up_to(path, Extent::All, next_step)
+    }
+
+    pub(super) fn read_up_to(path: &Path, extent: Extent, next_step: &str) -> Result<Self, UserError> {
         let (mut text, mut ends) = (String::new(), Vec::new());
         // A text that grows leaves as much again behind, which the allocator keeps for a while.
         let _ = text.try_reserve_exact(path.metadata().map_or(0, |file| file.len() as usize));
-        let end = Self::each(path, next_step, |row| {
+        let end = Self::each_up_to(path, extent, next_step, |row| {
             if ends.is_empty() {
                 let _ = ends.try_reserve_exact(lines(path).unwrap_or(0).saturating_mul(row.ends.len()));
             }
@@ -57,9 +85,18 @@ impl Csv {
     pub fn each(
         path: &Path,
         next_step: &str,
+        take: impl FnMut(&Self) -> Result<(), UserError>,
+    ) -> Result<Self, UserError> {
+        Self::each_up_to(path, Extent::All, next_step, take)
+    }
+
+    pub(super) fn each_up_to(
+        path: &Path,
+        extent: Extent,
+        next_step: &str,
         mut take: impl FnMut(&Self) -> Result<(), UserError>,
     ) -> Result<Self, UserError> {
-        let bytes = File::open(path).map_err(|error| super::unreadable(path, &error, next_step))?;
+        let bytes = open(path, extent).map_err(|error| super::unreadable(path, &error, next_step))?;
         let file = path.display().to_string();
         let mut reader = ::csv::ReaderBuilder::new().from_reader(bytes);
         let damaged = |error: &::csv::Error| UserError {

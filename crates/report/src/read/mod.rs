@@ -7,6 +7,8 @@ pub mod peers;
 pub mod run;
 pub mod study;
 pub mod timeline;
+#[doc(hidden)]
+pub mod unfinished;
 
 pub use run::Run;
 pub use study::Study;
@@ -46,6 +48,22 @@ impl Source {
         }
         let message = "it holds neither plan.yml (a run) nor study.json (a study)";
         Err(UserError::in_file(&name, message, "name the directory of a run or of a study"))
+    }
+
+    /// As [`Source::read`], but also reads a run that is in progress or was killed.
+    ///
+    /// # Errors
+    /// As [`Source::read`].
+    #[doc(hidden)]
+    pub fn read_so_far(dir: &Path) -> Result<Self, UserError> {
+        if dir.join(hcddl_runtime::record::rundir::file::PLAN).is_file()
+            && !dir.join(study::HEAD).is_file()
+            && let Some(state) = unfinished::Unfinished::of(dir)?
+        {
+            check_format(dir)?;
+            return Ok(Self::Run(Box::new(unfinished::read(dir, state)?)));
+        }
+        Self::read(dir)
     }
 
     /// Its name and the name of its directory.

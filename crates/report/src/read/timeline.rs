@@ -98,8 +98,9 @@ impl Timeline {
     /// [`UserError`] with the line.
     pub fn read(path: &Path) -> Result<Self, UserError> {
         let next = "run it again: the file was changed";
-        let text = super::text(path, next)?;
-        Self::parse(&text).map_err(|(line, problem)| UserError {
+        let bytes = std::fs::read(path).map_err(|error| super::unreadable(path, &error, next))?;
+        // The last line may be torn inside a character.
+        Self::parse(&String::from_utf8_lossy(&bytes)).map_err(|(line, problem)| UserError {
             line: Some(line),
             ..UserError::in_file(&path.display().to_string(), format!("is damaged: {problem}"), next)
         })

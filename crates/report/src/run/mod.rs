@@ -71,7 +71,10 @@ pub fn part(
     let mut card = super::validity::section(validity);
     card.blocks.push(Block::Verbatim("The scenario as it was run".to_owned(), run.plan.clone()));
     sections.push(card);
-    let about = format!("Ended {}.", run.summary.reason);
+    let about = match run.unfinished() {
+        Some(state) => format!("Not finished ({state}): these are the results so far."),
+        None => format!("Ended {}.", run.summary.reason),
+    };
     Ok((Part { title: run.summary.name.clone(), about, sections }, cx.sheets))
 }
 

@@ -58,8 +58,9 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     let summary = &cx.run.summary;
     let mut facts: Vec<(String, String)> = Vec::new();
     let mut say = |subject: &str, text: String| facts.push((subject.to_owned(), text));
+    let last = if cx.run.unfinished().is_some() { "latest" } else { "final" };
     if let Some(accuracy) = summary.accuracy {
-        say("final accuracy", Quantity::Share.text(accuracy));
+        say(&format!("{last} accuracy"), Quantity::Share.text(accuracy));
     }
     for (metric, label) in [
         ("auroc", "AUROC"),
@@ -69,14 +70,14 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
         ("r2", "R²"),
     ] {
         if let Some(value) = summary.metrics.get(metric) {
-            say(&format!("final {label}"), Quantity::Plain.text(*value));
+            say(&format!("{last} {label}"), Quantity::Plain.text(*value));
         }
     }
     if let Some(reward) = summary.metrics.get("reward") {
-        say("final reward", Quantity::Plain.text(*reward));
+        say(&format!("{last} reward"), Quantity::Plain.text(*reward));
     }
     if let Some(loss) = summary.loss {
-        say("final loss", Quantity::Plain.text(loss));
+        say(&format!("{last} loss"), Quantity::Plain.text(loss));
     }
     for (name, terms) in &summary.privacy {
         if let Some(epsilon) = summary.metrics.get(name) {
@@ -96,6 +97,11 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     );
     let count = |count: u64| Quantity::Count.text(count as f64);
     say("commits", format!("{} from {} client fits", count(summary.commits), count(summary.client_fits)));
+    if cx.run.unfinished().is_some() {
+        say("traffic", Quantity::Bytes.text(summary.bytes_up as f64));
+        say("energy", Quantity::Joules.text(summary.energy_j));
+        return facts;
+    }
     let stale = &summary.staleness;
     say(
         "staleness",

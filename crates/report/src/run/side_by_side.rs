@@ -80,5 +80,7 @@ fn names(runs: &[&Run]) -> Vec<String> {
             run.summary.name.clone()
         }
     };
-    runs.iter().map(of).collect()
+    let marked =
+        |run: &&Run| run.unfinished().map_or_else(|| of(run), |state| format!("{} ({state})", of(run)));
+    runs.iter().map(marked).collect()
 }

@@ -74,7 +74,7 @@ fn measured(measured: &Measured) -> String {
 
 pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
     let summary = &cx.run.summary;
-    if summary.energy_j <= 0.0 {
+    if summary.energy_j <= 0.0 || cx.run.unfinished().is_some() {
         return None;
     }
     let mut section = Section::new("Energy and carbon");

@@ -7,6 +7,7 @@
 //! | `metrics.csv` | a row for each evaluation | [`table`] |
 //! | `commits.csv` | a row for each commit | [`table`] |
 //! | `timeline.json` | Chrome trace events, opens in Perfetto | [`timeline`] |
+//! | `live/` | the state of a run in progress | `live` |
 //! | `summary.json` | the end of the run | [`recorder`] |
 //! | `repeat.json` | what is needed to repeat it | [`repeat`] |
 //! | `order.log` | of a node of a deployed run: the order of its inputs | [`order`] |
@@ -14,6 +15,8 @@
 
 pub mod cell;
 pub mod checkpoint;
+#[doc(hidden)]
+pub mod live;
 pub mod order;
 pub mod pace;
 pub mod provenance;

@@ -1,13 +1,15 @@
 //! The observer that writes a run directory.
 
 use super::checkpoint;
+use super::live::{self, Monitor};
 use super::table::{CommitsFile, MetricsFile};
 use super::timeline::{SPANS_MAX, Timeline, TimelineState};
 use super::{RecordError, RunDir, rundir::file};
 use crate::record::pace::Pace;
-use hcddl_core::domain::{NodeId, Params, Version};
+use hcddl_core::domain::{NodeId, Params, Time, Version};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
-use hcddl_plan::plan::Plan;
+use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
+use hcddl_plan::plan::{Fault, Plan};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -50,6 +52,7 @@ pub struct Recorder {
     timeline: Option<Timeline>,
     error: Option<RecordError>,
     pace: Pace,
+    monitor: Option<Monitor>,
 }
 
 /// What a crash of the program may cost at most.
@@ -98,6 +101,7 @@ impl Recorder {
             dir: dir.clone(),
             names: names_of_models(plan),
             error: None,
+            monitor: None,
             pace: Pace::new(FLUSH_EVERY),
         })
     }
@@ -127,8 +131,22 @@ impl Recorder {
             dir: dir.clone(),
             names: names_of_models(plan),
             error: None,
+            monitor: None,
             pace: Pace::new(FLUSH_EVERY),
         })
+    }
+
+    /// Also keeps the folder `live/` current.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_monitor(self, plan: &Plan) -> Self {
+        Self { monitor: Monitor::open(&self.dir.join(live::FOLDER), plan), ..self }
+    }
+
+    /// Lets the run count as running until the result is dropped, for a caller with more files to write.
+    #[doc(hidden)]
+    pub fn take_monitor(&mut self) -> Option<Monitor> {
+        self.monitor.take()
     }
 
     /// Where the files stand. Everything before is on the disk: a checkpoint that outlives a power cut is of no use without that.
@@ -211,6 +229,9 @@ impl Observer for Recorder {
 
     fn evaluation(&mut self, row: &EvaluationRow) {
         self.attempt(|recorder| recorder.metrics.push(row));
+        if let Some(monitor) = &mut self.monitor {
+            monitor.live.status.evaluated(row);
+        }
     }
 
     fn models(&mut self, version: Version, models: &BTreeMap<NodeId, Params>) {
@@ -234,6 +255,27 @@ impl Observer for Recorder {
             self.error = Some(error);
             Vec::new()
         })
+    }
+
+    fn snapshot(&mut self, snapshot: &Snapshot<'_>) {
+        self.attempt(Self::flush);
+        if let Some(monitor) = &mut self.monitor {
+            monitor.snapshot(snapshot);
+        }
+    }
+
+    fn wants_snapshots(&self) -> bool {
+        self.monitor.is_some()
+    }
+
+    fn frame(&mut self, snapshot: &Snapshot<'_>, until: Time) -> NextFrame {
+        self.monitor.as_mut().map_or(NextFrame::NEVER, |monitor| monitor.frame(snapshot, until))
+    }
+
+    fn fault(&mut self, plan: &Plan, now: Time, fault: &Fault) {
+        if let Some(monitor) = &mut self.monitor {
+            monitor.fault(plan, now, fault);
+        }
     }
 
     fn wants_spans(&self) -> bool {

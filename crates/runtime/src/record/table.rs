@@ -59,11 +59,11 @@ impl MetricsFile {
         if lines.len() as u64 != 1 + rows || names.len() < FIXED.len() + columns {
             return Err(super::sink::damaged(&path, "is shorter than its checkpoint says"));
         }
-        let mut sink = Sink::create(path)?;
-        for line in lines {
-            sink.write((fields(line)[..FIXED.len() + columns].join(",") + "\n").as_bytes())?;
-        }
-        sink.flush()?;
+        let kept =
+            lines.into_iter().map(|line| Some(fields(line).get(..FIXED.len() + columns)?.join(",") + "\n"));
+        let kept: Option<String> = kept.collect();
+        let kept = kept.ok_or_else(|| super::sink::damaged(&path, "was changed after its checkpoint"))?;
+        let sink = rewrite(path, &kept)?;
         Ok(Self { sink, columns: names[FIXED.len()..][..columns].to_vec(), rows })
     }
 
@@ -124,9 +124,15 @@ impl MetricsFile {
             text.push_str(&empty);
             text.push('\n');
         }
-        self.sink = Sink::create(path)?;
-        self.sink.write(text.as_bytes())
+        self.sink = rewrite(path, &text)?;
+        Ok(())
     }
+}
+
+/// Replaces a file in one step, so that neither a reader nor a kill meets half of it.
+fn rewrite(path: PathBuf, text: &str) -> Result<Sink, RecordError> {
+    hcddl_files::atomic::refresh(&path, text.as_bytes()).map_err(RecordError::io("write", &path))?;
+    Sink::resume(path, text.len() as u64)
 }
 
 /// commits.csv: a row for each commit of each server, or finished round of each peer.

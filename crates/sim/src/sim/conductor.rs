@@ -6,6 +6,7 @@ use super::jobs::{Job, Promise};
 use super::network::{ModelledNetwork, Packet};
 use super::order_gate::{Kept, OrderGate};
 use super::real_clock::RealClock;
+use super::snapshots::Schedule;
 use super::traces::Traces;
 use hcddl_core::domain::digest::Chain;
 use hcddl_core::domain::{JobId, Message, NodeId, Params, Time, Token};
@@ -65,6 +66,7 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub clock: RealClock,
     pub options: &'a SimOptions,
     pub last_checkpoint: Instant,
+    pub schedule: Schedule,
     /// Events since the last look around.
     pub since_look: u64,
     /// Events when virtual time last went on.
@@ -142,6 +144,10 @@ impl<R: Runner> Conductor<'_, R> {
                 continue;
             }
             if time > self.now {
+                let next_frame = &self.schedule.next_frame;
+                if time.0 > next_frame.time.0 && self.core.account.events >= next_frame.events {
+                    self.show_frame(time);
+                }
                 self.moved = self.core.account.events;
                 self.now = time;
             }
@@ -312,7 +318,7 @@ impl<R: Runner> Conductor<'_, R> {
             Promise::Ready(outcome) => outcome,
             Promise::Running(handle) => {
                 self.since_look += REAL_JOB;
-                self.pool.wait(handle)
+                self.blocked_by(|conductor| conductor.pool.wait(handle))
             }
         };
         if let Err(why) = self.core.job_ended(self.now, node, job, &outcome) {
@@ -374,6 +380,7 @@ impl<R: Runner> Conductor<'_, R> {
             events: self.core.account.events,
             accuracy: self.probe.accuracy(),
         });
+        self.show_snapshot_if_due();
         let every = Duration::from_nanos(self.options.checkpoint_every.0);
         if self.options.checkpoint_dir.is_some() && self.last_checkpoint.elapsed() >= every {
             self.checkpoint().await?;

@@ -20,6 +20,7 @@ impl<R: Runner> Conductor<'_, R> {
         let event = &plan.faults.events[index as usize];
         self.trace.push(&[self.now.0, u64::from(index) | (7 << 32), 0, 0]);
         tracing::info!("{}: {:?}", self.now, event.fault);
+        self.show_fault(&event.fault);
         match &event.fault {
             Fault::Crash(node) => {
                 self.give_up(*node, None);

@@ -21,6 +21,7 @@ pub mod order_gate;
 mod real_clock;
 mod run;
 mod silence;
+mod snapshots;
 mod stalls;
 mod traces;
 

@@ -5,6 +5,7 @@ use super::heap::Pending;
 use hcddl_core::domain::Time;
 use hcddl_core::node::Reason;
 use hcddl_plan::measure::outcome::Clock;
+use hcddl_runtime::record::live::INTERVAL;
 use hcddl_runtime::run::carrier::Runner;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
@@ -33,12 +34,13 @@ impl<R: Runner> Conductor<'_, R> {
     pub(super) fn wait_for_real_job(&mut self, until: Option<Time>) -> bool {
         let Some(started) = self.clock.started else { return false };
         loop {
+            self.show_snapshot_if_due();
             let left = match until {
                 Some(until) => Duration::from_nanos(until.since(RealClock::now(started)).0),
                 None if self.jobs.is_empty() => return false,
                 None => Duration::from_millis(50),
             };
-            match self.clock.finished_jobs.recv_timeout(left) {
+            match self.clock.finished_jobs.recv_timeout(left.min(INTERVAL)) {
                 Ok(key) => {
                     if let Some(job) = self.jobs.get(key) {
                         let now = RealClock::now(started).max(self.now);
@@ -46,7 +48,7 @@ impl<R: Runner> Conductor<'_, R> {
                         return true;
                     }
                 }
-                Err(RecvTimeoutError::Timeout) if until.is_some() => return false,
+                Err(RecvTimeoutError::Timeout) if until.is_some() && left <= INTERVAL => return false,
                 Err(RecvTimeoutError::Timeout) => {
                     if self.interrupt.load(Ordering::Relaxed) {
                         self.finished = Some(Reason::Interrupted);

@@ -7,6 +7,7 @@ use super::heap::{Heap, Pending};
 use super::network::ModelledNetwork;
 use super::order_gate::{Kept, Order, OrderGate};
 use super::real_clock::RealClock;
+use super::snapshots::Schedule;
 use super::traces::Traces;
 use hcddl_core::domain::digest::{Chain, of_values};
 use hcddl_core::domain::{NodeId, Params, Time, Version};
@@ -194,6 +195,7 @@ async fn drive<R: Runner>(
         Start::Checkpoint(checkpoint) => conductor.resume(*checkpoint).await?,
         Start::Elsewhere { from, changed } => conductor.resume_elsewhere(*from, &changed).await?,
     }
+    conductor.show_snapshot();
     conductor.conduct().await?;
     if let Some(kept) = conductor.kept.take() {
         return Ok((Ended::Reached(Box::new(conductor.snapshot().await?)), kept));
@@ -271,6 +273,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             clock: RealClock::new(options.clock),
             options,
             last_checkpoint: Instant::now(),
+            schedule: Schedule::new(),
             since_look: 0,
             moved: 0,
             gate: None,
@@ -322,6 +325,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
     pub(super) async fn end(mut self, init: &Params, started: Instant) -> Result<RunResult, RunError> {
         let commits = self.commits();
         self.evaluate_end(Version(commits));
+        self.show_snapshot();
         let mut unfinished: Vec<u64> = self.jobs.iter_mut().map(|(key, _)| key).collect();
         // As they began: their places depend on whether the run was resumed.
         unfinished.sort_unstable();

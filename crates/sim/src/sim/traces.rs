@@ -10,7 +10,7 @@ use hcddl_core::net::PortId;
 use hcddl_core::net::transfer::wire_bytes;
 use hcddl_core::node::Reason;
 use hcddl_plan::factory::Begin;
-use hcddl_plan::plan::{Held, Plan};
+use hcddl_plan::plan::{Fault, Held, Plan};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
 use serde::{Deserialize, Serialize};
@@ -120,6 +120,11 @@ impl<R: Runner> Conductor<'_, R> {
         };
         self.trace.push(&[self.now.0, u64::from(index) | (9 << 32), bits, 0]);
         tracing::debug!("{}: {held:?}", self.now);
+        if let Held::Presence(node, is_there) = held
+            && is_there == self.down.contains(&node)
+        {
+            self.show_fault(&if is_there { Fault::Join(node) } else { Fault::Leave(node) });
+        }
         match held {
             Held::Rate(port, rate) => {
                 let arrivals = self.network.set_rate(self.now, port, rate, &mut self.heap);

@@ -53,6 +53,8 @@ pub struct Study<'a> {
     /// For each level combination, the defaults that have changed since the study began; empty if none has.
     restored: Vec<Defaults>,
     provenance: Provenance,
+    /// Where runs in progress are shown.
+    pub(super) live: std::sync::OnceLock<std::path::PathBuf>,
     registry: &'a Registry,
 }
 
@@ -126,6 +128,7 @@ impl<'a> Study<'a> {
             seeded: BTreeSet::new(),
             inputs: Vec::new(),
             restored: Vec::new(),
+            live: std::sync::OnceLock::new(),
             provenance: Provenance::current(),
             written,
             registry,

@@ -15,6 +15,7 @@ mod duplicates;
 pub mod file;
 mod identity;
 mod learners;
+mod live;
 pub mod merge;
 pub mod outcome;
 pub mod queue;

@@ -3,6 +3,7 @@
 use super::design::{Cell, Study, predictions};
 use super::file::Keep;
 use super::learners::Learners;
+use super::live::LiveRun;
 use super::outcome::{Finished, ended, slim};
 use super::watch::Watch;
 use crate::sim;
@@ -93,6 +94,7 @@ fn attempt(
     let plan = study.plan_of(cell, &written).map_err(|error| error.to_string())?;
     let learner = learners.get(study, cell, &written, &plan).map_err(|error| error.to_string())?;
     let mut watch = Watch::default();
+    watch.live = LiveRun::new(study, number);
     // With one thread the event loop computes each job itself when its result is due.
     let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
     let ran = sim::run(

@@ -1,9 +1,11 @@
 //! The observer of a study's run: keeps evaluations and counts contributions, in memory.
 
+use super::live::LiveRun;
 use super::outcome::{Counted, Point};
-use hcddl_core::domain::NodeId;
+use hcddl_core::domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
-use hcddl_plan::plan::Plan;
+use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
+use hcddl_plan::plan::{Fault, Plan};
 use std::collections::BTreeMap;
 
 /// Measures of an evaluation that a study keeps.
@@ -18,6 +20,7 @@ pub struct Watch {
     pub measured: BTreeMap<String, f64>,
     /// Updates by contributor and staleness.
     counts: BTreeMap<(NodeId, u64), u64>,
+    pub(super) live: Option<LiveRun>,
 }
 
 impl Observer for Watch {
@@ -30,6 +33,9 @@ impl Observer for Watch {
     }
 
     fn evaluation(&mut self, row: &EvaluationRow) {
+        if let Some(live) = &mut self.live {
+            live.rows.push(row.clone());
+        }
         let value = |name: &str| row.values.get(name).copied().filter(|value| value.is_finite());
         self.curve.push(Point {
             version: row.version.0,
@@ -49,6 +55,26 @@ impl Observer for Watch {
     fn span(&mut self, _: &TimelineSpan) {}
 
     fn progress(&mut self, _: &Progress) {}
+
+    fn snapshot(&mut self, snapshot: &Snapshot<'_>) {
+        if let Some(live) = &mut self.live {
+            live.snapshot(snapshot);
+        }
+    }
+
+    fn wants_snapshots(&self) -> bool {
+        self.live.as_ref().is_some_and(LiveRun::is_due)
+    }
+
+    fn frame(&mut self, snapshot: &Snapshot<'_>, until: Time) -> NextFrame {
+        self.live.as_mut().map_or(NextFrame::NEVER, |live| live.frame(snapshot, until))
+    }
+
+    fn fault(&mut self, _: &Plan, now: Time, fault: &Fault) {
+        if let Some(live) = &mut self.live {
+            live.faults.push((now, fault.clone()));
+        }
+    }
 
     fn wants_spans(&self) -> bool {
         false

@@ -75,6 +75,7 @@ impl Run<'_> {
     ) -> anyhow::Error {
         self.cx.emit(Event::ProgressEnded);
         self.end().await;
+        self.mirror.finish(None);
         let snapshot = Snapshot::new(plan, states);
         for (host, state) in self.record.hosts.iter().zip(states) {
             state

@@ -26,7 +26,14 @@ impl Run<'_> {
     ) -> anyhow::Result<(End, Vec<HostState>)> {
         let restarts =
             if absent::can_rejoin(self.cx, self.plan)? { self.plan.deploy.settings.restarts } else { 0 };
-        let mut following = Following::new(&self.record, Mode::Control { restarts });
+        let mirror = Arc::clone(&self.mirror);
+        mirror.start(&self.record);
+        let mut following =
+            Following::new(&self.record, Mode::Control { restarts }).with_mirror(Some(Arc::clone(&mirror)));
+        let show = |record: &Record, hosts: &[HostState]| {
+            mirror.update(record, hosts);
+            show(record, hosts);
+        };
         let awaited = self.awaited();
         for index in (0..self.record.hosts.len()).filter(|index| !awaited.contains(index)) {
             following.attach(&self.fleet, &self.record, index, self.reach.link(&self.fleet, index));
@@ -120,6 +127,7 @@ impl Run<'_> {
         // Stand-ins leave no results.
         let real = self.programs.node_program.is_none();
         let gathered = real.then(|| results::gather(&self.dir, self.cx)).transpose()?;
+        self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.summary));
         self.cx.step("run directory", &self.dir.display().to_string());
         // A node without a result may never have trained: that must not look like a good run.
         let complete = gathered.as_ref().is_none_or(|gathered| self.is_complete(gathered));

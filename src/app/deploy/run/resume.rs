@@ -11,6 +11,7 @@ use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
 use hcddl_deploy::deploy::inventory::Host;
+use hcddl_deploy::deploy::live::Mirror;
 use hcddl_plan::release;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
@@ -76,8 +77,21 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
         |host: Host| devices.iter().find(|device| device.name == host.name).cloned().unwrap_or(host);
     let fleet = reach.connect(record.pool().into_iter().map(current).collect()).await?;
     let (plan, interrupt) = (&session.plan, cx.interrupt());
-    let mut run =
-        Run { cx, programs, plan, reach, roster, parcel: None, dir, record, fleet, interrupt, _hold: hold };
+    let mut run = Run {
+        cx,
+        programs,
+        plan,
+        reach,
+        roster,
+        parcel: None,
+        mirror: Mirror::new(&dir, plan),
+        dir,
+        record,
+        fleet,
+        interrupt,
+        _hold: hold,
+    };
+    let _tensorboard = crate::app::tensorboard::follow(cx, &run.dir, options.tensorboard);
     let told = run.ask_hosts().await;
     if is_over(&run.record, &told) {
         cx.step("run", "it has finished; fetching its results");
@@ -142,6 +156,7 @@ impl Run<'_> {
             return Ok(None);
         }
         self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");
+        self.mirror.finish(Some(&gathered.summary));
         let ending = if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed };
         Ok(Some(Deployed { results: Some(gathered), ..self.result(ending) }))
     }

@@ -1,5 +1,6 @@
 //! The supervisor's socket: lines in, status lines out.
 
+use crate::deploy::live::feed::Feed;
 use crate::transport::gate::plain;
 use futures_util::StreamExt;
 use std::io;
@@ -121,16 +122,25 @@ async fn talk_until(talk: impl Future<Output = ()>, tell: impl Future<Output = (
     }
 }
 
-/// Connects standard input and output with the socket in the current directory, until either ends.
+/// Connects standard input and output with the socket in the current directory, until either ends. The output also
+/// carries the host's feed.
 ///
 /// # Errors
 /// When nobody listens there.
 pub async fn pipe(input: impl AsyncRead + Unpin, output: impl AsyncWrite + Unpin) -> io::Result<()> {
-    let (mut read, mut write) = UnixStream::connect(Path::new(FILE)).await?.into_split();
+    let (read, mut write) = UnixStream::connect(Path::new(FILE)).await?.into_split();
     let (mut input, mut output) = (input, output);
+    let down = async {
+        let (mut lines, mut feed) = (BufReader::new(read).lines(), Feed::default());
+        while let Some(status) = lines.next_line().await? {
+            output.write_all(format!("{}{status}\n", feed.before(&status)).as_bytes()).await?;
+            output.flush().await?;
+        }
+        Ok(())
+    };
     tokio::select! {
         up = tokio::io::copy(&mut input, &mut write) => up.map(drop),
-        down = tokio::io::copy(&mut read, &mut output) => down.map(drop),
+        down = down => down,
     }
 }
 

@@ -6,6 +6,7 @@ use super::fleet::{ControlDir, Fleet};
 use super::launch::{start, why_gone};
 use super::record::{HostRecord, Record};
 use crate::deploy::agent::restart::Backoff;
+use crate::deploy::live::Mirror;
 use crate::deploy::remote::Remote;
 use futures_util::StreamExt;
 use hcddl_core::domain::Time;
@@ -61,6 +62,7 @@ pub struct Following {
     updates: mpsc::Sender<(usize, Update)>,
     news: mpsc::Receiver<(usize, Update)>,
     links: JoinSet<()>,
+    mirror: Option<Arc<Mirror>>,
     begun: Instant,
 }
 
@@ -70,7 +72,13 @@ impl Following {
         let (updates, news) = mpsc::channel(64);
         let mut course = Course::new(record);
         (0..record.hosts.len()).for_each(|host| course.take(host, Update::Gone("vacant".to_owned())));
-        Self { course, mode, updates, news, links: JoinSet::new(), begun: Instant::now() }
+        Self { course, mode, updates, news, links: JoinSet::new(), mirror: None, begun: Instant::now() }
+    }
+
+    /// Hands the feeds of hosts that are attached from now on to a mirror.
+    #[must_use]
+    pub fn with_mirror(self, mirror: Option<Arc<Mirror>>) -> Self {
+        Self { mirror, ..self }
     }
 
     /// Follows a host. Without a connection, it is dialled over SSH.
@@ -87,6 +95,7 @@ impl Following {
             control: Arc::clone(&fleet.control),
             renew: Duration::from_nanos(record.lease / 4).max(Duration::from_millis(50)),
             updates: self.updates.clone(),
+            mirror: self.mirror.clone(),
         };
         self.links.spawn(link.stay(remote));
     }
@@ -126,6 +135,7 @@ struct Link {
     timeout: Duration,
     control: Arc<ControlDir>,
     renew: Duration,
+    mirror: Option<Arc<Mirror>>,
     updates: mpsc::Sender<(usize, Update)>,
 }
 
@@ -218,6 +228,9 @@ impl Link {
                 line = lines.next() => {
                     let Some(Ok(line)) = line else { break };
                     heard = Instant::now();
+                    if let Some(mirror) = &self.mirror {
+                        mirror.receive(self.index, &self.host, &line);
+                    }
                     let Some(status) = course::heard(&self.host, &line) else { continue };
                     if status.ended.is_some() {
                         return Ok(Update::Status(Box::new(status)));

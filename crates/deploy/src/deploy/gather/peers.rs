@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const METRICS_MAX: usize = 256;
 
 /// The mean of each metric over the nodes that have it, and the largest `epsilon`. With `per_node` also the scores of each.
-pub(super) fn together(nodes: &BTreeMap<&str, Values>, per_node: bool) -> Values {
+pub(crate) fn together(nodes: &BTreeMap<&str, Values>, per_node: bool) -> Values {
     let (mut all, mut by_name) = (Values::new(), BTreeMap::<&str, Vec<f64>>::new());
     for (node, values) in nodes {
         for (name, value) in values {

@@ -9,6 +9,7 @@ use super::ending::End;
 use super::jobs::Running;
 use super::{Place, write_progress};
 use crate::deploy::deployment::{NodeProgress, NodeState};
+use crate::deploy::live::feed::Usage;
 use crate::deploy::result::NodeResult;
 use crate::deploy::trace::{Row, Writer};
 use crate::transport::links::Traffic;
@@ -44,6 +45,7 @@ pub(super) struct Books<'a> {
     trace: Writer,
     dir: RunDir,
     pub progress: NodeProgress,
+    usage: Usage,
     pace: Pace,
     trace_pace: Pace,
     /// When progress was last logged, and the commits then.
@@ -85,6 +87,7 @@ impl<'a> Books<'a> {
             trace: Writer::create(dir.path())?,
             dir,
             progress: NodeProgress { life: place.life, ..NodeProgress::default() },
+            usage: Usage::default(),
             pace: Pace::new(PROGRESS_EVERY),
             trace_pace: Pace::new(TRACE_EVERY),
             logged: (Time::ZERO, 0),
@@ -277,7 +280,7 @@ impl<'a> Books<'a> {
         if self.pace.due() {
             self.log_progress(now);
             self.serve_snapshot();
-            write_progress(&self.place, &self.progress)?;
+            self.publish_progress()?;
         }
         Ok(())
     }

@@ -205,7 +205,7 @@ pub fn next_life(own: &Path) -> anyhow::Result<u32> {
     Ok(life)
 }
 
-pub(crate) fn write_progress(place: &Place, progress: &NodeProgress) -> anyhow::Result<()> {
+pub(crate) fn write_progress(place: &Place, progress: &impl serde::Serialize) -> anyhow::Result<()> {
     let path = place.own.join(node_file::PROGRESS);
     atomic::refresh(&path, serde_json::to_string(progress)?.as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))

@@ -130,6 +130,10 @@ impl World for Process {
         self.links.traffic()
     }
 
+    fn is_sending(&self) -> bool {
+        self.links.queued_bytes() > 0
+    }
+
     fn compute(&mut self, tools: &Tools, Asked { node, job, key, work }: Asked, stop: Arc<AtomicBool>) {
         let (tools, results) = (tools.clone(), self.results.clone());
         self.threads.spawn_fifo(move || {

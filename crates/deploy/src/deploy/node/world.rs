@@ -30,6 +30,10 @@ pub trait World {
     fn notice(&mut self, to: NodeId, bytes: Vec<u8>);
     /// Bytes so far.
     fn traffic(&self) -> Traffic;
+    /// Whether a model or an update is still leaving.
+    fn is_sending(&self) -> bool {
+        false
+    }
 
     /// Does a job, after its current step no further once `stop` is set; the result comes as [`Happening::Job`].
     fn compute(&mut self, tools: &Tools, job: Asked, stop: Arc<AtomicBool>);

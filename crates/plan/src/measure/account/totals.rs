@@ -1,12 +1,26 @@
 //! What the books add up to.
 
-use super::{Account, tier};
+use super::{Account, NodeTime, tier};
 use crate::measure::outcome::{Staleness, TimeSplit};
+use crate::measure::snapshot::Activity;
 use crate::plan::{HostPlan, Plan, Role};
 use hcddl_core::domain::{NodeId, Span, Time};
 use std::collections::BTreeMap;
 
 impl Account {
+    /// The letter of each node's present activity.
+    #[doc(hidden)]
+    pub fn activities(&self) -> String {
+        let letter = |time: &NodeTime| match time {
+            NodeTime { down: true, .. } => Activity::Lost,
+            NodeTime { awake: false, .. } => Activity::Idle,
+            NodeTime { jobs: 1.., .. } => Activity::Computing,
+            NodeTime { sends: 1.., .. } => Activity::Sending,
+            _ => Activity::Waiting,
+        } as u8;
+        String::from_utf8(self.nodes.iter().map(letter).collect()).expect("ASCII letters")
+    }
+
     /// Distribution of the staleness of the updates in the root's commits.
     pub fn staleness(&self) -> Staleness {
         let total: u64 = self.staleness.values().sum();

@@ -64,7 +64,8 @@ impl Driven<'_> {
         loop {
             let notices = std::mem::take(&mut self.conductor.core.runner.mail.open().notices);
             self.alarm.take_if(|_| notices.contains(&Notice::Woken));
-            let step = driver(Report { now: self.conductor.now, notices, ended: ended.clone() });
+            let report = Report { now: self.conductor.now, notices, ended: ended.clone() };
+            let step = self.conductor.blocked_by(|_| driver(report));
             for command in step.commands {
                 self.execute(command).await?;
             }

@@ -1,12 +1,40 @@
 //! What a node shows of itself in mid-run: progress in its log, and its model on request.
 
 use super::Books;
+use crate::deploy::live::feed::Usage;
+use crate::deploy::node::write_progress;
 use crate::deploy::{NodeProgress, node_file};
 use hcddl_core::domain::{Span, Time};
+use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::snapshot::Activity;
 use hcddl_plan::plan::Role;
 use hcddl_runtime::record::rundir::file;
+use serde::Serialize;
+
+/// The content of `progress.json` in mid-run.
+#[derive(Serialize)]
+struct Published<'a> {
+    #[serde(flatten)]
+    progress: &'a NodeProgress,
+    #[serde(flatten)]
+    usage: Usage,
+}
 
 impl Books<'_> {
+    pub fn note_usage(&mut self, now: Time, is_sending: bool, account: &mut Account) {
+        let activity = match (account.is_busy(self.place.me), is_sending) {
+            (true, _) => Activity::Computing,
+            (false, true) => Activity::Sending,
+            (false, false) => Activity::Waiting,
+        };
+        let compute_s = account.computed(self.place.me, now).seconds();
+        self.usage = Usage { activity, compute_s, client_fits: account.client_fits };
+    }
+
+    pub(super) fn publish_progress(&self) -> anyhow::Result<()> {
+        write_progress(&self.place, &Published { progress: &self.progress, usage: self.usage })
+    }
+
     /// Logs every second at first, and less often as the run grows old, so that the log stays small.
     pub(super) fn log_progress(&mut self, now: Time) {
         let NodeProgress { commits, accuracy, reward, loss, .. } = self.progress;
