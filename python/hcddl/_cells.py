@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import re
 from collections.abc import Iterable
 from pathlib import Path
@@ -24,7 +25,7 @@ def has_labels(axis: dict[str, Any]) -> bool:
     return any("." not in axis["name"] or not _NUMBER.fullmatch(level) for level in levels)
 
 
-def read_csv(path: Path, text: Iterable[str]) -> pa.Table:
+def read_csv(path: Path | io.BytesIO, text: Iterable[str]) -> pa.Table:
     """Reads a CSV file; the columns in `text` are strings whatever they look like."""
     types = {prefix + name: pa.string() for name in (*_NAMES, *text) for prefix in ("", "'")}
     table = pa.csv.read_csv(path, convert_options=pa.csv.ConvertOptions(column_types=types))

@@ -10,7 +10,7 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar, Union
 
@@ -20,6 +20,7 @@ from . import _hcddl
 from ._errors import HcddlError, HcddlWarning
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
+from .trackers import Tracker, track
 
 Source = Union[str, os.PathLike, Mapping[str, Any]]
 _T = TypeVar("_T")
@@ -112,6 +113,8 @@ def simulate(
     dataset: Any = None,
     init_from: Mapping[str, Any] | str | os.PathLike | None = None,
     on_round: Callable[[dict[str, float]], Any] | None = None,
+    tensorboard: bool = False,
+    trackers: Tracker | Sequence[Tracker] = (),
 ) -> Run:
     """Simulates a scenario in virtual time.
 
@@ -135,6 +138,8 @@ def simulate(
         init_from: Initial weights: a safetensors file, or a PyTorch state dict, which is stored beside `out`.
         on_round: Called with each row of `run.metrics` as a dictionary, after every round unless `evaluation.every` is set. If it
             returns true, the run stops with that model, as an interrupted run that can be resumed.
+        tensorboard: Write TensorBoard events to `tensorboard/` in the run directory during the run.
+        trackers: `hcddl.trackers.MLflow` and `WandB` objects, which receive every evaluation during the run.
 
     Returns:
         The run. Check `run.summary.reason`: a run may also end because training could not continue.
@@ -159,6 +164,7 @@ def simulate(
         "threads": _unsigned("threads", threads),
         "timing_only": bool(timing_only),
         "timeline": bool(timeline),
+        "tensorboard": bool(tensorboard),
         "progress": bool(progress),
         "on_round": on_round,
     }
@@ -175,6 +181,9 @@ def simulate(
         ):
             if thing is not None:
                 changes[key] = names.enter_context(named(kind, thing))
+        # A directory that holds an earlier run is about to be refused, and must not be uploaded.
+        if trackers and not Path(out, "plan.yml").exists():
+            names.enter_context(track(out, trackers))
         arrays = None if data is None or isinstance(data, (str, Mapping)) else changes["data"]
         try:
             _call(_hcddl.simulate, source, {**options, "sets": _changes(changes)})
@@ -352,6 +361,8 @@ def check_repeats(scenario: Source, **options: Any) -> None:
 
 def load(directory: str | os.PathLike) -> Run | Study:
     """Opens a run or study directory, whether written from Python or the command line.
+
+    A run may be in progress or killed: see `Run.state`.
 
     Raises:
         HcddlError: When it is neither.

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import html
+import io
 import json
 import os
 import shutil
 import tempfile
+import warnings
 import weakref
 from collections.abc import Iterable
 from functools import cached_property
@@ -18,10 +20,12 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet
 
+from . import _unfinished
 from ._cells import has_labels, read_csv
-from ._errors import HcddlError
-from ._hcddl import format_problem, predict, report, trained_by
+from ._errors import HcddlError, HcddlWarning
+from ._hcddl import format_problem, predict, report, run_state, trained_by
 from ._predict import as_file, as_table
+from ._unfinished import cached_once_ended
 
 
 def _remove(directory: str, process: int) -> None:
@@ -123,9 +127,28 @@ class Run(_Directory):
 
     _origin: Any = None
 
-    @cached_property
+    @property
+    def state(self) -> str:
+        """`ended`, or why there are only results so far: `running`, `killed`, `detached` or `incomplete`."""
+        return run_state(self.dir)
+
+    def _so_far(self, path: Path) -> Path:
+        if path.parent == self.dir and (self.dir / "deployment.json").is_file():
+            raise HcddlError(f"the hosts of `{self.dir}` still have its {path.name}: run `hcddl deploy fetch`")
+        if not path.is_file() or not path.stat().st_size:
+            raise HcddlError(f"`{self.dir}` has no {path.name} so far")
+        return path
+
+    def _table_so_far(self, path: Path) -> pa.Table:
+        return read_csv(io.BytesIO(_unfinished.whole_lines(self._so_far(path))), ())
+
+    @cached_once_ended
     def summary(self) -> Summary:
-        """The final results of the run."""
+        """The final results of the run. Before its end, the latest ones, with `None` for what is not yet known."""
+        state = self.state
+        return self._stored_summary() if state == "ended" else Summary(**_unfinished.summary(self.dir, state))
+
+    def _stored_summary(self) -> Summary:
         path = self.dir / "summary.json"
         if not path.is_file():
             raise HcddlError(f"`{self.dir}` has no summary.json: the run has not ended")
@@ -141,14 +164,18 @@ class Run(_Directory):
         """Final mean test loss."""
         return self.summary.loss
 
-    @cached_property
+    @cached_once_ended
     def metrics(self) -> pa.Table:
         """A row for each evaluation: version, virtual time in seconds, updates, bytes, joules and the metrics."""
+        if self.state != "ended":
+            return self._table_so_far(_unfinished.metrics_path(self.dir))
         return _table(self.dir / "metrics.csv")
 
     def _evaluation(self, key: str, hint: str) -> Any:
         if found := (self.summary.evaluation or {}).get(key):
             return found
+        if self.state != "ended":
+            hint = "it has not finished; `metrics` has the results so far"
         raise HcddlError(f"this run has no {key.replace('_', ' ')}: {hint}")
 
     @cached_property
@@ -167,18 +194,23 @@ class Run(_Directory):
                 columns[prefix + metric] = [site[model].get(metric) for site in sites]
         return pa.table(columns)
 
-    @cached_property
+    @cached_once_ended
     def commits(self) -> pa.Table:
         """A row for each commit: its node, version, time and contributors."""
+        if self.state != "ended":
+            return self._table_so_far(self.dir / "commits.csv")
         return _table(self.dir / "commits.csv")
 
-    @cached_property
+    @cached_once_ended
     def timeline(self) -> pa.Table:
         """A row for each span in which a node was busy or a message travelled; times in virtual microseconds."""
         path = self.dir / "timeline.json"
-        if not path.is_file():
+        if self.state != "ended":
+            events = _unfinished.timeline(self._so_far(path))
+        elif not path.is_file():
             raise HcddlError(f"`{self.dir}` has no timeline.json: it was made without one")
-        events = json.loads(path.read_text(encoding="utf-8"))
+        else:
+            events = json.loads(path.read_text(encoding="utf-8"))
         events = events["traceEvents"] if isinstance(events, dict) else events
         names = {(event["pid"], event.get("tid")): event["args"]["name"] for event in events if event["name"] == "thread_name"}
         spans = [event for event in events if event["ph"] == "X"]
@@ -190,9 +222,13 @@ class Run(_Directory):
         }
         return pa.table(columns)
 
-    @cached_property
+    @cached_once_ended
     def weights(self) -> dict[str, np.ndarray]:
         """The final model: an array for each tensor, memory-mapped from the file."""
+        if (state := self.state) != "ended":
+            if not (self.dir / "model.safetensors").is_file():
+                raise HcddlError(f"`{self.dir}` has not finished ({state}) and has no model: wait for it, or resume it")
+            warnings.warn(f"`{self.dir}` has not finished ({state}): this is an earlier model", HcddlWarning, stacklevel=3)
         return _safetensors(self.dir / "model.safetensors")
 
     def state_dict(self, module: Any = None) -> dict[str, Any]:
@@ -201,7 +237,7 @@ class Run(_Directory):
         from ._torch_weights import state_dict
 
         origin = self._origin or trained_by(self.dir / "plan.yml")
-        return state_dict(self.weights, origin, self.summary.seeds[1], module)
+        return state_dict(self.weights, origin, self._stored_summary().seeds[1], module)
 
     def predict(self, data: Any) -> pa.Table:
         """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts."""
@@ -218,7 +254,8 @@ class Run(_Directory):
     def __repr__(self) -> str:
         summary = self.summary
         accuracy = "" if summary.accuracy is None else f", accuracy {summary.accuracy:.4f}"
-        return f"<Run {summary.name}: {summary.commits} commits in {summary.virtual_time_s:.3f} virtual s{accuracy}>"
+        state = "" if self.state == "ended" else f" ({self.state})"
+        return f"<Run {summary.name}{state}: {summary.commits} commits in {summary.virtual_time_s:.3f} virtual s{accuracy}>"
 
 
 class Plot:

@@ -37,6 +37,7 @@ pub struct SimulateArguments {
     out: Option<PathBuf>,
     timing_only: bool,
     timeline: bool,
+    tensorboard: bool,
     on_round: Option<Py<PyAny>>,
     progress: bool,
 }
@@ -60,6 +61,7 @@ pub fn simulate(
     options.threads = given.threads;
     options.out = given.out;
     options.timeline = given.timeline;
+    options.tensorboard = given.tensorboard;
     call_with(py, stop, given.progress, given.on_round, move |cx| Ok(app::simulate(cx, &options)?.dir))
 }
 

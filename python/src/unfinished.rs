@@ -1,0 +1,24 @@
+//! Runs that are in progress or were killed.
+
+use hcddl::app::UserError;
+use hcddl::report::read::unfinished::{self, Unfinished};
+use pyo3::prelude::*;
+use std::path::PathBuf;
+
+pyo3::import_exception!(hcddl._errors, HcddlError);
+
+fn raised(error: UserError) -> PyErr {
+    HcddlError::new_err(error.to_string())
+}
+
+/// The value of `Run.state`.
+#[pyfunction]
+pub fn run_state(directory: PathBuf) -> PyResult<&'static str> {
+    Ok(Unfinished::of(&directory).map_err(raised)?.map_or("ended", Unfinished::name))
+}
+
+/// The summary of an unfinished run, as JSON.
+#[pyfunction]
+pub fn summary_so_far(directory: PathBuf) -> PyResult<String> {
+    Ok(hcddl::files::json(&unfinished::summary(&directory, Unfinished::Incomplete).map_err(raised)?))
+}
