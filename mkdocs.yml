@@ -48,6 +48,7 @@ nav:
       - how-to/train-without-a-server.md
       - how-to/run-a-study.md
       - how-to/work-with-results.md
+      - how-to/track-experiments.md
       - how-to/use-a-trained-model.md
       - how-to/explore-interleavings.md
       - how-to/deploy-to-devices.md
