@@ -1,5 +1,7 @@
 //! CIFAR-10 and CIFAR-100, binary version (<https://www.cs.toronto.edu/~kriz/cifar.html>): for each image one label
-//! (two in CIFAR-100: coarse, then fine), then 32x32 red, green and blue values.
+//! (two in CIFAR-100: coarse, then fine), then 32x32 red, green and blue values. Without it, the Python version is read.
+
+mod pickle;
 
 use super::files::{find, open, wrong};
 use super::{BuildData, DataContext, DataSet, ImageOptions, Normalise, Samples};
@@ -7,7 +9,7 @@ use crate::shape::DataShape;
 use hcddl_domain::{Choice, OptionError, Row, Tables, options};
 use serde::Deserialize;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const SIDE: usize = 32;
 const PIXELS: usize = 3 * SIDE * SIDE;
@@ -16,14 +18,21 @@ const PIXELS: usize = 3 * SIDE * SIDE;
 pub fn cifar10() -> Row<BuildData> {
     Row {
         name: "cifar10",
-        summary: "CIFAR-10, colour images of 32x32, 50,000 for training and 10,000 for testing; binary version from the data directory",
+        summary: "CIFAR-10, colour images of 32x32, 50,000 for training and 10,000 for testing; binary or torchvision's files in the data directory",
         example: "{name: cifar10, normalise: unit}",
         positional: &[],
         options: options::<ImageOptions>,
         build: |choice, _, context| {
             let ImageOptions { normalise } = choice.options()?;
             let train = ["data_batch_1", "data_batch_2", "data_batch_3", "data_batch_4", "data_batch_5"];
-            let set = Files { name: "cifar10", folder: "cifar-10-batches-bin", labels: &[10], label: 0 };
+            let set = Files {
+                name: "cifar10",
+                folder: "cifar-10-batches-bin",
+                labels: &[10],
+                label: 0,
+                python_folder: "cifar-10-batches-py",
+                python_keys: &["labels"],
+            };
             set.load(&train, "test_batch", &normalise, context)
         },
     }
@@ -33,7 +42,7 @@ pub fn cifar10() -> Row<BuildData> {
 pub fn cifar100() -> Row<BuildData> {
     Row {
         name: "cifar100",
-        summary: "CIFAR-100, colour images of 32x32, 50,000 for training and 10,000 for testing; binary version from the data directory",
+        summary: "CIFAR-100, colour images of 32x32, 50,000 for training and 10,000 for testing; binary or torchvision's files in the data directory",
         example: "{name: cifar100, labels: fine, normalise: unit}",
         positional: &["labels"],
         options: options::<Options>,
@@ -47,7 +56,14 @@ fn load_100(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<Da
         Level::Coarse => 0,
         Level::Fine => 1,
     };
-    let set = Files { name: "cifar100", folder: "cifar-100-binary", labels: &[20, 100], label };
+    let set = Files {
+        name: "cifar100",
+        folder: "cifar-100-binary",
+        labels: &[20, 100],
+        label,
+        python_folder: "cifar-100-python",
+        python_keys: &["coarse_labels", "fine_labels"],
+    };
     set.load(&["train"], "test", &options.normalise, context)
 }
 
@@ -76,6 +92,10 @@ struct Files {
     labels: &'static [u8],
     /// Which of them counts.
     label: usize,
+    /// What the archive of the Python version unpacks to.
+    python_folder: &'static str,
+    /// The key of each label in its batches.
+    python_keys: &'static [&'static str],
 }
 
 /// Pixels and classes.
@@ -102,8 +122,25 @@ impl Files {
         Ok(set)
     }
 
+    /// The data directory may be torchvision's `root`, a folder above one named after the dataset, or the batches' own.
+    fn find_pickle(&self, file: &str, context: &DataContext) -> Option<PathBuf> {
+        let base = context.data_dir.as_deref()?;
+        let roots = [base.join(self.name), base.join(self.name.to_uppercase()), base.to_owned()];
+        let folders = roots.iter().flat_map(|root| [root.join(self.python_folder), root.clone()]);
+        folders.map(|folder| folder.join(file)).find(|path| path.is_file())
+    }
+
     fn read(&self, file: &str, to: &mut Images, context: &DataContext) -> Result<(), OptionError> {
-        let path = find(self.name, &[self.folder], &format!("{file}.bin"), context)?;
+        let path = match find(self.name, &[self.folder], &format!("{file}.bin"), context) {
+            Ok(path) => path,
+            Err(mut missing) => {
+                if !missing.allowed.is_empty() {
+                    missing.allowed += &format!(", or torchvision's `{}/{file}`", self.python_folder);
+                }
+                let path = self.find_pickle(file, context).ok_or(missing)?;
+                return pickle::read(&path, self.python_keys[self.label], self.labels[self.label], to);
+            }
+        };
         let mut from = open(&path)?;
         let mut record = vec![0; self.labels.len() + PIXELS];
         let mut count = 0;
