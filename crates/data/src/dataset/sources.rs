@@ -109,9 +109,14 @@ static SOURCES: &[Source] = &[
     },
     Source {
         name: "emnist",
-        files: &[unseen("emnist/gzip.zip", "https://biometrics.nist.gov/cs_links/EMNIST/gzip.zip")],
+        files: &[known(
+            "emnist/gzip.zip",
+            "https://biometrics.nist.gov/cs_links/EMNIST/gzip.zip",
+            "fb9bb67e33772a9cc0b895e4ecf36d2cf35be8b709693c3564cea2a019fcda8e",
+            561_753_746,
+        )],
         licence: "public domain (NIST)",
-        note: "G. Cohen et al., EMNIST, 2017: all six splits in one archive of about 536 MB",
+        note: "G. Cohen et al., EMNIST, 2017: all six splits in one archive; hash as published by TensorFlow Datasets",
     },
     Source {
         name: "fashion_mnist",
