@@ -1,6 +1,7 @@
 //! Learners that runs share: reading data and dealing it out costs more than many a run.
 
 use super::design::{Cell, Study};
+use super::memory::Budget;
 use hcddl_core::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
@@ -16,6 +17,8 @@ pub(super) struct Learners {
     slots: Mutex<BTreeMap<Key, Slot>>,
     /// Runs at the same time.
     threads: usize,
+    /// The memory that those runs share.
+    pub memory: Budget,
 }
 
 struct Slot {
@@ -32,7 +35,7 @@ impl Learners {
         for key in keys {
             slots.entry(key).or_insert_with(|| Slot { left: 0, made: Arc::default() }).left += 1;
         }
-        Self { slots: Mutex::new(slots), threads }
+        Self { slots: Mutex::new(slots), threads, memory: Budget::default() }
     }
 
     /// The learner of a run, made unless another run made it.
@@ -48,8 +51,6 @@ impl Learners {
     ) -> Result<Arc<dyn Learner>, UserError> {
         let make = || {
             let learner = written.learner(plan, study.registry())?;
-            hcddl_plan::footprint::ensure_simulation(plan, learner.as_ref(), study.registry())
-                .map_err(|error| written.source.option_error("model", error))?;
             learner.offer_runs(self.threads);
             Ok(learner)
         };

@@ -16,6 +16,7 @@ pub mod file;
 mod identity;
 mod learners;
 mod live;
+mod memory;
 pub mod merge;
 pub mod outcome;
 pub mod queue;

@@ -93,6 +93,9 @@ fn attempt(
     let written = study.scenario(cell).map_err(|error| error.to_string())?;
     let plan = study.plan_of(cell, &written).map_err(|error| error.to_string())?;
     let learner = learners.get(study, cell, &written, &plan).map_err(|error| error.to_string())?;
+    let reservation = learners.memory.reserve(&plan, learner.as_ref(), study.registry());
+    let _reservation =
+        reservation.map_err(|error| written.source.option_error("model", error).to_string())?;
     let mut watch = Watch::default();
     watch.live = LiveRun::new(study, number);
     // With one thread the event loop computes each job itself when its result is due.
