@@ -61,12 +61,9 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
             None
         });
         if result.is_none() {
-            warnings.push(format!(
-                "{} left no result: see nodes/{}/{}",
-                node.name,
-                node.name,
-                node_file::LOG
-            ));
+            let log = format!("nodes/{}/{}", node.name, node_file::LOG);
+            let cause = last_error(&run.join(&log)).map_or_else(String::new, |cause| format!("{cause}; "));
+            warnings.push(format!("{} left no result: {cause}see {log}", node.name));
         }
         nodes.push(result);
     }
@@ -128,6 +125,16 @@ pub fn results(run: &Path, plan: &Plan) -> anyhow::Result<Vec<NodeResult>> {
         all.extend(last.and_then(|life| read_result(&life).ok().flatten()));
     }
     Ok(all)
+}
+
+/// The error with which a node's process ended. One that is followed by the records of a restart does not count.
+fn last_error(log: &Path) -> Option<String> {
+    let text = read_bounded(log).ok()?;
+    let is_record = |line: &str| line.starts_with(|c: char| c.is_ascii_digit());
+    let mut ending = text.lines().rev().take_while(|line| !is_record(line));
+    let cause =
+        ending.find(|line| line.starts_with("error: ") || line.starts_with("memory allocation of "))?;
+    Some(in_cell(cause.trim_start_matches("error: "), 400))
 }
 
 fn read_result(life: &Path) -> anyhow::Result<Option<NodeResult>> {
