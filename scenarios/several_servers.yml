@@ -1,5 +1,4 @@
-# Four parameter servers each hold a quarter of the model, so that no single NIC carries all traffic of the 16
-# workers.
+# Four parameter servers each hold a quarter of the model, so that no single NIC carries all traffic.
 # With one server, for comparison: --set topology.servers=1
 name: several_servers
 topology: {name: flat, workers: 16, servers: 4}

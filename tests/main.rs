@@ -18,6 +18,7 @@ mod explore;
 mod faults;
 mod frozen;
 mod injections;
+mod installed;
 mod interface;
 mod invariants;
 mod inventories;

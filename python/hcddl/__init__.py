@@ -24,6 +24,7 @@ from ._commands import (
     study,
 )
 from ._errors import HcddlError, HcddlWarning, ScenarioError
+from ._examples import examples, init
 from ._extend import (
     Codec,
     Learner,
@@ -86,8 +87,10 @@ __all__ = [
     "command",
     "data",
     "dataset",
+    "examples",
     "explore",
     "fold",
+    "init",
     "latency",
     "laws",
     "learner",

@@ -145,6 +145,30 @@ pub fn predict(
     call(py, stop, false, move |cx| app::predict(cx, &options).map(|table| (table.text, table.numbers)))
 }
 
+/// The name and description of each shipped example.
+#[pyfunction]
+pub fn examples() -> Vec<(&'static str, &'static str)> {
+    app::Example::all().map(|example| (example.name(), example.summary())).collect()
+}
+
+/// Writes a scenario or an example and returns its path.
+#[pyfunction]
+pub fn init_scenario(
+    py: Python<'_>,
+    file: Option<PathBuf>,
+    example: Option<String>,
+    force: bool,
+    stop: Stop<'_>,
+) -> Outcome<PathBuf> {
+    call(py, stop, false, move |cx| {
+        let example = example.as_deref().map(app::Example::find).transpose()?;
+        let file = file.unwrap_or_else(|| example.map_or("scenario.yml", app::Example::default_file).into());
+        let mut options = app::InitOptions::default();
+        (options.file, options.example, options.force) = (Some(file.clone()), example, force);
+        app::init(cx, &options).map(|_| file)
+    })
+}
+
 /// Validates a scenario and returns its explanation.
 #[pyfunction]
 pub fn check(py: Python<'_>, source: Source, sets: Vec<String>, stop: Stop<'_>) -> Outcome<String> {

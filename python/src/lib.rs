@@ -35,7 +35,7 @@ use pyo3::prelude::pymodule;
 #[pymodule]
 mod _hcddl {
     #[pymodule_export]
-    use super::calls::{check, explore, predict, replay, report, simulate, study};
+    use super::calls::{check, examples, explore, init_scenario, predict, replay, report, simulate, study};
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]

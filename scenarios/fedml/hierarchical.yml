@@ -1,5 +1,5 @@
 # FedML's hierarchical benchmark: 1,000 clients of MNIST in 10 groups, 10 of each group take part. G global rounds of R group
-# rounds of E epochs, G R E = 500. Compare the settings of its benchmark with `hcddl study scenarios/published/fedml_hierarchical.yml`.
+# rounds of E epochs, G R E = 500. The example `published/fedml_hierarchical` compares the settings of its benchmark.
 name: fedml_hierarchical
 description: 10 groups of 100 clients; 10 global rounds of 5 group rounds of 10 epochs
 topology: {name: tree, fanout: [10, 100]}

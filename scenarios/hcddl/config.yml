@@ -1,3 +1,4 @@
+# A configuration in the format of the original HCDDL.
 ---
 num_server_rounds: 100
 target_accuracy: 0.9

@@ -1,5 +1,6 @@
 //! Finds, verifies and downloads datasets.
 
+pub mod missing;
 pub mod partition;
 
 use crate::app::Usage;
@@ -45,7 +46,12 @@ fn at_hand(directory: &Path, source: &Source) -> bool {
     let folder = std::fs::read_dir(directory.join(source.name));
     let mut entries = folder.into_iter().flatten().flatten().map(|entry| entry.file_name());
     let mut holds_something = || entries.any(|name| !name.to_string_lossy().ends_with(".part"));
-    (all && !source.files.is_empty()) || (archives && holds_something())
+    let from_torchvision = match source.name {
+        "cifar10" => directory.join("cifar-10-batches-py").is_dir(),
+        "cifar100" => directory.join("cifar-100-python").is_dir(),
+        _ => false,
+    };
+    from_torchvision || (all && !source.files.is_empty()) || (archives && holds_something())
 }
 
 /// A data set as it is shown.
@@ -104,6 +110,7 @@ pub fn download(
         )
         .into());
     };
+    let mirror = mirror.or_else(|| std::env::var("HCDDL_DATA_MIRROR").ok().filter(|url| !url.is_empty()));
     let fetch = Fetch { to, base: mirror, patience: Duration::from_secs(1) };
     Ok((source, fetch))
 }

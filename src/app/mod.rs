@@ -71,7 +71,7 @@ pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
 pub use hcddl_core::error::UserError;
 pub use hcddl_report::export::predictions::Predictions;
-pub use init::{InitOptions, init};
+pub use init::{Example, InitOptions, init};
 pub use input::{Overrides, Scenario};
 pub use observer::{Event, Observer};
 pub use predict::{PredictOptions, predict};

@@ -1,17 +1,19 @@
 //! `hcddl init [FILE]`
 
-use crate::app::{self, InitOptions};
+use crate::app::{self, Example, InitOptions};
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use clap::Args;
 use hcddl_plan::registry::Registry;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
-    /// The file to write; `-` for stdout
-    #[arg(default_value = "scenario.yml")]
-    file: PathBuf,
+    /// The file to write; `-` for stdout [default: scenario.yml, or study.yml for a study]
+    file: Option<PathBuf>,
+    /// A shipped scenario or study, with the files that it refers to; without NAME, list them
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "data_option"])]
+    example: Option<Option<String>>,
     /// Replace the file if it exists
     #[arg(long)]
     force: bool,
@@ -36,13 +38,51 @@ pub struct InitArgs {
 }
 
 pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let InitArgs { file, force, data, label, target: targets, skip, test, data_option: data_options } = args;
+    let InitArgs {
+        file,
+        example,
+        force,
+        data,
+        label,
+        target: targets,
+        skip,
+        test,
+        data_option: data_options,
+    } = args;
+    if example == Some(None) {
+        return output::result(&list()).map(|()| Ending::Done);
+    }
+    let example = example.flatten().as_deref().map(Example::find).transpose()?;
+    let file = file.unwrap_or_else(|| example.map_or("scenario.yml", Example::default_file).into());
     let file = Some(file).filter(|file| file.as_os_str() != "-");
-    let options = InitOptions { file, force, data, test, label, targets, skip, data_options };
+    let options = InitOptions { file, force, example, data, test, label, targets, skip, data_options };
     let text = app::init(&context(registry), &options)?;
-    output::result(&match options.file.as_ref().map(|file| file.display()) {
-        Some(file) => format!("wrote {file}; next: hcddl check {file}, then hcddl sim {file}\n"),
-        None => text,
+    output::result(&match (
+        options.file.as_deref().map(Path::display),
+        example.map_or("sim", Example::command),
+    ) {
+        (Some(file), "sim") => format!("wrote {file}; next: hcddl check {file}, then hcddl sim {file}\n"),
+        (Some(file), command) => format!("wrote {file}; next: hcddl {command} {file}\n"),
+        (None, _) => text,
     })?;
     Ok(Ending::Done)
+}
+
+fn list() -> String {
+    let width = Example::all().map(|example| example.name().len()).max().unwrap_or(0);
+    Example::all()
+        .map(|example| format!("{:width$}  {:5}  {}\n", example.name(), example.command(), example.summary()))
+        .collect()
+}
+
+/// For a command that was copied from the manual, and names a file of the repository.
+pub fn hint(error: &app::Error) -> Option<String> {
+    let file = &error.location()?.file;
+    let example =
+        Example::find(file).ok().filter(|_| file.contains("scenarios/") && !Path::new(file).exists())?;
+    Some(format!(
+        "`hcddl init --example {}` writes this example to {}",
+        example.name(),
+        example.default_file()
+    ))
 }

@@ -187,7 +187,8 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>, registry: &Registry) -
 
 /// As [`run`], with the exit code as a number.
 pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Registry) -> u8 {
-    let cli = match help::parse(arguments) {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    let cli = match help::parse(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version are results, mistakes are not: clap knows which goes where.
@@ -200,13 +201,15 @@ pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Regist
     };
     log::to_stderr(cli.verbose, cli.command.node());
     let is_node = cli.command.node().is_some();
-    match perform(cli, registry) {
+    match perform_with_downloads(cli, &arguments, registry) {
         Ok(Ending::Done) => hcddl_core::error::EXIT_OK,
         Ok(Ending::Failed) => hcddl_core::error::EXIT_FAILED,
         Ok(Ending::Interrupted) => interrupt::EXIT_INTERRUPTED,
         Err(error) => {
             output::note("error", &format!("{error:#}"));
-            if is_node && lacks_room(&error) { FULL_CODE } else { exit_code(&error.into()) }
+            let error = app::Error::from(error);
+            init::hint(&error).inspect(|hint| output::note("note", hint));
+            if is_node && lacks_room(&error.0) { FULL_CODE } else { exit_code(&error) }
         }
     }
 }
@@ -230,6 +233,16 @@ fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
     app::select_kernels(cli.kernels).map_err(|error| error.0)?;
     // Callers downcast to the cause.
     execute(cli.command, registry).map_err(|error| app::Error::from(error).0)
+}
+
+/// Repeats the command after each missing dataset that the user agrees to download. Commands read their data before they write.
+fn perform_with_downloads(cli: Cli, arguments: &[OsString], registry: &Registry) -> anyhow::Result<Ending> {
+    match perform(cli, registry).map_err(app::Error::from) {
+        Err(error) if data::offer::download(&error, registry)? => {
+            perform_with_downloads(help::parse(arguments)?, arguments, registry)
+        }
+        result => result.map_err(|error| error.0),
+    }
 }
 
 /// The key of a scenario that an unknown option is called like.

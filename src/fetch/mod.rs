@@ -43,7 +43,9 @@ pub enum Fetched {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The server does not have it, or does not give it.
-    #[error("{url} answers {status}; the address may have changed: --url-base names a mirror")]
+    #[error(
+        "{url} answers {status}; the address may have changed: --url-base or HCDDL_DATA_MIRROR names a mirror"
+    )]
     Refused {
         /// Where.
         url: String,
@@ -95,9 +97,10 @@ impl FetchError {
             DownloadError::Settings(problem) => {
                 Self::io("download", Path::new(&url))(std::io::Error::other(problem))
             }
-            other => {
-                Self::wrong(Path::new(&url), format!("was not kept: {other}; --url-base names a mirror"))
-            }
+            other => Self::wrong(
+                Path::new(&url),
+                format!("was not kept: {other}; --url-base or HCDDL_DATA_MIRROR names a mirror"),
+            ),
         }
     }
 

@@ -31,6 +31,22 @@ fn folder(files: &[&str]) -> tempfile::TempDir {
 }
 
 #[test]
+fn init_names_the_tables_that_it_leaves_out() {
+    for (read, unread) in [
+        (["d/train.csv", "d/test.csv"], "june.csv"),
+        (["d/train.csv", "d/test.csv"], "later/june.csv"),
+        (["d/train/a.csv", "d/test/a.csv"], "valid/a.csv"),
+        (["d/p/train.csv", "d/q/train.csv"], "q/june.csv"),
+        (["d/p/train.csv", "d/q/train.csv"], "june.csv"),
+    ] {
+        let (path, command) = (format!("d/{unread}"), "$0 init - --data d --label job");
+        let dir = folder(&[read[0], read[1], &path, "d/README.txt"]);
+        mentions(&run(dir.path(), command, 0).1, &[&format!("these tables are not read: `{unread}`;")]);
+        assert!(!run(dir.path(), &format!("rm {path}; {command}"), 0).1.contains("not read"));
+    }
+}
+
+#[test]
 fn init_writes_a_scenario_that_learns() {
     let dir =
         folder(&["a b.csv", "pair/train.csv", "pair/test.csv", "sites/p/rows.csv", "sites/q/other.csv"]);

@@ -3,7 +3,7 @@
 use super::InitOptions;
 use crate::app::Usage;
 use hcddl_learn::data::folders::class_counts;
-use hcddl_learn::data::table::files_in;
+use hcddl_learn::data::table::{files_in, tables_besides};
 use hcddl_learn::sites::subfolders;
 use std::path::{Path, PathBuf};
 
@@ -47,6 +47,30 @@ impl Layout {
             )));
         }
         Ok(layout)
+    }
+
+    /// A warning about the tables in the user's folder and its subfolders that the scenario leaves out.
+    pub fn unread_tables(&self, options: &InitOptions) -> Option<String> {
+        let chosen = |key: &str| options.data_options.iter().find_map(|option| option.strip_prefix(key));
+        let below = subfolders(&self.path).ok().filter(|_| chosen("train=").is_none())?;
+        let pairs = match &self.kind {
+            Kind::Table { train, test } => vec![(train.clone(), test.clone())],
+            Kind::TableSites(_) => below.values().filter_map(|site| files_in(site).ok()).collect(),
+            Kind::Images | Kind::ImageSites(_) => return None,
+        };
+        let read: Vec<PathBuf> =
+            pairs.into_iter().flat_map(|(train, test)| test.into_iter().chain([train])).collect();
+        let unread =
+            [&self.path].into_iter().chain(below.values()).flat_map(|folder| tables_besides(folder, &read));
+        let unread = unread.filter(|table| chosen("test=").is_none_or(|test| !table.ends_with(test)));
+        let names: Vec<String> = unread
+            .filter_map(|table| Some(format!("`{}`", table.strip_prefix(&self.path).ok()?.display())))
+            .collect();
+        let (shown, rest) = names.split_at(names.len().min(10));
+        let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
+        (!shown.is_empty()).then(|| {
+            format!("these tables are not read: {}{more}; to train on their rows, merge them into a training file", shown.join(", "))
+        })
     }
 
     pub fn has_images(&self) -> bool {

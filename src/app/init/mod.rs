@@ -1,7 +1,10 @@
 //! Writes a scenario to start from.
 
+mod example;
 mod layout;
 mod template;
+
+pub use example::Example;
 
 use crate::app::{Context, Error, Overrides, Scenario, Usage, UserError, session};
 use layout::Layout;
@@ -17,6 +20,8 @@ pub struct InitOptions {
     pub file: Option<PathBuf>,
     /// Replaces the file if it exists.
     pub force: bool,
+    /// A shipped scenario or study, instead of `data`. The files that it refers to are written beside `file`.
+    pub example: Option<Example>,
     /// A table, a folder with a training and a test table, an image folder, or a folder of sites. Default: built-in digits.
     pub data: Option<PathBuf>,
     /// A table of test rows, if `data` is a file.
@@ -51,6 +56,9 @@ pub struct InitOptions {
 /// The data cannot be read, or the file exists or cannot be written.
 pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
     cx.call(|| {
+        if let Some(example) = options.example {
+            return for_example(cx, example, options);
+        }
         let text = match &options.data {
             Some(data) => for_data(cx, data, options)?,
             None if options.has_table_options() || !options.data_options.is_empty() => {
@@ -71,9 +79,22 @@ impl InitOptions {
     }
 }
 
+fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> anyhow::Result<String> {
+    if options.data.is_some() || options.has_table_options() || !options.data_options.is_empty() {
+        return Err(Usage(
+            "an example has its own dataset; remove --example, or the options about data".to_owned(),
+        )
+        .into());
+    }
+    let (text, companions) = example.write(options.file.as_deref(), options.force)?;
+    companions.iter().for_each(|path| cx.step("wrote", &path.display().to_string()));
+    Ok(text)
+}
+
 /// Loads the data through a draft of the scenario, which validates it and gives its size.
 fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
     let layout = Layout::of(data, options)?;
+    layout.unread_tables(options).inspect(|warning| cx.warn(warning));
     let draft = Scenario::text(template::scenario(&layout, options, None, 0)?);
     let holdings = session::load(&draft, &Overrides::default(), cx).and_then(|session| session.holdings());
     let samples = holdings.map_err(without_place)?.data.train.len();

@@ -16,7 +16,7 @@ pub struct FetchArgs {
     /// Download directory [default: $HCDDL_DATA, else $XDG_CACHE_HOME/hcddl or ~/.cache/hcddl]
     #[arg(long, value_name = "DIR", alias = "data-dir")]
     to: Option<PathBuf>,
-    /// Download from this mirror, which has the layout of a dataset directory
+    /// Download from this mirror, which has the layout of a dataset directory [default: $HCDDL_DATA_MIRROR]
     #[arg(long, value_name = "URL")]
     url_base: Option<String>,
 }
@@ -35,7 +35,7 @@ pub fn execute(args: &FetchArgs, registry: &Registry) -> anyhow::Result<Ending> 
     Ok(Ending::Done)
 }
 
-fn one(fetch: &Fetch, file: &File) -> anyhow::Result<String> {
+pub(super) fn one(fetch: &Fetch, file: &File) -> anyhow::Result<String> {
     let mut progress = hcddl_download::terminal_progress();
     let result = fetch.file(file, &mut |done, total| progress(file.path, done, total));
     Ok(match result? {

@@ -3,6 +3,7 @@
 mod check;
 mod fetch;
 mod list;
+pub mod offer;
 mod show;
 
 use crate::cli::Ending;

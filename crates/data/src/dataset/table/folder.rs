@@ -36,6 +36,15 @@ fn tables_in(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(tables)
 }
 
+/// The tables in a folder other than those in `read`. Text and JSON files count only if such a file is read.
+#[must_use]
+pub fn tables_besides(folder: &Path, read: &[PathBuf]) -> Vec<PathBuf> {
+    let is_alike = |path: &Path| read.iter().any(|table| table.extension() == path.extension());
+    let mut tables = tables_in(folder).unwrap_or_default();
+    tables.retain(|path| !read.contains(path) && (has_extension(path, &EXTENSIONS) || is_alike(path)));
+    tables
+}
+
 impl TableData {
     /// A warning about other tables beside the training file. It gives no names, since it may leave the device.
     pub(crate) fn unread_tables(&self) -> Option<String> {

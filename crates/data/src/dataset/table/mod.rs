@@ -47,7 +47,7 @@ pub use apply::Encoded;
 pub use cell::{FALSE_WORDS, TRUE_WORDS};
 pub use error::TableError;
 pub use explain::Decision;
-pub use folder::files_in;
+pub use folder::{files_in, tables_besides};
 pub use options::TableOptions;
 pub use schema::{Feature, Kind, TableSchema, Target};
 pub use summary::Summary;
