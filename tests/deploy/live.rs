@@ -92,6 +92,8 @@ fn a_run_is_reported_while_it_runs_and_after_a_kill() {
     fs::write(site.path("run/live/status.json"), "").unwrap();
     fs::remove_file(site.path("run/summary.json")).unwrap();
     assert!(report(&site).contains("Not finished (incomplete)"));
+    fs::write(site.path("run/metrics.csv"), "Version,Accuracy\n1,0.5\n").unwrap();
+    assert!(site.expect(2, "report run").contains("has no column `version`"));
 }
 
 #[test]
@@ -116,8 +118,9 @@ fn a_deployment_shows_curves_hosts_and_a_worker_that_comes_back() {
     let mirrored = || rows(&site, "live/metrics.csv");
     site.expect(0, "deploy s.yml --set evaluation.every=2 --local --out run --detach");
     assert_eq!(state(&site), Some(State::Detached));
+    let unwatched = mirrored().len();
     let watcher = site.spawn("watcher", "deploy watch run");
-    assert!(eventually(|| mirrored().len() > 2 && text(&site, "live/now.json").contains("wcc")));
+    assert!(eventually(|| mirrored().len() > unwatched && text(&site, "live/now.json").contains("wcc")));
     assert!(report(&site).contains("Not finished (running)"));
     signal(&site.json("run/local", "agent.json")["nodes"][1]["pid"], Signal::KILL);
     assert!(eventually(|| history(&site, "events").iter().any(|event| event["text"] == "worker1 is back")));

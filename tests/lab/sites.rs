@@ -87,6 +87,12 @@ fn four_hospitals_resume_after_a_power_cut() {
     }
     lab.hcddl(&["deploy", "run", "--resume", "run"]);
     assert!(lab.work.path().join("run/nodes/global/life1").exists(), "the run ended before the power cut");
+    let hosts = fs::read(lab.work.path().join("run/live/hosts.json")).unwrap();
+    let hosts: [serde_json::Value; 5] = serde_json::from_slice(&hosts).unwrap();
+    assert!(
+        hosts.iter().all(|host| host["restarts"].as_u64() > Some(0) && host["memory_bytes"].is_u64()),
+        "{hosts:?}"
+    );
     assert_useful(&lab, "run");
 }
 

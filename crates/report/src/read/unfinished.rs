@@ -100,6 +100,10 @@ fn metrics(dir: &Path) -> Result<Csv, UserError> {
 }
 
 fn summarise(dir: &Path, state: Unfinished, table: &Csv) -> Result<Summary, UserError> {
+    // An empty file is a run that has only just started.
+    if !table.header.is_empty() {
+        FIXED.iter().try_for_each(|name| table.column(name).map(drop))?;
+    }
     let mut metrics = BTreeMap::new();
     for (column, name) in table.header.iter().enumerate().filter(|_| !table.is_empty()) {
         metrics.extend(table.number(table.len() - 1, column)?.map(|value| (name.clone(), value)));
