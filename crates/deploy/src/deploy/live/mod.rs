@@ -126,7 +126,7 @@ fn complete(mut live: Live, dir: &Path, summary: Option<&Summary>, state: State)
     if state == State::Ended {
         (frame.time_s, frame.commits) = (frame.time_s.max(live.status.time_s), live.status.commits);
         frame.states = frame.states.replace(['c', 's', 'w'], "i");
-        live.write("now.json", &frame);
+        live.write_frame(&frame);
         live.history.push(frame);
     }
 }

@@ -1,19 +1,50 @@
 //! `history.json`: node states over a whole run and its latest faults, in bounded space.
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use std::collections::VecDeque;
+use std::sync::OnceLock;
 
 /// Node states in all frames together, unless that leaves fewer than 16 frames.
 const STATES_MAX: usize = 1 << 20;
 const INCIDENTS_MAX: usize = 1000;
 
 /// The nodes' states from one moment on.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Frame {
     pub time_s: f64,
     pub commits: u64,
     /// The letter of each node's activity.
+    #[serde(deserialize_with = "letters")]
     pub states: String,
+}
+
+impl Frame {
+    /// Not by serde, whose search for characters to escape would be most of the cost of watching a large run.
+    pub(super) fn to_json(&self) -> String {
+        format!(
+            r#"{{"time_s":{},"commits":{},"states":"{}"}}"#,
+            Value::from(self.time_s),
+            self.commits,
+            self.states
+        )
+    }
+}
+
+fn letters<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let states = Some(String::deserialize(from)?)
+        .filter(|states| states.bytes().all(|byte| byte.is_ascii_lowercase()));
+    states.ok_or_else(|| D::Error::custom("expected a letter for each node"))
+}
+
+/// A frame in the history, which is written many times and encoded once.
+#[derive(Debug, Deserialize)]
+#[serde(transparent)]
+struct Entry {
+    frame: Frame,
+    #[serde(skip)]
+    json: OnceLock<String>,
 }
 
 /// A fault, or the recovery from one.
@@ -25,9 +56,9 @@ pub struct Incident {
     pub text: String,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub struct History {
-    frames: Vec<Frame>,
+    frames: Vec<Entry>,
     events: VecDeque<Incident>,
     events_omitted: u64,
     /// The spacing of frames; it grows with the run.
@@ -39,20 +70,20 @@ pub struct History {
 
 impl History {
     pub fn push(&mut self, frame: Frame) {
-        self.frames.pop_if(|last| last.time_s >= frame.time_s);
+        self.frames.pop_if(|last| last.frame.time_s >= frame.time_s);
         let capacity = (STATES_MAX / frame.states.len().max(1)).clamp(16, 512);
         if self.frames.len() >= capacity {
             self.step_s = frame.time_s / (capacity / 2) as f64;
             self.thin();
         }
-        self.frames.push(frame);
+        self.frames.push(Entry { frame, json: OnceLock::new() });
     }
 
     /// Keeps the frame in force at each multiple of the step. Keeping every second one would favour brief states.
     fn thin(&mut self) {
         let step_s = self.step_s;
         self.frames.reverse();
-        self.frames.dedup_by_key(|frame| (frame.time_s / step_s).ceil() as u64);
+        self.frames.dedup_by_key(|entry| (entry.frame.time_s / step_s).ceil() as u64);
         self.frames.reverse();
     }
 
@@ -64,7 +95,7 @@ impl History {
 
     #[must_use]
     pub fn last(&self) -> Option<&Frame> {
-        self.frames.last()
+        self.frames.last().map(|entry| &entry.frame)
     }
 
     pub fn note(&mut self, incident: Incident) {
@@ -78,8 +109,22 @@ impl History {
 
     /// Forgets what a resumed run will repeat.
     pub(super) fn rewind(&mut self, time_s: f64) {
-        self.frames.retain(|frame| frame.time_s <= time_s);
+        self.frames.retain(|entry| entry.frame.time_s <= time_s);
         self.events.retain(|event| event.time_s <= time_s);
+    }
+
+    pub(super) fn to_json(&self) -> String {
+        let frames: Vec<&str> = self
+            .frames
+            .iter()
+            .map(|entry| entry.json.get_or_init(|| entry.frame.to_json()).as_str())
+            .collect();
+        let events = serde_json::to_string(&self.events).expect("plain data");
+        format!(
+            r#"{{"frames":[{}],"events":{events},"events_omitted":{}}}"#,
+            frames.join(","),
+            self.events_omitted
+        )
     }
 
     pub(super) fn take_urgency(&mut self) -> bool {

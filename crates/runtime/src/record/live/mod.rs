@@ -95,8 +95,12 @@ impl Live {
         if self.history.take_urgency() || self.is_due(HISTORY) {
             self.write_history();
         }
-        self.write("now.json", frame);
+        self.write_frame(frame);
         self.write_status();
+    }
+
+    pub fn write_frame(&mut self, frame: &Frame) {
+        self.replace("now.json", frame.to_json().as_bytes());
     }
 
     pub fn write_status(&mut self) {
@@ -105,7 +109,9 @@ impl Live {
     }
 
     fn write_history(&mut self) {
-        self.replace(HISTORY, &json(&self.history));
+        self.replace(HISTORY, self.history.to_json().as_bytes());
+        // Readers bridge the gap with the present frame.
+        self.next_writes.entry(HISTORY).and_modify(|next| *next += 4 * INTERVAL);
     }
 
     /// Whether a file may be rewritten, given its size.
