@@ -26,6 +26,7 @@ mod led;
 mod live;
 mod observed;
 mod privacy;
+mod programs;
 mod resumed;
 mod rows;
 mod site;

@@ -17,7 +17,7 @@ pub fn interpreter(root: &Path) -> PathBuf {
 }
 
 /// The module lies beside the libraries that this test was linked with.
-fn module() -> PathBuf {
+pub fn module() -> PathBuf {
     let here = std::env::current_exe().unwrap();
     let name = format!("{}_hcddl{}", std::env::consts::DLL_PREFIX, std::env::consts::DLL_SUFFIX);
     here.parent().unwrap().join(name)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import os
 import signal
 import sys
 
-from . import _hcddl
+from . import _device_modules, _hcddl
 
 
 def main() -> int:
@@ -18,14 +19,25 @@ def main() -> int:
     command = next((one for one in commands if one and os.access(one, os.X_OK)), None)
     if command:
         os.environ.setdefault("HCDDL_PROGRAM", os.path.abspath(command))
-    os.environ["HCDDL_INTERPRETER"] = sys.executable
     sys.path.insert(0, os.getcwd())
     # These processes work in folders of their own, and find modules where this one does.
     places = [os.getcwd(), *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]
     os.environ["PYTHONPATH"] = os.pathsep.join(dict.fromkeys(map(os.path.abspath, places)))
-    for name in filter(None, os.environ.get("HCDDL_PYTHON", "").split(",")):
+    # Last, so that a host with `hcddl_program` keeps the modules that were installed on it.
+    sys.path.extend(filter(None, [os.environ.get("HCDDL_SHIPPED")]))
+    return _run()
+
+
+def _run() -> int:
+    """Runs the command once the path is set. The launchers of a deployment start here."""
+    os.environ["HCDDL_INTERPRETER"] = sys.executable
+    command = sys.argv[1] if sys.argv[1:] else ""
+    # A supervisor runs no component, and a small device has no memory for further copies of PyTorch.
+    for name in [] if command in ("agent", "remote") else _device_modules.named():
         try:
-            importlib.import_module(name.strip())
+            # A controller parses the output of these commands.
+            with contextlib.redirect_stdout(sys.stderr if command in ("--version", "survey") else sys.stdout):
+                importlib.import_module(name)
         except ImportError as error:
             print(f"error: HCDDL_PYTHON names `{name}`, which cannot be imported: {error}", file=sys.stderr)
             return 2

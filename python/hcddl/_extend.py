@@ -17,6 +17,7 @@ import numpy as np
 
 from . import _hcddl
 from ._data import Arrays
+from ._device_modules import note_origin
 
 
 # What is written as a list of what is in it, and made of that again.
@@ -270,6 +271,7 @@ def add(kind: str, name: str, thing: Any, make: Callable[..., Any], summary: str
     if _hcddl.is_built_in(kind, name):
         raise ValueError(f"{name!r} is one of the built-in {kind}: give yours another name, as with `name=\"my_{name}\"`")
     _chosen.add((kind, name))
+    note_origin(name)
     _add(kind, name, thing, make, summary, options)
 
 
@@ -373,6 +375,7 @@ def data(name: str, train: tuple[Any, Any], test: tuple[Any, Any]) -> None:
     if _hcddl.is_built_in("data", name):
         raise ValueError(f"{name!r} is a built-in dataset: give yours another name")
     prepared = Arrays(train, test)
+    note_origin(name)
     _hcddl.register("data", name, lambda: prepared, "arrays of NumPy", [])
 
 

@@ -9,6 +9,7 @@ mod calls;
 mod codec;
 mod cost;
 mod data;
+mod devices;
 mod door;
 mod failure;
 mod flower;
@@ -52,6 +53,7 @@ mod _hcddl {
 
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
+        hcddl::app::deploy::set_python_bridge(super::devices::answer);
         let wait = wrap_pyfunction!(super::thread::wait_for_native_threads, module)?;
         module.py().import("atexit")?.call_method1("register", (wait,))?;
         Ok(())

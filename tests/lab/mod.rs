@@ -4,6 +4,7 @@
 mod hosts;
 mod matrix;
 mod nodes;
+mod python;
 mod real_hosts;
 mod rendered;
 mod runs;

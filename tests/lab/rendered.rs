@@ -26,7 +26,9 @@ fn play(lab: &Lab, out: &str) -> (bool, String) {
     let python = crate::python::interpreter(Path::new(env!("CARGO_MANIFEST_DIR")));
     let mut command = lab.script();
     command.arg("ctl").arg(python.with_file_name("ansible-playbook")).args(["-i", &lab.inventory()]);
-    command.args([format!("{out}/playbook.yml"), format!("-eprogram={}", PROGRAM.display())]);
+    command.arg(format!("{out}/playbook.yml"));
+    // The other run finds its program by the hosts' architecture.
+    command.args((out == "1").then(|| format!("-eprogram={}", PROGRAM.display())));
     command.current_dir(lab.work.path()).env("HOME", lab.work.path()).envs([
         ("LC_ALL", "C.UTF-8"),
         ("ANSIBLE_PIPELINING", "1"),

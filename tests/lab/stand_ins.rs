@@ -107,10 +107,7 @@ fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
     lab.lab(&["exec", "h2", "mount", "--bind", fake.to_str().unwrap(), "/usr/bin/uname"]);
     let (code, _, notes) = lab.deploy_run(&["--out", "mismatch"]);
     assert_eq!(code, 2, "{notes}");
-    assert!(
-        notes.contains("`h2` is armv7l") && notes.contains("cargo zigbuild --release --target armv7-"),
-        "{notes}"
-    );
+    assert!(notes.contains("`h2` is armv7l") && notes.contains("hcddl deploy build armv7"), "{notes}");
     lab.lab(&["crash", "h3"]);
     let (code, said, _) = lab.deploy(&["check", "scenario.yml", "-i", &lab.inventory(), "--timeout", "2s"]);
     assert_eq!(code, 1, "{said}");

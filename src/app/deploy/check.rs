@@ -1,6 +1,6 @@
 //! Checks that hosts are ready for a deployment, by rehearsing its start.
 
-use super::run::{program_path, programs};
+use super::programs::{Destination, Installer, concurrently};
 use super::survey::Survey;
 use super::target::Target;
 use super::{StartOptions, block_on, supplies};
@@ -14,7 +14,6 @@ use hcddl_deploy::deploy::placement;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_report::memory::Memory;
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -61,7 +60,8 @@ impl<'a> Check<'a> {
         let found =
             target.hosts.iter().zip(&locations).zip(probed).map(|((host, location), probed)| match probed {
                 Ok(_) => {
-                    let mut findings = judge(&host.name, host.program.is_some(), &location.probe, &binaries);
+                    // A missing program is found when it is installed.
+                    let mut findings = judge(&host.name, true, &location.probe, &binaries);
                     findings.facts.extend(location.remark.clone());
                     findings
                 }
@@ -95,43 +95,30 @@ impl<'a> Check<'a> {
 
     /// Pushes the program, once for hosts that see the same files. Returns the hosts on which it runs.
     async fn install(&mut self, options: &StartOptions) -> anyhow::Result<Vec<Option<HostRecord>>> {
-        let good: Vec<usize> =
-            (0..self.found.len()).filter(|index| self.found[*index].problems.is_empty()).collect();
-        let hosts: Vec<_> = good.iter().map(|index| self.target.hosts[*index].clone()).collect();
-        let probes: Vec<_> = good.iter().map(|index| self.locations[*index].probe.clone()).collect();
-        let programs = programs(&options.programs, options.hosts.is_local(), &hosts, &probes)?;
-        let own = options.programs.own_path()?;
-        let (mut ready, mut jobs) = (vec![None; self.found.len()], vec![None; self.found.len()]);
-        let mut first_on_volume = BTreeMap::new();
-        for ((index, host), program) in good.into_iter().zip(hosts).zip(programs) {
-            let location = &self.locations[index];
-            let shared =
-                location.volume.clone().zip(program.as_ref().map(|program| program.hash().to_owned()));
-            let keeper = shared.map_or(index, |key| *first_on_volume.entry(key).or_insert(index));
-            let path = program_path(&host, &self.locations[keeper].base, program.as_deref(), &own);
-            let record = HostRecord {
-                host,
-                base: location.base.clone(),
-                program: path,
-                nodes: self.target.nodes_of(index),
-            };
-            jobs[index] =
-                (keeper == index).then(|| (record.clone(), location.probe.machine.clone(), program));
-            ready[index] = Some(record);
-        }
-        let installed = self.fleet.each(|index, remote| {
-            let job = jobs[index].clone();
-            async move {
-                let Some((host, machine, program)) = job else { return Ok(false) };
-                controller::install(&remote, &host, &machine, program.as_deref()).await
-            }
-        });
-        for (index, installed) in installed.await.into_iter().enumerate() {
-            if let Err(error) = installed
-                && ready[index].take().is_some()
-            {
-                self.found[index].problems.extend(self.locations[index].remark.clone());
-                self.found[index].problems.push(error.to_string());
+        let session = &self.target.session;
+        let installer =
+            &Installer::new(session.context(), &options.programs, Some(session), options.hosts.is_local())?;
+        let jobs =
+            self.locations.iter().enumerate().map(|(index, location)| {
+                let to = Destination::of(self.fleet, index, location)
+                    .filter(|_| self.found[index].problems.is_empty());
+                async move {
+                    Some(installer.install(Destination { volume: location.volume.as_deref(), ..to? }).await)
+                }
+            });
+        let installed = concurrently(jobs, self.fleet.forks).await;
+        let mut ready = vec![None; installed.len()];
+        for (index, (installed, location)) in installed.into_iter().zip(&self.locations).enumerate() {
+            match installed {
+                Some(Ok(program)) => {
+                    let (host, nodes) = (self.target.hosts[index].clone(), self.target.nodes_of(index));
+                    ready[index] = Some(HostRecord { host, base: location.base.clone(), program, nodes });
+                }
+                Some(Err(error)) => {
+                    self.found[index].problems.extend(location.remark.clone());
+                    self.found[index].problems.push(format!("{error:#}"));
+                }
+                None => {}
             }
         }
         Ok(ready)

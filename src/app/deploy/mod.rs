@@ -1,11 +1,13 @@
 //! Training on real hosts, or with processes on this machine.
 
+mod build;
 pub(crate) mod check;
 mod fetch;
 mod hosts;
 mod known;
 pub(crate) mod logs;
 mod options;
+pub(crate) mod programs;
 mod reach;
 pub(crate) mod render;
 mod results;
@@ -16,8 +18,12 @@ pub(crate) mod survey;
 pub(crate) mod target;
 mod watch;
 
+pub use build::{BuildOptions, build};
+pub(crate) use hcddl_deploy::deploy::controller::roster::PythonOptions;
 pub use hosts::{Hosts, InventoryOptions, JoinOptions};
 pub use options::{Connection, Programs, RunOptions, StartOptions};
+#[doc(hidden)]
+pub use programs::python::set_python_bridge;
 
 use crate::app::{Context, Ending, Error};
 use hcddl_deploy::deploy::controller::{HostState, Record};

@@ -1,6 +1,6 @@
 //! Options of the deployment calls.
 
-use super::{Hosts, JoinOptions};
+use super::{Hosts, JoinOptions, PythonOptions};
 use crate::app::{Overrides, Scenario, Usage};
 use hcddl_deploy::deploy::controller::Fleet;
 use hcddl_deploy::deploy::controller::binary::{Binaries, architecture};
@@ -108,19 +108,30 @@ impl Connection {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Programs {
-    /// The executable for this machine's architecture.
+    /// The executable for this machine. Others are found in `devices/` beside it, and in `~/.hcddl/bin`.
     pub own: PathBuf,
     /// Executables for other architectures, such as `aarch64`.
     pub by_architecture: Vec<(String, PathBuf)>,
     /// A stand-in for the nodes, by its path on the hosts.
     pub(crate) node_program: Option<PathBuf>,
+    pub(crate) python: PythonOptions,
 }
 
 impl Programs {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(own: impl Into<PathBuf>) -> Self {
-        Self { own: own.into(), by_architecture: Vec::new(), node_program: None }
+        Self {
+            own: own.into(),
+            by_architecture: Vec::new(),
+            node_program: None,
+            python: PythonOptions::default(),
+        }
+    }
+
+    /// The programs of the running installation.
+    pub(crate) fn current() -> std::io::Result<Self> {
+        hcddl_files::program().map(Self::new)
     }
 
     /// Local nodes have another working directory. A bare name is left to `PATH`.

@@ -1,15 +1,19 @@
 //! Writes the nodes' bundles and the files with which an orchestrator starts them.
 
+use super::programs::catalogue::Catalogue;
+use super::programs::python;
 use super::target::Target;
-use super::{block_on, supplies};
+use super::{Programs, PythonOptions, block_on, supplies};
 use crate::app::{Context, Usage};
 use hcddl_deploy::deploy::agent::{AgentStatus, status};
+use hcddl_deploy::deploy::controller::binary::ARCHITECTURES;
 use hcddl_deploy::deploy::controller::{HostRecord, Parcel, Record, locate_offline, random_hex};
 use hcddl_deploy::deploy::inventory::{Host, is_host_name};
 use hcddl_deploy::deploy::remote::Login;
 use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_runtime::record::rundir::{RunDir, file, file_name};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::Write as _;
@@ -29,8 +33,50 @@ pub enum Form {
     Ansible,
 }
 
+/// The path of the program for each architecture that has one.
+pub type ProgramPaths = BTreeMap<&'static str, String>;
+
+/// The programs that can run the target's nodes.
+pub fn program_paths(
+    cx: &Context<'_>,
+    target: &Target<'_>,
+    programs: &Programs,
+) -> anyhow::Result<ProgramPaths> {
+    let limit = "rendered runs do not set up Python on the hosts; use `hcddl deploy run`, or install hcddl and your \
+                 modules there and set HCDDL_PYTHON for the nodes";
+    if programs.python != PythonOptions::default() {
+        return Err(Usage(limit.to_owned()).into());
+    }
+    if !python::modules(&target.session)?.is_empty() {
+        cx.warn(limit);
+        return Ok(ProgramPaths::new());
+    }
+    let catalogue = Catalogue::new(programs)?;
+    Ok(ARCHITECTURES
+        .iter()
+        .filter_map(|(name, _)| Some((*name, catalogue.first(name)?.display().to_string())))
+        .collect())
+}
+
+/// A YAML mapping from `uname -m` to a path, which Ansible must not read as a template.
+fn by_machine(programs: &ProgramPaths) -> String {
+    let mut entries = Vec::new();
+    for (name, machines) in ARCHITECTURES {
+        let Some(path) = programs.get(name) else { continue };
+        let tag = if path.contains('{') { "!unsafe " } else { "" };
+        entries.extend(machines.iter().map(|machine| format!("{machine}: {tag}{}", json!(path))));
+    }
+    format!("{{{}}}", entries.join(", "))
+}
+
 /// Returns the name of the run. `out` is also its run directory, into which `deploy fetch` brings the results.
-pub fn render(cx: &Context<'_>, target: &Target<'_>, form: Form, out: &Path) -> anyhow::Result<String> {
+pub fn render(
+    cx: &Context<'_>,
+    target: &Target<'_>,
+    programs: &ProgramPaths,
+    form: Form,
+    out: &Path,
+) -> anyhow::Result<String> {
     if fs::read_dir(out).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(
             Usage(format!("`{}` is not empty; name a new directory with --out", out.display())).into()
@@ -56,7 +102,7 @@ pub fn render(cx: &Context<'_>, target: &Target<'_>, form: Form, out: &Path) -> 
     }
     let deployment = placement::deployment(&run, plan, &target.seats, &target.hosts, &addresses);
     let record = record(target, form, &run);
-    let files = files(form, &record)?;
+    let files = files(form, &record, programs)?;
     let learner = plan.pushes_samples().then(|| session.learner()).transpose()?;
     DirBuilder::new().recursive(true).mode(0o700).create(out)?;
     let dir = RunDir::create(Some(out), &plan.name)?;
@@ -135,7 +181,7 @@ fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
 }
 
 /// What the orchestrator reads.
-fn files(form: Form, record: &Record) -> Result<Vec<(String, String)>, Usage> {
+fn files(form: Form, record: &Record, programs: &ProgramPaths) -> Result<Vec<(String, String)>, Usage> {
     let (run, hosts) = (&record.run, record.hosts.iter());
     match form {
         Form::Systemd => hosts
@@ -152,7 +198,8 @@ fn files(form: Form, record: &Record) -> Result<Vec<(String, String)>, Usage> {
             let playbook = include_str!("render/playbook.yml")
                 .replace("@SITE@", SITE)
                 .replace("@RUN@", &json!(run).to_string())
-                .replace("@HOSTS@", &json!(names).to_string());
+                .replace("@HOSTS@", &json!(names).to_string())
+                .replace("@PROGRAMS@", &by_machine(programs));
             Ok(vec![("playbook.yml".to_owned(), playbook)])
         }
     }

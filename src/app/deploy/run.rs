@@ -8,24 +8,23 @@ mod registration;
 mod restore;
 pub(super) mod resume;
 
+use super::programs::Installer;
 use super::reach::Reach;
 use super::target::Target;
-use super::{Deployed, Hosts, Programs, StartOptions, known, results, supplies};
+use super::{Deployed, Hosts, StartOptions, known, results, supplies};
 use crate::app::{Context, Ending, Usage, session};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{
     self, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
 };
-use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::live::Mirror;
-use hcddl_deploy::deploy::remote::{Program, RemoteError};
+use hcddl_deploy::deploy::remote::RemoteError;
 use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::metrics::Metric;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::rundir::{RunDir, file, file_name};
 use hcddl_runtime::record::utc;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,7 +33,7 @@ use std::time::SystemTime;
 /// A run that is on its way.
 struct Run<'a> {
     cx: &'a Context<'a>,
-    programs: &'a Programs,
+    installer: Installer<'a>,
     plan: &'a Plan,
     reach: Reach,
     roster: Roster,
@@ -110,6 +109,8 @@ async fn deploy(
     let has_data = !target.session.plan.deploy.settings.has_data_on_hosts();
     let learner = has_data.then(|| target.session.learner()).transpose()?;
     warn_of_what_is_left_out(&target, cx);
+    let installer = Installer::new(cx, &options.programs, Some(&target.session), options.hosts.is_local())?;
+    roster.python = options.programs.python.clone();
     let interrupt = cx.interrupt();
     let mut fleet = reach.connect(target.hosts.clone()).await?;
     if !reach.is_joined() {
@@ -125,19 +126,19 @@ async fn deploy(
     }
     absent::check(cx, &fleet, plan, |host| target.nodes_of(host))?;
     let probes = absent::probe_present(cx, &fleet).await?;
-    let programs = programs(&options.programs, options.hosts.is_local(), &target.hosts, &probes)?;
     let locations = controller::locate(&fleet, &probes).await;
     for (host, location) in target.hosts.iter().zip(&locations) {
         location.remark.iter().for_each(|remark| cx.note(&host.name, remark));
     }
-    super::survey::before_run(options, &target, &fleet, &locations, &programs).await?;
+    let programs = installer.install_all(&fleet, &locations).await?;
+    super::survey::before_run(&target, &fleet, &programs).await?;
     let (dir, record, parcel) = prepare(options, &target, learner, &locations, &programs)?;
     let hold = Hold::take(&dir, false)?;
     roster.write(&dir)?;
     reach.share(&dir)?;
     let mut run = Run {
         cx,
-        programs: &options.programs,
+        installer,
         plan,
         reach,
         roster,
@@ -150,7 +151,7 @@ async fn deploy(
         _hold: hold,
     };
     run.mirror.start(&run.record);
-    let started = run.start(&probes, &programs, parcel).await;
+    let started = run.start(&probes, parcel).await;
     if let Err(error) = started {
         run.end().await;
         run.mirror.finish(None);
@@ -175,45 +176,13 @@ async fn deploy(
     run.follow().await
 }
 
-/// The program for each host; `None` where this very file can be used, or the host has one.
-pub(super) fn programs(
-    given: &Programs,
-    is_local: bool,
-    hosts: &[Host],
-    probes: &[Probe],
-) -> anyhow::Result<Vec<Option<Arc<Program>>>> {
-    let binaries = given.binaries()?;
-    let mut read: BTreeMap<PathBuf, Arc<Program>> = BTreeMap::new();
-    let mut programs = Vec::new();
-    for (host, probe) in hosts.iter().zip(probes) {
-        if is_local || host.program.is_some() || probe.home.is_empty() {
-            programs.push(None);
-            continue;
-        }
-        let path = binaries.choose(&host.name, probe).map_err(Usage)?;
-        if !read.contains_key(&path) {
-            let bytes =
-                std::fs::read(&path).map_err(|error| Usage(format!("{}: {error}", path.display())))?;
-            read.insert(path.clone(), Arc::new(Program::new(bytes)));
-        }
-        programs.push(read.get(&path).cloned());
-    }
-    Ok(programs)
-}
-
-/// Where a host finds its program: as the inventory says, where it is pushed to, or `own`.
-pub(super) fn program_path(host: &Host, base: &str, pushed: Option<&Program>, own: &str) -> String {
-    let pushed = pushed.map(|program| format!("{base}/bin/{}/hcddl", program.hash()));
-    host.program.clone().or(pushed).unwrap_or_else(|| own.to_owned())
-}
-
 /// Names the run and makes its local directory, complete but for the results.
 fn prepare(
     options: &StartOptions,
     target: &Target<'_>,
     learner: Option<Arc<dyn Learner>>,
     locations: &[Location],
-    programs: &[Option<Arc<Program>>],
+    programs: &[Option<String>],
 ) -> anyhow::Result<(PathBuf, Record, Parcel)> {
     let plan = &target.session.plan;
     let stamp = utc::stamp(SystemTime::now());
@@ -223,7 +192,6 @@ fn prepare(
     // Absolute, since hosts of this machine are told of paths below it.
     let out = std::path::absolute(options.out.clone().unwrap_or(Path::new("runs").join(&run)))?;
     let dir = RunDir::create(Some(&out), &plan.name)?;
-    let own = options.programs.own_path()?;
     let hosts = target.hosts.iter().zip(locations).zip(programs).enumerate().map(
         |(index, ((host, location), program))| {
             let base = match options.hosts.is_local() {
@@ -232,7 +200,7 @@ fn prepare(
                 false if location.probe.home.is_empty() => String::new(),
                 false => location.base.clone(),
             };
-            let program = program_path(host, &base, program.as_deref(), &own);
+            let program = program.clone().unwrap_or_default();
             HostRecord { host: host.clone(), base, program, nodes: target.nodes_of(index) }
         },
     );
@@ -270,27 +238,21 @@ impl Run<'_> {
     }
 
     /// Brings everything to all hosts, and only then starts anything.
-    async fn start(
-        &mut self,
-        probes: &[Probe],
-        programs: &[Option<Arc<Program>>],
-        parcel: Parcel,
-    ) -> anyhow::Result<()> {
+    async fn start(&mut self, probes: &[Probe], parcel: Parcel) -> anyhow::Result<()> {
         self.parcel = (!absent::of(&self.fleet).is_empty()).then(|| parcel.clone());
         let parcel = Arc::new(parcel);
         let launched = self.fleet.each(|index, remote| {
             let (host, machine) = (self.record.hosts[index].clone(), probes[index].machine.clone());
-            let (program, parcel, stop) =
-                (programs[index].clone(), Arc::clone(&parcel), Arc::clone(&self.interrupt));
+            let (parcel, stop) = (Arc::clone(&parcel), Arc::clone(&self.interrupt));
             async move {
                 if stop.load(Ordering::SeqCst) {
                     return Err(remote.failed("begin", "interrupted".to_owned()));
                 }
-                controller::launch(&remote, &host, &machine, program.as_deref(), &parcel).await
+                controller::launch(&remote, &host, &machine, None, &parcel).await
             }
         });
         let launched: Vec<_> = self.of_present(launched.await)?.into_iter().flatten().collect();
-        let pushed = launched.iter().filter(|launched| launched.program).count();
+        let pushed = self.installer.finish();
         let data: usize = launched.iter().map(|launched| launched.data).sum();
         let text =
             format!("{} hosts ready; program pushed to {pushed}, {data} data files pushed", launched.len());

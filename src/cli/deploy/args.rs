@@ -55,9 +55,21 @@ pub struct TargetArgs {
     pub scenario: ScenarioArgs,
     #[command(flatten)]
     pub reach: ReachArgs,
-    /// The hcddl binary for devices of another architecture; repeatable
+    /// Use this hcddl binary for devices of an architecture; repeatable
     #[arg(long = "binary", value_name = "ARCH=PATH")]
     binaries: Vec<String>,
+    /// The hosts' interpreter for Python components [default: python3]
+    #[arg(long, value_name = "PATH", conflicts_with = "local")]
+    python: Option<String>,
+    /// Create a cached virtual environment on each host from this pip requirements file
+    #[arg(long, value_name = "FILE", conflicts_with = "local")]
+    requirements: Option<PathBuf>,
+    /// A wheel or a folder of wheels: hcddl for another architecture, or requirements; repeatable
+    #[arg(long = "wheel", value_name = "PATH", conflicts_with = "local")]
+    wheels: Vec<PathBuf>,
+    /// A further file or folder to put beside your Python modules; repeatable
+    #[arg(long, value_name = "PATH", conflicts_with = "local")]
+    ship: Vec<PathBuf>,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
@@ -118,7 +130,14 @@ impl TargetArgs {
     }
 
     pub fn programs(&self) -> anyhow::Result<Programs> {
-        let mut programs = Programs::new(hcddl_files::program()?);
+        let mut programs = Programs::current()?;
+        // `--resume` reads these paths again, perhaps from another directory.
+        let absolute =
+            |paths: &[PathBuf]| paths.iter().map(std::path::absolute).collect::<Result<Vec<_>, _>>();
+        programs.python.interpreter.clone_from(&self.python);
+        programs.python.requirements = absolute(self.requirements.as_slice())?.pop();
+        programs.python.wheels = absolute(&self.wheels)?;
+        programs.python.files = absolute(&self.ship)?;
         for given in &self.binaries {
             let Some((arch, path)) = given.split_once('=') else {
                 let text = format!("--binary {given}: write ARCH=PATH, as in aarch64=target/release/hcddl");

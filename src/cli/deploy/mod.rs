@@ -1,6 +1,7 @@
 //! `hcddl deploy`: the nodes of a scenario on real devices, or as processes of this machine.
 
 mod args;
+mod build;
 mod check;
 mod host;
 mod known;
@@ -55,6 +56,8 @@ enum What {
     Token(token::TokenArgs),
     /// Write systemd units, a Compose file or an Ansible playbook that starts the nodes
     Render(render::RenderArgs),
+    /// Cross-compile the programs for devices, after an install from source
+    Build(build::BuildArgs),
 }
 
 pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -69,6 +72,7 @@ pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending>
         Some(What::Stop(args)) => known::stop(args, registry),
         Some(What::Clean(args)) => known::clean(args, registry),
         Some(What::Fetch(args)) => known::fetch(args, registry),
+        Some(What::Build(args)) => build::execute(args, registry),
         Some(What::Token(args)) => token::execute(args),
         Some(What::Render(args)) => render::execute(args, registry),
     }

@@ -34,14 +34,23 @@ enum Form {
 
 pub fn execute(args: &RenderArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let cx = &context(registry);
-    let target = Target::load(&args.target.options()?, cx)?;
+    let options = args.target.options()?;
+    let target = Target::load(&options, cx)?;
+    let programs = render::program_paths(cx, &target, &options.programs)?;
     let form = match args.form {
         Form::Systemd => render::Form::Systemd,
         Form::Compose => render::Form::Compose,
         Form::Ansible => render::Form::Ansible,
     };
-    let run = render::render(cx, &target, form, &args.out)?;
-    output::result(&format!("wrote {}\n{}\n", args.out.display(), next(args.form, &args.out, &run)))?;
+    let run = render::render(cx, &target, &programs, form, &args.out)?;
+    let listed: Vec<_> =
+        programs.iter().map(|(name, path)| format!("program for {name}: {path}\n")).collect();
+    output::result(&format!(
+        "wrote {}\n{}{}\n",
+        args.out.display(),
+        listed.concat(),
+        next(args.form, &args.out, &run)
+    ))?;
     Ok(Ending::Done)
 }
 
@@ -59,7 +68,7 @@ fn next(form: Form, out: &Path, run: &str) -> String {
              then, once all hosts have their files: HCDDL_USER=$(id -u) docker compose -f {out}/compose/<host>.yml up"
         ),
         Form::Ansible => {
-            format!("ansible-playbook -i INVENTORY {out}/playbook.yml -e program=/path/to/hcddl")
+            format!("ansible-playbook -i INVENTORY {out}/playbook.yml")
         }
     };
     format!("next: {start}\nresults: hcddl deploy fetch {out}")

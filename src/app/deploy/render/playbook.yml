@@ -1,4 +1,4 @@
-# ansible-playbook -i INVENTORY playbook.yml -e program=/path/to/hcddl
+# ansible-playbook -i INVENTORY playbook.yml [-e program=/path/to/hcddl]
 - name: Start an hcddl run
   hosts: @HOSTS@
   gather_facts: false
@@ -9,6 +9,7 @@
   vars:
     hcddl_run: @RUN@
     hcddl_hosts: @HOSTS@
+    hcddl_programs: @PROGRAMS@
     hcddl_folder: "~/@SITE@/{{ inventory_hostname }}/runs/{{ hcddl_run }}"
     hcddl_command: "{{ hcddl_program | default('./hcddl') | quote }}"
   tasks:
@@ -18,6 +19,19 @@
         fail_msg: "missing hosts: {{ hcddl_hosts | difference(ansible_play_hosts) | join(', ') }}"
         quiet: true
       run_once: true
+
+    - name: Find the architecture
+      ansible.builtin.command: uname -m
+      register: hcddl_machine
+      changed_when: false
+      when: program is undefined and hcddl_program is undefined
+
+    - name: Require a program for it
+      ansible.builtin.assert:
+        that: hcddl_machine.stdout in hcddl_programs
+        fail_msg: "no program for {{ hcddl_machine.stdout }}; pass -e program=PATH, or run `hcddl deploy build` and render again"
+        quiet: true
+      when: hcddl_machine is not skipped
 
     - name: Create the run's folder
       ansible.builtin.shell: |
@@ -40,7 +54,7 @@
 
     - name: Copy the program
       ansible.builtin.copy:
-        src: "{{ program }}"
+        src: "{{ program if program is defined else hcddl_programs[hcddl_machine.stdout] }}"
         dest: "{{ hcddl_folder }}/hcddl"
         mode: "0700"
       when: hcddl_state is changed and hcddl_program is undefined

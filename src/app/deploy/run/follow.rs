@@ -125,7 +125,7 @@ impl Run<'_> {
             .map(|(state, last)| HostState { status: last.or(state.status), ..state })
             .collect();
         // Stand-ins leave no results.
-        let real = self.programs.node_program.is_none();
+        let real = self.installer.programs.node_program.is_none();
         let gathered = real.then(|| results::gather(&self.dir, self.cx)).transpose()?;
         self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.summary));
         self.cx.step("run directory", &self.dir.display().to_string());

@@ -1,14 +1,14 @@
 //! Hosts and devices that come after the start take their places in mid-run.
 
 use super::restore::add_fetched_files;
-use super::{Run, absent, program_path, programs};
+use super::{Run, absent};
+use crate::app::deploy::programs::Destination;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::controller::{self, HostRecord, Location, Parcel, Probe};
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::placement::Address;
 use hcddl_deploy::deploy::remote::Remote;
 use std::collections::BTreeMap;
-use std::slice::from_ref;
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -102,15 +102,16 @@ impl Run<'_> {
         if let Some(other) = &probe.holder {
             anyhow::bail!("it is in use by the run `{other}`");
         }
-        let program = programs(self.programs, false, from_ref(host), from_ref(&probe))?.remove(0);
-        let path = program_path(host, &base, program.as_deref(), &self.programs.own_path()?);
+        let to = Destination { remote: &remote, host, probe: &probe, base: &base, volume: None };
+        let path = self.installer.install(to).await?;
+        self.installer.finish();
         let host = HostRecord { host: host.clone(), base, program: path, nodes: before.nodes.clone() };
         let listens = |node| controller::roster::listens(self.plan, hcddl_core::domain::NodeId(node as u32));
         reseat(&mut parcel.deployment, &host, &address, listens);
         parcel.common.retain(|(path, _)| path != Deployment::FILE);
         parcel.common.push((Deployment::FILE.to_owned(), parcel.deployment.to_json().into_bytes()));
         add_fetched_files(&self.dir, &mut parcel, &host.host.name)?;
-        controller::launch(&remote, &host, &probe.machine, program.as_deref(), &parcel).await?;
+        controller::launch(&remote, &host, &probe.machine, None, &parcel).await?;
         Ok(Arrival { index, host, remote, deployment: parcel.deployment })
     }
 

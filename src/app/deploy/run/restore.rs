@@ -1,30 +1,29 @@
 //! Prepares the hosts for `--resume`: after Ctrl-C, which removes a run from them, and after an upgrade of hcddl.
 
 use super::late::reseat;
-use super::{Run, absent, all, program_path, programs};
-use crate::app::deploy::{Programs, supplies};
+use super::{Run, absent, all};
+use crate::app::deploy::programs::Installer;
+use crate::app::deploy::supplies;
 use crate::app::session::Session;
 use anyhow::Context as _;
-use hcddl_deploy::deploy::controller::{self, Parcel, Probe, Record, RunFile, roster};
-use hcddl_deploy::deploy::remote::Program;
+use hcddl_deploy::deploy::controller::{self, Location, Parcel, Probe, Record, RunFile, roster};
 use hcddl_deploy::deploy::{Deployment, bundle, node_file};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::release;
 use hcddl_runtime::record::RunDir;
 use std::path::Path;
-use std::sync::Arc;
 use std::{fs, io};
 
 /// Whether the run was started with `--local`, which keeps the host's files in the run directory.
-fn is_local(record: &Record) -> bool {
+pub(super) fn is_local(record: &Record) -> bool {
     matches!(&record.hosts[..], [only] if only.host.local && only.base.ends_with("/local"))
 }
 
 /// Points a `--local` run at this program and this directory; either may have moved.
-pub(super) fn relocate(record: &mut Record, dir: &Path, programs: &Programs) -> io::Result<()> {
+pub(super) fn relocate(record: &mut Record, dir: &Path, installer: &Installer<'_>) -> anyhow::Result<()> {
     if is_local(record) {
         record.hosts[0].base = std::path::absolute(dir.join("local"))?.display().to_string();
-        record.hosts[0].program = programs.own_path()?;
+        record.hosts[0].program = installer.local_program()?;
     }
     Ok(())
 }
@@ -40,7 +39,7 @@ impl Run<'_> {
         let former = std::mem::replace(&mut deployment.version, release::VERSION.to_owned());
         let running = self.record.hosts.clone();
         let probes = absent::probe_present(self.cx, &self.fleet).await?;
-        let programs = self.choose_programs(&probes)?;
+        self.install_programs(&probes).await?;
         self.cx.step(
             "upgrade",
             &format!("the hosts ran hcddl {former}; all nodes restart with {}", release::describe()),
@@ -52,15 +51,11 @@ impl Run<'_> {
         all(stopped.await)?;
         let mut files = bundle::common(&deployment, &session.effective()?);
         files.push(supplies::provenance(session));
-        let upgraded =
-            self.fleet.each(|index, remote| {
-                let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());
-                let (machine, program, files) =
-                    (probes[index].machine.clone(), programs[index].clone(), files.clone());
-                async move {
-                    controller::upgrade(&remote, (&host, &run), &machine, program.as_deref(), &files).await
-                }
-            });
+        let upgraded = self.fleet.each(|index, remote| {
+            let (host, run) = (self.record.hosts[index].clone(), self.record.run.clone());
+            let files = files.clone();
+            async move { controller::upgrade(&remote, (&host, &run), &files).await }
+        });
         all(upgraded.await)?;
         // Written last, so that an upgrade that broke off is repeated.
         self.write_records(&deployment)
@@ -86,7 +81,7 @@ impl Run<'_> {
             self.record.hosts[index].base.clone_from(&locations[index].base);
             reseat(&mut deployment, &self.record.hosts[index], &locations[index].address, |_| false);
         }
-        let programs = self.choose_programs(&probes)?;
+        self.install_programs(&probes).await?;
         self.record.detached &= !self.record.cleaned;
         self.record.cleaned = false;
         let mut parcel = supplies::parcel(session, deployment, !self.record.detached, None)?;
@@ -97,7 +92,7 @@ impl Run<'_> {
         // Until a host has the new keys, so that a push that broke off is repeated.
         self.roster.outdated = self.fleet.hosts.iter().map(|host| host.name.clone()).collect();
         self.write_records(&parcel.deployment)?;
-        let started = self.start(&probes, &programs, parcel).await;
+        let started = self.start(&probes, parcel).await;
         if started.is_err() {
             self.end().await;
         }
@@ -179,15 +174,20 @@ impl Run<'_> {
         moved
     }
 
-    /// Chooses this release's program for every host, and names it in the record.
-    fn choose_programs(&mut self, probes: &[Probe]) -> anyhow::Result<Vec<Option<Arc<Program>>>> {
-        let programs = programs(self.programs, is_local(&self.record), &self.record.pool(), probes)?;
-        let own = self.programs.own_path()?;
-        let hosts = self.record.hosts.iter_mut().zip(&programs).zip(probes);
-        for ((host, program), _) in hosts.filter(|(_, probe)| !probe.home.is_empty()) {
-            host.program = program_path(&host.host, &host.base, program.as_deref(), &own);
+    /// Gives every host this release's program, and names it in the record.
+    async fn install_programs(&mut self, probes: &[Probe]) -> anyhow::Result<()> {
+        let recorded = self.record.hosts.iter().zip(probes).map(|(host, probe)| {
+            let mut location = Location::of(&host.host, probe);
+            location.base.clone_from(&host.base);
+            location
+        });
+        let programs = self.installer.install_all(&self.fleet, &recorded.collect::<Vec<_>>()).await?;
+        for (host, program) in self.record.hosts.iter_mut().zip(programs) {
+            if let Some(program) = program {
+                host.program = program;
+            }
         }
-        Ok(programs)
+        Ok(())
     }
 
     pub(super) fn write_records(&self, deployment: &Deployment) -> anyhow::Result<()> {

@@ -1,6 +1,7 @@
 //! Resumes a deployment.
 
 use super::{Run, absent, restore, succeeded};
+use crate::app::deploy::programs::Installer;
 use crate::app::deploy::reach::{RECONNECT, Reach};
 use crate::app::deploy::{Deployed, Programs, RunOptions, known, results};
 use crate::app::session::{self, Session};
@@ -68,8 +69,11 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     let mut record = known::read(&dir)?;
     let deployment = Deployment::read(&dir)?;
     let session = session::of_run(&dir, &Default::default(), cx)?;
-    restore::relocate(&mut record, &dir, programs)?;
     let mut roster = Roster::read(&dir)?;
+    roster.python = programs.python.clone().or(roster.python);
+    let programs = Programs { python: roster.python.clone(), ..programs.clone() };
+    let installer = Installer::new(cx, &programs, Some(&session), restore::is_local(&record))?;
+    restore::relocate(&mut record, &dir, &installer)?;
     let mut reach = reopen(options, &mut roster, (&record, &deployment), cx).await?;
     reach.share(&dir)?;
     let devices = reach.devices().await;
@@ -79,7 +83,7 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     let (plan, interrupt) = (&session.plan, cx.interrupt());
     let mut run = Run {
         cx,
-        programs,
+        installer,
         plan,
         reach,
         roster,

@@ -3,19 +3,16 @@
 mod replicas;
 mod sites;
 
-use super::StartOptions;
-use super::run::program_path;
 use super::target::Target;
 use crate::app::Context;
 use anyhow::Context as _;
+use hcddl_deploy::deploy::controller::Fleet;
 use hcddl_deploy::deploy::controller::check::Findings;
-use hcddl_deploy::deploy::controller::{Fleet, HostRecord, Location, install};
-use hcddl_deploy::deploy::remote::{Program, RemoteError};
+use hcddl_deploy::deploy::remote::RemoteError;
 use hcddl_deploy::deploy::survey::{self, Request, Task};
 use hcddl_plan::plan::Plan;
 use serde::de::DeserializeOwned;
 use std::io::Read;
-use std::sync::Arc;
 
 /// Whether the hosts read a dataset from their own disks.
 fn is_needed(plan: &Plan) -> bool {
@@ -100,30 +97,13 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// Installs the program and surveys the hosts of a run that is about to start.
+/// Surveys the hosts of a run that is about to start.
 pub(super) async fn before_run(
-    options: &StartOptions,
     target: &Target<'_>,
     fleet: &Fleet,
-    locations: &[Location],
-    programs: &[Option<Arc<Program>>],
+    programs: &[Option<String>],
 ) -> anyhow::Result<()> {
-    if !is_needed(&target.session.plan) {
-        return Ok(());
-    }
-    let own = options.programs.own_path()?;
-    let installed = fleet.each(|index, remote| {
-        let (host, program) = (target.hosts[index].clone(), programs[index].clone());
-        let (base, machine) = (locations[index].base.clone(), locations[index].probe.machine.clone());
-        let path = program_path(&host, &base, program.as_deref(), &own);
-        let host = HostRecord { host, base, program: path, nodes: target.nodes_of(index) };
-        async move { install(&remote, &host, &machine, program.as_deref()).await.map(|_| host.program) }
-    });
-    let mut paths = Vec::new();
-    for (installed, remote) in installed.await.into_iter().zip(&fleet.remotes) {
-        paths.push(remote.is_ok().then_some(installed).transpose()?);
-    }
-    Survey::run(target, fleet, &paths).await?.require(target.session.context())
+    Survey::run(target, fleet, programs).await?.require(target.session.context())
 }
 
 /// A host's reply to the controller's request.

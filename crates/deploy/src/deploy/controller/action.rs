@@ -48,7 +48,12 @@ impl Action {
             Self::Stop => format!("[ -d {dir} ] || exit 0; {talk} --stop"),
             Self::Clean { cache: false } => format!("rm -rf {dir} {dir}.new"),
             Self::Clean { cache: true } => {
-                format!("rm -rf {dir} {dir}.new {base}/bin {base}/data; rmdir {base}/runs 2>/dev/null; true")
+                // What was pushed is named by its hash. The user's own files may be in the same folders.
+                let hash = "[0-9a-f]".repeat(64);
+                format!(
+                    "rm -rf {dir} {dir}.new {base}/bin/{hash} {base}/data/{hash}* {base}/python-cache; \
+                     rmdir {base}/runs {base}/bin {base}/data 2>/dev/null; true"
+                )
             }
             Self::Snapshot { node } => format!(
                 "request={}; : >\"$request\"; n=0; \

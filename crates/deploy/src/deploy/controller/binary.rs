@@ -1,18 +1,28 @@
 //! The program for each device: nothing is ever compiled there.
 
+mod platform;
+
+#[doc(hidden)]
+pub use platform::{Platform, Unfit};
+
 use super::Probe;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// Architectures with the names that `uname -m` has for them, and the target of a static build.
-const ARCHITECTURES: &[(&str, &[&str], &str)] = &[
-    ("x86_64", &["x86_64", "amd64"], "x86_64-unknown-linux-musl"),
-    ("aarch64", &["aarch64", "arm64"], "aarch64-unknown-linux-musl"),
-    ("armv7", &["armv7", "armv7l", "armv8l"], "armv7-unknown-linux-musleabihf"),
-    ("armv6", &["armv6", "armv6l"], "arm-unknown-linux-musleabihf"),
-    ("i686", &["i686", "i586", "i386"], "i686-unknown-linux-musl"),
-    ("riscv64", &["riscv64"], "riscv64gc-unknown-linux-musl"),
+/// Architectures with the names that `uname -m` has for them.
+#[doc(hidden)]
+pub const ARCHITECTURES: &[(&str, &[&str])] = &[
+    ("x86_64", &["x86_64", "amd64"]),
+    ("aarch64", &["aarch64", "arm64"]),
+    ("armv7", &["armv7", "armv7l", "armv8l"]),
+    ("armv6", &["armv6", "armv6l"]),
+    ("i686", &["i686", "i586", "i386"]),
+    ("riscv64", &["riscv64"]),
 ];
+
+/// The architectures that releases carry and `hcddl deploy build` builds.
+#[doc(hidden)]
+pub const SUPPORTED: [&str; 3] = ["x86_64", "aarch64", "armv7"];
 
 /// Which programs there are.
 #[derive(Clone, Debug, Default)]
@@ -28,8 +38,8 @@ pub struct Binaries {
 /// Our name of an architecture.
 #[must_use]
 pub fn architecture(machine: &str) -> &str {
-    let row = ARCHITECTURES.iter().find(|(_, names, _)| names.contains(&machine));
-    row.map_or(machine, |(name, _, _)| name)
+    let row = ARCHITECTURES.iter().find(|(_, names)| names.contains(&machine));
+    row.map_or(machine, |(name, _)| name)
 }
 
 impl Binaries {
@@ -62,18 +72,20 @@ impl Binaries {
     }
 }
 
-/// The commands that build a static program for an architecture, as a next step.
+/// How to get a program for an architecture, as a next step.
 #[must_use]
 pub fn build_step(machine: &str) -> String {
-    let arch = architecture(machine);
-    let Some((_, _, target)) = ARCHITECTURES.iter().find(|(name, _, _)| *name == arch) else {
-        return format!("build hcddl for {machine} and name it: --binary {machine}=PATH");
-    };
-    format!(
-        "build it (once: `cargo install cargo-zigbuild && rustup target add {target}`, and zig from \
-         https://ziglang.org/download): `cargo zigbuild --release --target {target}`, then add `--binary \
-         {arch}=target/{target}/release/hcddl`"
-    )
+    match architecture(machine) {
+        arch if SUPPORTED.contains(&arch) => {
+            format!("build one with `hcddl deploy build {arch}`, or name one with --binary {arch}=PATH")
+        }
+        "armv6" => {
+            "ARMv6 (Raspberry Pi 1, Zero and Zero W) is not supported; use a Pi 2, a Zero 2 W or later, or \
+                    name your own build with --binary armv6=PATH"
+                .to_owned()
+        }
+        arch => format!("build hcddl for {arch} and name it: --binary {arch}=PATH"),
+    }
 }
 
 #[cfg(test)]
@@ -92,11 +104,8 @@ mod tests {
             Binaries { own: own.clone(), cache: Some(cache.path().to_owned()), ..Binaries::default() };
         assert_eq!(binaries.choose("pi", &probe(std::env::consts::ARCH)).unwrap(), own);
         let error = binaries.choose("pi", &probe("armv7l")).unwrap_err();
-        assert!(
-            error.contains("cargo zigbuild --release --target armv7-unknown-linux-musleabihf"),
-            "{error}"
-        );
-        assert!(error.contains("--binary armv7=target/"), "{error}");
+        assert!(error.contains("hcddl deploy build armv7"), "{error}");
+        assert!(error.contains("--binary armv7=PATH"), "{error}");
         let cached = cache.path().join("armv7/hcddl");
         std::fs::create_dir_all(cached.parent().unwrap()).unwrap();
         std::fs::write(&cached, "").unwrap();

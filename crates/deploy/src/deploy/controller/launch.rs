@@ -53,19 +53,16 @@ async fn offer(remote: &Remote, host: &HostRecord, parcel: &Parcel) -> Result<La
     Ok(Launched { program: false, data: data.len() })
 }
 
-/// Gives the host of a stopped run another program, and replaces `files` in the run's directory. The nodes keep their own.
+/// Replaces `files` in the directory of a stopped run. The nodes keep their own.
 ///
 /// # Errors
-/// [`RemoteError`]; also when the program does not run there.
+/// [`RemoteError`].
 #[doc(hidden)]
 pub async fn upgrade(
     remote: &Remote,
     (host, run): (&HostRecord, &str),
-    machine: &str,
-    program: Option<&Program>,
     files: &[BundleFile],
 ) -> Result<(), RemoteError> {
-    install(remote, host, machine, program).await?;
     for file in files {
         let path = format!("{}/{}", host.run_dir(run), file.path);
         remote.push(&path, &file.bytes, &sha256(&file.bytes)).await?;
@@ -74,16 +71,12 @@ pub async fn upgrade(
 }
 
 /// Makes sure that a host has a program of this version; returns whether it was pushed.
-#[doc(hidden)]
-pub async fn install(
+async fn install(
     remote: &Remote,
     host: &HostRecord,
     machine: &str,
     program: Option<&Program>,
 ) -> Result<bool, RemoteError> {
-    if remote.is_restricted() {
-        return Ok(false);
-    }
     let pushed = match program {
         Some(program) => remote.push_program(&host.program, program).await?,
         None => false,

@@ -36,7 +36,7 @@ pub use follow::{Follower, follow};
 #[doc(hidden)]
 pub use follow::{Following, Mode};
 pub use hold::{Hold, HoldError, Holder};
-pub use launch::{Launched, clean, install, launch, order, start, status, stop, sweep, upgrade};
+pub use launch::{Launched, clean, launch, order, start, status, stop, sweep, upgrade};
 #[doc(hidden)]
 pub use location::{Location, locate, locate_offline, locate_one};
 pub use parcel::{NodeParcel, Parcel, RunFile, random_hex};

@@ -20,6 +20,8 @@ const FORMAT: u64 = 1;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Roster {
+    /// How the hosts got their Python environment.
+    pub python: PythonOptions,
     /// Where devices register, and the path of the controller's token.
     pub endpoint: Option<(SocketAddr, PathBuf)>,
     /// Hosts of the pool that carry no node.
@@ -30,6 +32,35 @@ pub struct Roster {
     pub fetched: BTreeSet<String>,
     /// Hosts that were away when the others got new keys.
     pub outdated: BTreeSet<String>,
+}
+
+/// How hosts get the environment for Python components.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PythonOptions {
+    /// The interpreter on the hosts. Default: `python3`.
+    pub interpreter: Option<String>,
+    /// A pip requirements file, from which each host creates a virtual environment.
+    pub requirements: Option<PathBuf>,
+    /// Wheels or folders of wheels: hcddl for another architecture, and packages for `requirements`.
+    pub wheels: Vec<PathBuf>,
+    /// Further files and folders to put beside the modules.
+    pub files: Vec<PathBuf>,
+}
+
+impl PythonOptions {
+    /// Takes the options that are not set from `former`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or(self, former: Self) -> Self {
+        Self {
+            interpreter: self.interpreter.or(former.interpreter),
+            requirements: self.requirements.or(former.requirements),
+            wheels: if self.wheels.is_empty() { former.wheels } else { self.wheels },
+            files: if self.files.is_empty() { former.files } else { self.files },
+        }
+    }
 }
 
 impl Roster {

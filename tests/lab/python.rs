@@ -1,0 +1,18 @@
+//! Python components on hosts that have neither hcddl nor the user's code. The steps are in `python.sh`.
+
+use super::hosts::Lab;
+use std::path::Path;
+use std::process::Command;
+
+#[test]
+#[ignore = "needs root and Python: network namespaces, sshd"]
+fn hosts_get_the_package_and_the_modules_and_reach_the_simulated_weights() {
+    let (lab, root) = (Lab::up(2), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let output = Command::new(root.join("tests/lab/python.sh"))
+        .args([crate::python::interpreter(root), crate::python::module()])
+        .envs(lab.script().get_envs().filter_map(|(name, value)| Some((name, value?))))
+        .current_dir(lab.work.path())
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
