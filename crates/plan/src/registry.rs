@@ -96,6 +96,21 @@ pub trait Host: Send + Sync {
     fn stops_on_evaluations(&self) -> bool {
         false
     }
+    /// Stores its Python components in `dir`, for a study on other machines. `words` are those of the study's scenarios.
+    #[doc(hidden)]
+    fn export(&self, _words: &[String], _dir: &std::path::Path) -> Result<Option<Exported>, String> {
+        Ok(None)
+    }
+}
+
+/// What another machine needs to load the components of [`Host::export`].
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Exported {
+    /// The Python that stored them.
+    pub interpreter: std::path::PathBuf,
+    /// The user's modules and other files that they depend on.
+    pub files: Vec<std::path::PathBuf>,
 }
 
 impl Registry {

@@ -119,13 +119,15 @@ pub(super) fn first_of(
     kind: &str,
 ) -> Result<PathBuf, OptionError> {
     candidates.dedup();
-    candidates.iter().find(|path| right(path)).cloned().ok_or_else(|| {
-        let looked: Vec<String> = candidates.iter().map(|path| format!("`{}`", path.display())).collect();
-        OptionError {
-            hint: next_step(name),
-            ..OptionError::new("", format!("no {kind} {}", looked.join(", ")), "one of these")
-        }
-    })
+    candidates.iter().find(|path| right(path)).inspect(|path| super::located::note(path)).cloned().ok_or_else(
+        || {
+            let looked: Vec<String> = candidates.iter().map(|path| format!("`{}`", path.display())).collect();
+            OptionError {
+                hint: next_step(name),
+                ..OptionError::new("", format!("no {kind} {}", looked.join(", ")), "one of these")
+            }
+        },
+    )
 }
 
 /// Opens a file; one that ends in `.gz` is unpacked on the way.

@@ -12,6 +12,8 @@ mod idx;
 mod images;
 mod leaf;
 pub mod lidar;
+#[doc(hidden)]
+pub mod located;
 pub(crate) mod look;
 mod normalise;
 mod npz;

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wording::{missing_key, polish};
 
 /// A file's name and the line of each key path, with the `--set` options laid over it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Source {
     /// The file as the user named it.
     pub file: String,

@@ -7,7 +7,10 @@ use super::live::LiveRun;
 use super::outcome::{Finished, ended, slim};
 use super::watch::Watch;
 use crate::sim;
+use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
+use hcddl_plan::plan::Plan;
+use hcddl_plan::registry::Registry;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -43,7 +46,7 @@ pub fn run<E>(
                 while !interrupt.load(Ordering::SeqCst) {
                     let Some(number) = numbers.get(next.fetch_add(1, Ordering::SeqCst)) else { break };
                     let cell = study.cell(*number);
-                    let finished = guarded(study, *number, &cell, learners, interrupt);
+                    let finished = guarded(*number, || attempt(study, *number, &cell, learners, interrupt));
                     learners.release(study.learner_key(&cell));
                     if let Some(finished) = finished {
                         let _ = send.send(finished);
@@ -63,15 +66,9 @@ pub fn run<E>(
 }
 
 /// One run, whatever happens in it; `None` when it was interrupted.
-fn guarded(
-    study: &Study<'_>,
-    number: u64,
-    cell: &Cell<'_>,
-    learners: &Learners,
-    interrupt: &Arc<AtomicBool>,
-) -> Option<Finished> {
-    let attempt = AssertUnwindSafe(|| attempt(study, number, cell, learners, interrupt));
-    match std::panic::catch_unwind(attempt) {
+#[doc(hidden)]
+pub fn guarded(number: u64, attempt: impl FnOnce() -> Result<Option<Finished>, String>) -> Option<Finished> {
+    match std::panic::catch_unwind(AssertUnwindSafe(attempt)) {
         Ok(Ok(finished)) => finished,
         Ok(Err(why)) => Some(Finished::failed(number, why)),
         Err(panic) => {
@@ -99,23 +96,41 @@ fn attempt(
     let mut watch = Watch::default();
     watch.live = LiveRun::new(study, number);
     // With one thread the event loop computes each job itself when its result is due.
-    let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
-    let ran = sim::run(
-        &plan,
-        study.registry(),
-        Arc::clone(&learner),
-        &options,
-        &mut watch,
-        Arc::clone(interrupt),
-        None,
-    );
+    let run = Run { number, plan, learner, keep: &study.keep, threads: 1, started, watch };
+    simulate(run, study.registry(), interrupt)
+}
+
+/// A run that is ready to start, here or on a node of a cluster.
+#[doc(hidden)]
+pub struct Run<'a> {
+    pub number: u64,
+    pub plan: Plan,
+    pub learner: Arc<dyn Learner>,
+    pub keep: &'a [Keep],
+    pub threads: usize,
+    /// The wall time includes loading the data.
+    pub started: Instant,
+    pub watch: Watch,
+}
+
+/// Simulates a run; `None` when it was interrupted.
+#[doc(hidden)]
+pub fn simulate(
+    run: Run<'_>,
+    registry: &Registry,
+    interrupt: &Arc<AtomicBool>,
+) -> Result<Option<Finished>, String> {
+    let Run { number, plan, learner, keep, threads, started, mut watch } = run;
+    let options = SimOptions { threads, runner: RunnerKind::Direct, ..SimOptions::default() };
+    let ran =
+        sim::run(&plan, registry, Arc::clone(&learner), &options, &mut watch, Arc::clone(interrupt), None);
     let ran = ran.map_err(|error| error.to_string())?;
-    if study.registry().problem().is_some() {
+    if registry.problem().is_some() {
         // Mended, it is made again when the study is continued.
         return Ok(None);
     }
     let Some((status, reason)) = ended(&ran.summary.reason) else { return Ok(None) };
-    let model = ran.model.values().filter(|_| study.keep.contains(&Keep::Predictions));
+    let model = ran.model.values().filter(|_| keep.contains(&Keep::Predictions));
     Ok(Some(Finished {
         run: number,
         status,

@@ -17,13 +17,15 @@ use std::collections::BTreeMap;
 const CALLS_MAX: usize = 64;
 
 /// What translation found in one scenario.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(in crate::scenario) struct Spellings {
     /// The written path of each renamed key, by its stored path.
     paths: BTreeMap<String, String>,
     /// The built-in component at each stored path.
+    #[serde(skip)]
     components: BTreeMap<String, &'static Row<()>>,
     /// Outer components come before those in their options.
+    #[serde(skip)]
     rewrites: Vec<Rewrite>,
 }
 

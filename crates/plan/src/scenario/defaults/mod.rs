@@ -44,7 +44,7 @@ pub fn resolved(written: &Written, plan: &Plan, registry: &Registry) -> Values {
 }
 
 /// The defaults of an earlier run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Defaults {
     revision: Revision,
     values: Values,

@@ -59,6 +59,21 @@ impl Study<'_> {
         replace(&dir.path().join(provenance::FILE), text.as_bytes())
     }
 
+    /// The defaults that the study began with, if they have changed since.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restored_defaults(&self, cell: &Cell<'_>) -> Option<&Defaults> {
+        self.restored.get(cell.combination as usize)
+    }
+
+    /// The fingerprint of a run's samples. It is known only for the first seeds, with which the study was checked.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn data_fingerprint(&self, cell: &Cell<'_>) -> Option<&String> {
+        let is_checked = (cell.seeds.data, cell.seeds.init) == (self.seeds.data.0[0], self.seeds.init.0[0]);
+        self.inputs[cell.combination as usize].fingerprints.get("data").filter(|_| is_checked)
+    }
+
     fn restore_defaults(&mut self, dir: &Path) -> Result<(), UserError> {
         let (mut restored, mut corrected) = (Vec::new(), BTreeSet::new());
         for index in 0..self.inputs.len() {
