@@ -23,6 +23,7 @@ from ._commands import (
     simulate_async,
     study,
 )
+from ._engines import Ray, Slurm
 from ._errors import HcddlError, HcddlWarning, ScenarioError
 from ._examples import examples, init
 from ._extend import (
@@ -69,12 +70,14 @@ __all__ = [
     "Plot",
     "Policy",
     "RandomStream",
+    "Ray",
     "Run",
     "Scenario",
     "ScenarioError",
     "Selector",
     "Server",
     "ServerOptimizer",
+    "Slurm",
     "Study",
     "Summary",
     "Update",

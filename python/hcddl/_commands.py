@@ -17,6 +17,7 @@ from typing import Any, TypeVar, Union
 import numpy as np
 
 from . import _hcddl
+from ._engines import Ray, Slurm, encode
 from ._errors import HcddlError, HcddlWarning
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
@@ -237,18 +238,20 @@ async def simulate_async(scenario: Source, **options: Any) -> Run:
 def study(
     file: str | os.PathLike,
     *,
+    on: str | Ray | Slurm | None = None,
     set: Mapping[str, Any] | None = None,
     threads: int = 0,
     out: str | os.PathLike | None = None,
     timing_only: bool = False,
     progress: bool = False,
 ) -> Study:
-    """Runs a study: a sweep of one scenario over settings and seeds, on all cores.
+    """Runs a study: a sweep of one scenario over settings and seeds, on all cores or on a cluster.
 
     Args:
         file: The study's file.
+        on: Where the runs are executed: "local" (the default), "ray", "slurm", or a `Ray` or `Slurm` with options.
         set: Overrides of scenario keys, or of `seeds`, `target_accuracy` and `keep` of the study.
-        threads: Number of parallel runs; 0 for one per core.
+        threads: Number of parallel runs; 0 for one per core, or for as many as the cluster allows.
         out: The output directory; an unfinished study there is resumed. Default: a temporary one.
         timing_only: Compute no gradients.
         progress: Show a progress bar on a terminal.
@@ -262,6 +265,7 @@ def study(
         out = Path(kept.name) / "study"
     options = {
         "out": out,
+        "engine": encode(on, is_temporary=kept is not None),
         "sets": _changes(set),
         "threads": _unsigned("threads", threads),
         "timing_only": bool(timing_only),

@@ -68,6 +68,7 @@ pub fn simulate(
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
 pub struct StudyArguments {
+    engine: String,
     sets: Vec<String>,
     threads: usize,
     out: Option<PathBuf>,
@@ -79,6 +80,7 @@ pub struct StudyArguments {
 #[pyfunction]
 pub fn study(py: Python<'_>, file: PathBuf, given: StudyArguments, stop: Stop<'_>) -> Outcome<bool> {
     let mut options = app::StudyOptions::new(file);
+    options.engine = app::Engine::from_json(&given.engine).map_err(|error| raised(py, &error))?;
     options.sets = given.sets;
     options.timing_only = given.timing_only;
     options.threads = given.threads;

@@ -4,8 +4,10 @@
 use crate::rows::told;
 use crate::thread::attach;
 use hcddl::Host;
+use hcddl::registry::Exported;
 use pyo3::prelude::*;
 use std::cell::RefCell;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -95,6 +97,12 @@ impl Host for Here {
 
     fn stops_on_evaluations(&self) -> bool {
         self.0.has_callback.load(Ordering::Relaxed)
+    }
+
+    fn export(&self, words: &[String], dir: &Path) -> Result<Option<Exported>, String> {
+        attach(|py| {
+            crate::rows::export(py, words, dir).map(Some).map_err(|error| error.value(py).to_string())
+        })
     }
 
     fn problem(&self) -> Option<String> {

@@ -6,13 +6,14 @@
 use crate::failure::{Failure, Here};
 use hcddl::Registry;
 use hcddl::domain::{Choice, OptionError, Row, options};
+use hcddl::registry::Exported;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 /// Something of Python's.
@@ -126,6 +127,24 @@ pub fn reads_data(learner: &str) -> bool {
         drop(things);
         make.is_some_and(|make| make.getattr(py, "_reads_data").is_ok())
     })
+}
+
+/// Stores the registered components in `dir`, for the nodes of a cluster.
+///
+/// # Errors
+/// A component that `words` name cannot be pickled.
+pub fn export(py: Python<'_>, words: &[String], dir: &Path) -> PyResult<Exported> {
+    let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let components: Vec<_> = things
+        .iter()
+        .map(|(&(kind, name), thing)| {
+            (kind, name, thing.make.clone_ref(py), thing.summary, thing.positional.to_vec())
+        })
+        .collect();
+    drop(things);
+    let stored = py.import("hcddl._shipping")?.call_method1("store", (components, words.to_vec(), dir))?;
+    let (interpreter, files) = stored.extract()?;
+    Ok(Exported { interpreter, files })
 }
 
 /// The constructor, its options as JSON, and `training.init_from`.

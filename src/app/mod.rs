@@ -43,6 +43,7 @@ mod context;
 pub(crate) mod data;
 pub mod deploy;
 pub(crate) mod device;
+pub(crate) mod engine;
 mod error;
 mod explore;
 mod export;
@@ -66,6 +67,7 @@ mod tensorboard;
 pub(crate) mod test;
 
 pub use context::{CancelToken, Context};
+pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
 pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};

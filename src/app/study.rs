@@ -1,11 +1,12 @@
 //! Runs and merges studies.
 
+use crate::app::engine::{Engine, Work};
 use crate::app::error::check_threads;
 use crate::app::{Context, Ending, Error, Event, Overrides, Usage, session};
 use hcddl_sim::study::design::RUNS_MAX;
 use hcddl_sim::study::dir::{StudyJson, default_dir, file};
 use hcddl_sim::study::outcome::Status;
-use hcddl_sim::study::{Study, StudyDir, merge, queue, summary};
+use hcddl_sim::study::{Study, StudyDir, merge, summary};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
@@ -17,8 +18,10 @@ pub struct StudyOptions {
     pub file: PathBuf,
     /// The output directory; an unfinished study in it is continued. Default: `runs/<name>`.
     pub out: Option<PathBuf>,
-    /// The number of parallel runs; 0 for one per core.
+    /// The number of parallel runs; 0 for one per core, or for as many as the cluster allows.
     pub threads: usize,
+    /// Where the runs are executed.
+    pub engine: Engine,
     /// `[i, n]` runs only shard `i` of `n`, counted from 1. [`merge_studies`] combines the shards.
     pub shard: Option<[u64; 2]>,
     /// Skips training, and simulates only time, traffic, versions and staleness.
@@ -39,6 +42,7 @@ impl StudyOptions {
             file: file.into(),
             out: None,
             threads: 0,
+            engine: Engine::Local,
             shard: None,
             timing_only: false,
             max_runs: RUNS_MAX,
@@ -84,7 +88,7 @@ pub struct StudyResult {
 /// ```
 ///
 /// # Errors
-/// The study is invalid, or the directory holds another one. Failed runs are part of the result.
+/// The study is invalid, the directory holds another one, or the engine fails. Failed runs are part of the result.
 pub fn study(cx: &Context<'_>, options: &StudyOptions) -> Result<StudyResult, Error> {
     cx.call(|| run(cx, options))
 }
@@ -115,6 +119,7 @@ pub fn merge_studies(cx: &Context<'_>, shards: &[PathBuf], out: &Path) -> Result
 /// Validates a study and finds its directory, without running it.
 pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Result<(Study<'a>, PathBuf)> {
     check_threads(options.threads)?;
+    options.engine.check()?;
     if let Some([index, count]) = options.shard
         && !(1..=count).contains(&index)
     {
@@ -137,7 +142,8 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
 }
 
 fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> {
-    let (study, out) = design(cx, options)?;
+    let (designed, data) = hcddl_learn::data::located::during(|| design(cx, options));
+    let (study, out) = designed?;
     let base = base(&study, cx).unwrap_or_else(|| study.written.base_text.clone());
     let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
     let mut dir = StudyDir::open(&out, StudyJson::of(&study, options.shard), &copies)?;
@@ -152,17 +158,20 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     cx.emit(Event::StudyStarted { runs: all, done: all - left });
     let interrupt = cx.interrupt();
     let mut failed = Vec::new();
-    let ran = queue::run(&study, pending, options.threads, &interrupt, |finished| {
+    let work = Work { study: &study, dir: &out, runs: pending, parallel: options.threads, data };
+    let ran = options.engine.run(cx, work, &mut |finished| {
         dir.push(&finished)?;
         if finished.status == Status::Failed {
             failed.push((finished.run, finished.reason.clone()));
         }
         cx.emit(Event::StudyRunEnded { run: finished.run, failed: failed.len() });
-        Ok::<(), hcddl_sim::study::StudyError>(())
+        Ok(())
     });
     cx.emit(Event::ProgressEnded);
+    // The tables get the finished runs even if the cluster has failed.
+    let written = dir.write_tables();
     ran?;
-    dir.write_tables()?;
+    written?;
     tell_failed(cx, &study, &failed);
     super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| cx.warn(warning));
     let ending = match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {

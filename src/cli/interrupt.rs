@@ -33,7 +33,17 @@ pub(super) fn announce_as(note: &'static str) {
     NOTE.get_or_init(|| note);
 }
 
+static KEEPS_HANGUP: AtomicBool = AtomicBool::new(false);
+
+/// Keeps a closed terminal from counting as Ctrl-C, for a command whose jobs should outlive a lost SSH connection.
+pub(super) fn leave_hangup_alone() {
+    KEEPS_HANGUP.store(true, Ordering::SeqCst);
+}
+
 fn install() {
+    // SAFETY: the dispositions are "ignore" and the one that the process already had.
+    let set_hangup = |disposition| unsafe { libc::signal(libc::SIGHUP, disposition) };
+    let hangup = KEEPS_HANGUP.load(Ordering::SeqCst).then(|| set_hangup(libc::SIG_IGN));
     let raised = raised();
     let installed = ctrlc::set_handler(move || {
         if raised.swap(true, Ordering::SeqCst) {
@@ -46,6 +56,9 @@ fn install() {
             ),
         );
     });
+    if let Some(disposition) = hangup {
+        set_hangup(disposition);
+    }
     if let Err(error) = installed {
         tracing::warn!("Ctrl-C will end the program without writing a summary: {error}");
     }

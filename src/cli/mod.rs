@@ -13,6 +13,7 @@ mod compare;
 mod completions;
 mod data;
 mod deploy;
+mod engine;
 mod explore;
 mod export;
 mod flower;
@@ -116,6 +117,9 @@ enum Command {
     /// Answer the controller's questions about the data on a host
     #[command(hide = true)]
     Survey,
+    /// Execute runs of a study on a Ray or Slurm node
+    #[command(hide = true)]
+    StudyWorker(engine::WorkerArgs),
     /// Relay the controller's commands on a host
     #[command(hide = true)]
     Remote(deploy::RemoteArgs),
@@ -279,6 +283,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Export(args) => export::execute(&args, registry),
         Command::Deploy(args) => deploy::execute(&args, registry),
         Command::Survey => deploy::survey(registry),
+        Command::StudyWorker(args) => engine::work(&args, registry),
         Command::Agent(args) => deploy::agent(&args),
         Command::Rehearse(args) => deploy::rehearse::execute(&args, registry),
         Command::Remote(args) => deploy::remote(&args, registry),

@@ -1,6 +1,7 @@
 //! `hcddl study STUDY` and `hcddl study merge DIR...`
 
 use crate::app;
+use crate::cli::engine::EngineArgs;
 use crate::cli::terminal::Terminal;
 use crate::cli::{Ending, Usage, output};
 use clap::{Args, Subcommand};
@@ -42,9 +43,11 @@ struct RunArgs {
     /// Output directory; an unfinished study in it is continued [default: runs/<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Number of parallel runs; 0 for one per core
+    /// Number of parallel runs; 0 for one per core, or for as many as the cluster allows
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=1024))]
     threads: u16,
+    #[command(flatten)]
+    engine: EngineArgs,
     /// Run shard I of N; combine shards with `hcddl study merge`
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<[u64; 2]>,
@@ -100,6 +103,7 @@ fn options(args: &RunArgs) -> Result<app::StudyOptions, Usage> {
         max_runs: if args.yes { u64::MAX } else { args.max_runs },
         out: args.out.clone(),
         threads: args.threads.into(),
+        engine: args.engine.parse()?,
         shard: args.shard,
         timing_only: args.timing_only,
         sets: args.sets.clone(),

@@ -11,7 +11,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 const HEADROOM: u64 = 2;
 
 #[derive(Default)]
-pub(super) struct Budget {
+pub struct Budget {
     bytes: Mutex<Bytes>,
     released: Condvar,
 }
@@ -24,7 +24,7 @@ struct Bytes {
 }
 
 /// A run's share, until it is dropped.
-pub(super) struct Reservation<'a>(&'a Budget, u64);
+pub struct Reservation<'a>(&'a Budget, u64);
 
 impl Budget {
     /// Waits until a run fits beside the others, and refuses one that does not fit alone.

@@ -16,7 +16,8 @@ pub mod file;
 mod identity;
 mod learners;
 mod live;
-mod memory;
+#[doc(hidden)]
+pub mod memory;
 pub mod merge;
 pub mod outcome;
 pub mod queue;

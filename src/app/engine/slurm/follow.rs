@@ -1,0 +1,216 @@
+//! Collects results as they appear, and resubmits the runs of tasks that have left the queue without them.
+
+use super::jobs::{ERROR, Jobs, Task};
+use super::{SlurmOptions, client};
+use crate::app::Context;
+use crate::app::engine::{RETRIES, Sink, Work, bundle, tail};
+use anyhow::{Context as _, bail, ensure};
+use hcddl_sim::study::outcome::Finished;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::time::{Duration, Instant};
+
+/// Polling slows down to these intervals as the study goes on, since the whole cluster shares the servers.
+const RESULTS_INTERVAL_MAX: Duration = Duration::from_secs(2);
+const QUEUE_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// Long enough for a restart of slurmctld.
+const OUTAGE_MAX: Duration = Duration::from_secs(300);
+/// Reasons to wait that pass by themselves.
+const ROUTINE: [&str; 6] = ["", "None", "Priority", "Resources", "Prolog", "BeginTime"];
+
+/// Slurm does not answer, so its jobs are left alone.
+#[derive(Debug, thiserror::Error)]
+#[error("lost contact with Slurm; the jobs go on, and repeating the command attaches to them")]
+struct Outage;
+
+struct Follower<'a, 'b> {
+    cx: &'a Context<'a>,
+    sink: &'a mut Sink<'b>,
+    jobs: Jobs,
+    /// The runs without a result, and how often each was under way in a lost task.
+    pending: BTreeMap<u64, u32>,
+    /// The runs of lost tasks, until Slurm has accepted them again.
+    lost: Vec<Vec<u64>>,
+    reasons_shown: BTreeSet<String>,
+}
+
+pub(in crate::app::engine) fn run(
+    cx: &Context<'_>,
+    options: &SlurmOptions,
+    work: &Work<'_>,
+    sink: &mut Sink<'_>,
+) -> anyhow::Result<()> {
+    let jobs = Jobs::open(options, work)?;
+    let pending = work.runs.iter().map(|run| (*run, 0)).collect();
+    let mut follower = Follower { cx, sink, jobs, pending, lost: Vec::new(), reasons_shown: BTreeSet::new() };
+    // A mistyped option of a command that attaches must not cancel the running jobs.
+    follower.start(work)?;
+    match follower.follow() {
+        Err(error) if error.is::<Outage>() => Err(error),
+        followed => followed.and(follower.finish()),
+    }
+}
+
+impl Follower<'_, '_> {
+    /// Submits the runs that no queued task has.
+    fn start(&mut self, work: &Work<'_>) -> anyhow::Result<()> {
+        if !self.jobs.tasks.is_empty() {
+            let queue = client::queue()?;
+            self.jobs.tasks.retain(|task| queue.contains_key(&(task.job, task.index)));
+        }
+        if !self.jobs.tasks.is_empty() {
+            let ids = self.jobs.ids().join(", ");
+            self.cx.step(
+                "slurm",
+                &format!("attached to job {ids}, which keeps the options it was submitted with"),
+            );
+        }
+        self.collect()?;
+        let queued: BTreeSet<u64> = self.jobs.tasks.iter().flat_map(|task| task.runs.clone()).collect();
+        let mut runs = work.runs.clone();
+        runs.retain(|run| self.pending.contains_key(run) && !queued.contains(run));
+        if runs.is_empty() || self.cx.token.is_cancelled() {
+            return Ok(());
+        }
+        let free = match work.parallel {
+            0 => usize::MAX,
+            parallel => parallel.saturating_sub(self.jobs.tasks.len()).max(1),
+        };
+        let count = runs.len().min(free).min(self.jobs.array_size_max);
+        // Neighbouring runs take about equally long, so dealing them out in turn balances the tasks.
+        let lists: Vec<Vec<u64>> =
+            (0..count).map(|first| runs[first..].iter().copied().step_by(count).collect()).collect();
+        let job = self.jobs.submit(&lists).with_context(|| {
+            format!(
+                "Slurm refused an array of size {count} (--threads limits the size, --sbatch sets options)"
+            )
+        })?;
+        self.cx.step("slurm", &format!("submitted job {job}, an array of size {count}"));
+        Ok(())
+    }
+
+    fn follow(&mut self) -> anyhow::Result<()> {
+        let started = Instant::now();
+        let (mut asked, mut failing_since) = (started, None);
+        while !self.pending.is_empty() && !self.cx.token.is_cancelled() {
+            std::thread::sleep(
+                (started.elapsed() / 200).clamp(Duration::from_millis(50), RESULTS_INTERVAL_MAX),
+            );
+            if let Some(task) = self.collect()? {
+                let log = self.jobs.log(&task);
+                bail!("Slurm task {task} failed; `{}` ends with:\n{}", log.display(), tail(&log));
+            }
+            if asked.elapsed() < (started.elapsed() / 10).clamp(Duration::from_secs(1), QUEUE_INTERVAL_MAX) {
+                continue;
+            }
+            let contact = match client::queue() {
+                Ok(queue) => {
+                    self.reconcile(&queue)?;
+                    self.resubmit()
+                }
+                Err(error) => Err(error),
+            };
+            asked = Instant::now();
+            match (contact, failing_since) {
+                (Ok(()), _) => failing_since = None,
+                (Err(error), None) => {
+                    self.cx.warn(&format!("{error}; trying again for {} s", OUTAGE_MAX.as_secs()));
+                    failing_since = Some(asked);
+                }
+                (Err(error), Some(since)) => ensure!(since.elapsed() < OUTAGE_MAX, error.context(Outage)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Hands over new results. Returns the name of a task that has reported an error, if any has.
+    fn collect(&mut self) -> anyhow::Result<Option<String>> {
+        let (results, mut failed) = (self.jobs.bundle.join(bundle::RESULTS), None);
+        for entry in fs::read_dir(&results).with_context(|| format!("cannot read `{}`", results.display()))? {
+            let name = entry?.file_name().to_string_lossy().into_owned();
+            if let Ok(run) = name.parse::<u64>() {
+                if self.pending.contains_key(&run) {
+                    (self.sink)(bundle::read(&results.join(&name))?)?;
+                    self.pending.remove(&run);
+                }
+                fs::rename(results.join(&name), self.jobs.bundle.join(bundle::COLLECTED).join(&name))?;
+            } else if let Some(name) = name.strip_suffix(ERROR) {
+                failed = failed.or_else(|| self.jobs.tasks.iter().map(Task::name).find(|task| task == name));
+            }
+        }
+        Ok(failed)
+    }
+
+    fn reconcile(&mut self, queue: &BTreeMap<(u64, usize), String>) -> anyhow::Result<()> {
+        let mut ended = Vec::new();
+        for mut task in std::mem::take(&mut self.jobs.tasks) {
+            let reason = queue.get(&(task.job, task.index));
+            if let Some(reason) = reason
+                && !ROUTINE.contains(&reason.as_str())
+                && self.reasons_shown.insert(reason.clone())
+            {
+                self.cx.note("slurm", &format!("task {}: {reason}", task.name()));
+            }
+            // Its last result may take a while to show on a network file system, so it must be missing twice.
+            if task.is_missing && reason.is_none() {
+                ended.push(task);
+            } else {
+                task.is_missing = reason.is_none();
+                self.jobs.tasks.push(task);
+            }
+        }
+        ended.into_iter().try_for_each(|task| self.recover(task))
+    }
+
+    /// Takes back the unfinished runs of a task that has ended. Only the run that was under way uses up a retry.
+    fn recover(&mut self, mut task: Task) -> anyhow::Result<()> {
+        task.runs.retain(|run| self.pending.contains_key(run));
+        let Some(&run) = task.runs.first() else { return Ok(()) };
+        let losses = self.pending[&run] + 1;
+        self.pending.insert(run, losses);
+        if losses > RETRIES {
+            let log = self.jobs.log(&task.name());
+            ensure!(
+                log.exists(),
+                "Slurm task {} ended without writing `{}`; choose an --out that all nodes share",
+                task.name(),
+                log.display()
+            );
+            let why = format!(
+                "its task was killed {losses} times, perhaps at a time or memory limit; see `{}`",
+                log.display()
+            );
+            (self.sink)(Finished::failed(run, why))?;
+            self.pending.remove(&task.runs.remove(0));
+        }
+        if !task.runs.is_empty() {
+            self.lost.push(task.runs);
+        }
+        Ok(())
+    }
+
+    fn resubmit(&mut self) -> anyhow::Result<()> {
+        let count = self.lost.len().min(self.jobs.array_size_max);
+        if count > 0 {
+            let job = self.jobs.submit(&self.lost[..count])?;
+            self.lost.drain(..count);
+            self.cx.step("slurm", &format!("resubmitted lost runs as job {job}, an array of size {count}"));
+        }
+        Ok(())
+    }
+
+    /// Cancels unfinished jobs. If that fails, their record stays for the next command.
+    fn finish(&mut self) -> anyhow::Result<()> {
+        if !self.pending.is_empty() {
+            let ids = self.jobs.ids();
+            let cancelled = client::cancel(&ids);
+            self.collect()?;
+            if let Err(error) = cancelled {
+                self.cx.warn(&format!("{error}; cancel the jobs with `scancel {}`", ids.join(" ")));
+                return Ok(());
+            }
+        }
+        self.jobs.clean_up();
+        Ok(())
+    }
+}
