@@ -13,6 +13,7 @@ mod determinism;
 mod device;
 mod download;
 mod energy;
+mod engines;
 mod evaluation;
 mod explore;
 mod faults;
