@@ -36,6 +36,12 @@ const LAYERS: [(&str, &[&str]); 19] = [
             "window",
             "unfold",
             "fold",
+            "team",
+            "matrix",
+            "matmul",
+            "activation",
+            "rowwise",
+            "channels_last",
         ],
     ),
     // A crate without a list has one job, and no order of modules.

@@ -4,7 +4,9 @@
 //! a multiply-add is always fused (one rounding); exp, ln, tanh, sin and cos are our own, made of +, -, *, / and
 //! fused multiply-adds, all of which IEEE 754 rounds the same everywhere.
 
+pub mod activation;
 pub mod cache;
+pub mod channels_last;
 pub mod dropout;
 pub mod elementwise;
 pub mod fold;
@@ -16,14 +18,18 @@ mod isa;
 mod lanes;
 pub mod loss;
 pub mod math;
+pub mod matmul;
+pub mod matrix;
 pub mod norm;
 pub mod pool;
 mod portable;
 mod reduce;
+pub mod rowwise;
 pub mod softmax;
 pub mod sort;
 #[cfg(target_arch = "x86_64")]
 mod sse2;
+pub mod team;
 mod transpose;
 pub mod unfold;
 #[cfg(all(target_arch = "arm", target_os = "linux", target_abi = "eabihf"))]
