@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 19] = [
+const LAYERS: [(&str, &[&str]); 20] = [
     ("crates/files", &["atomic", "bytes", "columns", "npy"]),
     ("crates/download", &[]),
     (
@@ -51,6 +51,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
     ("crates/cluster", &["net", "device", "trace", "inject"]),
     ("crates/protocol", &["compress", "topology", "attack", "policy", "node", "peer"]),
     ("crates/core", &[]),
+    ("crates/pretrained", &[]),
     (
         "crates/data",
         &[
