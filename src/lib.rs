@@ -39,7 +39,7 @@
 //!
 //! Add a [`domain::Row`] with the component's name, options and constructor to a [`Registry`]. Pass the registry to
 //! [`simulate()`], or to `cli::main_with` to get the whole command line with your component in it.
-//! `examples/custom_policy.rs` adds a policy. `examples/candle_model.rs` adds a model and needs the `candle` feature.
+//! `examples/custom_policy.rs` adds a policy. `examples/candle_model.rs` adds a model.
 //!
 //! # Modules
 //!

@@ -17,6 +17,7 @@ mod engines;
 mod evaluation;
 mod explore;
 mod faults;
+mod finetune;
 mod frozen;
 mod injections;
 mod installed;

@@ -24,7 +24,7 @@ from . import _unfinished
 from ._cells import has_labels, read_csv
 from ._errors import HcddlError, HcddlWarning
 from ._hcddl import format_problem, predict, report, run_state, trained_by
-from ._predict import as_file, as_table
+from ._predict import as_file, as_table, reads_documents
 from ._unfinished import cached_once_ended
 
 
@@ -239,12 +239,27 @@ class Run(_Directory):
         origin = self._origin or trained_by(self.dir / "plan.yml")
         return state_dict(self.weights, origin, self._stored_summary().seeds[1], module)
 
-    def predict(self, data: Any) -> pa.Table:
-        """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts."""
-        from ._commands import _call
+    def predict(
+        self, data: Any, *, max_tokens: int = 64, temperature: float = 0.0, seed: int = 0, chat: bool = False
+    ) -> pa.Table:
+        """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts.
 
+        A pretrained language model continues each text or list of messages by up to `max_tokens`. A `temperature`
+        above 0 samples with `seed`. With `chat`, each text is a user's message.
+        """
+        from ._commands import _call, _unsigned
+
+        generate = (_unsigned("max_tokens", max_tokens), temperature, _unsigned("seed", seed), chat)
         with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:
-            return as_table(*_call(predict, self.dir, as_file(data, Path(folder))))
+            file = as_file(data, Path(folder), reads_documents(self.dir / "model.safetensors"))
+            return as_table(*_call(predict, self.dir, file, generate))
+
+    def export(self, format: str, *, out: str | os.PathLike[str] | None = None) -> list[Path]:
+        """Writes the run in a format of `hcddl export`, such as `peft` or `onnx`, and returns the files."""
+        from ._commands import command
+
+        written = command("export", f"--format={format}", f"--out={os.fspath(out or self.dir)}", "--", str(self.dir))
+        return [Path(line) for line in written.splitlines()]
 
     @property
     def plot(self) -> "Plot":

@@ -141,9 +141,12 @@ pub fn predict(
     py: Python<'_>,
     model: PathBuf,
     input: PathBuf,
+    generate: (usize, f32, u64, bool),
     stop: Stop<'_>,
 ) -> Outcome<(Columns<String>, Columns<f64>)> {
-    let options = app::PredictOptions::new(model, input);
+    let mut options = app::PredictOptions::new(model, input);
+    let own = &mut options.generate;
+    (own.max_tokens, own.temperature, own.seed, own.chat) = generate;
     call(py, stop, false, move |cx| app::predict(cx, &options).map(|table| (table.text, table.numbers)))
 }
 

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ExportOptions {
-    /// The directory of a run, or of a study for Parquet. ONNX also takes a model file.
+    /// The directory of a run, or of a study for Parquet. ONNX and peft also take a model file.
     pub dir: PathBuf,
     /// The output format.
     pub format: ExportFormat,
@@ -46,6 +46,8 @@ pub enum ExportFormat {
     Npz,
     /// model.onnx, the final model with its preprocessing.
     Onnx,
+    /// adapter_config.json and adapter_model.safetensors, the LoRA adapters of a pretrained model.
+    Peft,
 }
 
 /// Converts results for other tools, like `hcddl export`, and returns the paths of the files.
@@ -87,8 +89,18 @@ fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBu
 }
 
 fn convert(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+    if options.format == ExportFormat::Peft {
+        let model = model::load(cx, &options.dir)?;
+        let other =
+            || Usage("--format peft needs a run with `model: pretrained`; use --format onnx".to_owned());
+        let files = model.network.pretrained().ok_or_else(other)?.peft(&model.weights);
+        return Ok(files.map_err(|error| Usage(error.to_string()))?);
+    }
     if options.format == ExportFormat::Onnx {
-        let bytes = onnx::file(&model::load(cx, &options.dir)?).map_err(|error| Usage(error.to_string()))?;
+        let model = model::load(cx, &options.dir)?;
+        let refusal = "a pretrained model has no ONNX export; use --format peft, or `hcddl predict`";
+        anyhow::ensure!(model.network.pretrained().is_none(), Usage(refusal.to_owned()));
+        let bytes = onnx::file(&model).map_err(|error| Usage(error.to_string()))?;
         // best.safetensors must not replace the export of the final model.
         let name = model::path(&options.dir).with_extension("onnx");
         return Ok(vec![(name.file_name().unwrap_or_default().to_string_lossy().into_owned(), bytes)]);

@@ -76,7 +76,7 @@ pub use hcddl_report::export::predictions::Predictions;
 pub use init::{Example, InitOptions, init};
 pub use input::{Overrides, Scenario};
 pub use observer::{Event, Observer};
-pub use predict::{PredictOptions, predict};
+pub use predict::{GenerateOptions, PredictOptions, predict};
 pub use replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, replay};
 pub use report::{ReportOptions, report};
 pub use simulate::{SimulateOptions, SimulatedRun, Simulation, simulate};

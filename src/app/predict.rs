@@ -2,6 +2,8 @@
 
 use crate::app::{Context, Error, Usage, model};
 use hcddl_files::atomic::Replacement;
+pub use hcddl_learn::saved::GenerateOptions;
+use hcddl_learn::saved::SavedModel;
 use hcddl_report::export::predictions::Predictions;
 use std::path::{Path, PathBuf};
 
@@ -15,13 +17,15 @@ pub struct PredictOptions {
     pub input: PathBuf,
     /// A CSV file to write. Default: none.
     pub out: Option<PathBuf>,
+    /// For a pretrained language model, which continues each line or record of the input.
+    pub generate: GenerateOptions,
 }
 
 impl PredictOptions {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(model: impl Into<PathBuf>, input: impl Into<PathBuf>) -> Self {
-        Self { model: model.into(), input: input.into(), out: None }
+        Self { model: model.into(), input: input.into(), out: None, generate: GenerateOptions::default() }
     }
 }
 
@@ -49,27 +53,36 @@ pub fn predict(cx: &Context<'_>, options: &PredictOptions) -> Result<Predictions
     cx.call(|| {
         let out = options.out.as_deref().map(|path| create(path, options)).transpose()?;
         let model = model::load(cx, &options.model)?;
-        let inputs = model.signature.encode(&options.input).map_err(|error| Usage(error.to_string()))?;
-        let input = options.input.display();
-        anyhow::ensure!(!inputs.samples.is_empty(), Usage(format!("`{input}` holds no samples")));
-        inputs.warnings.iter().for_each(|warning| cx.warn(warning));
-        let outputs = model.predict(&inputs.samples, || cx.check_cancelled().is_ok());
-        cx.check_cancelled()?;
-        if let Some(row) =
-            outputs.iter().find_map(|column| column.iter().position(|value| !value.is_finite()))
-        {
-            anyhow::bail!(Usage(format!(
-                "prediction {} of `{input}` is not finite; check its values",
-                row + 1
-            )));
-        }
-        let predictions = Predictions::new(&model, inputs, outputs);
+        let predictions =
+            match model.network.is_generative() || options.generate != GenerateOptions::default() {
+                true => generate(cx, &model, options)?,
+                false => infer(cx, &model, options)?,
+            };
         if let Some(mut out) = out {
             predictions.write_csv(&mut out)?;
             out.keep()?;
         }
         Ok(predictions)
     })
+}
+
+fn generate(cx: &Context<'_>, model: &SavedModel, options: &PredictOptions) -> anyhow::Result<Predictions> {
+    let rows = model.generate(&options.input, options.generate, &|| cx.check_cancelled().is_ok());
+    cx.check_cancelled()?;
+    Ok(Predictions::generated(rows.map_err(|error| Usage(error.to_string()))?))
+}
+
+fn infer(cx: &Context<'_>, model: &SavedModel, options: &PredictOptions) -> anyhow::Result<Predictions> {
+    let inputs = model.encode(&options.input).map_err(|error| Usage(error.to_string()))?;
+    let input = options.input.display();
+    anyhow::ensure!(!inputs.samples.is_empty(), Usage(format!("`{input}` holds no samples")));
+    inputs.warnings.iter().for_each(|warning| cx.warn(warning));
+    let outputs = model.predict(&inputs.samples, || cx.check_cancelled().is_ok());
+    cx.check_cancelled()?;
+    if let Some(row) = outputs.iter().find_map(|column| column.iter().position(|value| !value.is_finite())) {
+        anyhow::bail!(Usage(format!("prediction {} of `{input}` is not finite; check its values", row + 1)));
+    }
+    Ok(Predictions::new(model, inputs, outputs))
 }
 
 fn create(out: &Path, options: &PredictOptions) -> Result<Replacement, Usage> {

@@ -53,8 +53,19 @@ pub fn load<'a>(
 /// # Errors
 /// As [`load`].
 pub fn of<'a>(base: &Base, overrides: &Overrides, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
-    let written = written(base, overrides, cx)?;
-    let plan = scenario::resolve(&written, cx.registry)?;
+    let mut written = written(base, overrides, cx)?;
+    // Mistakes in the scenario are reported before a download begins.
+    let mut plan = scenario::resolve(&written, cx.registry)?;
+    let mut announced = std::collections::BTreeSet::new();
+    let mut announce = |file: &str, _: u64, size: Option<u64>| {
+        if announced.insert(file.to_owned()) {
+            let size = size.map(|size| format!(" ({})", hcddl_report::terminal::bytes(size)));
+            cx.note("download", &format!("{file}{}", size.unwrap_or_default()));
+        }
+    };
+    if written.pin_model(&mut announce)? {
+        plan = scenario::resolve(&written, cx.registry)?;
+    }
     Ok(Session { plan, written, provenance: Provenance::current(), surveyed: OnceLock::new(), cx })
 }
 
@@ -132,6 +143,14 @@ impl Session<'_> {
     /// The error of an option below a key path, with the place where that is written.
     pub fn option_error(&self, path: &str, error: OptionError) -> UserError {
         self.written.source.option_error(path, error)
+    }
+
+    /// The dataset with the preprocessing that a pretrained model brings.
+    pub fn dataset(&self) -> Result<hcddl_core::domain::Choice, UserError> {
+        self.plan
+            .learning
+            .dataset()
+            .map_err(|mut error| self.option_error(&std::mem::take(&mut error.key), error))
     }
 
     /// Reads the data and builds the model; what is unlikely about them is said.

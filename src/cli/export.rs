@@ -1,4 +1,4 @@
-//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz|onnx`
+//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz|onnx|peft`
 
 use crate::app::{self, ExportFormat, ExportOptions};
 use crate::cli::terminal::context;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Directory of a run, or of a study for Parquet; for ONNX also a model file
+    /// Directory of a run, or of a study for Parquet; for ONNX and peft also a model file
     #[arg(value_name = "RUN")]
     dir: PathBuf,
     /// Output format
@@ -34,6 +34,8 @@ enum Format {
     Npz,
     /// model.onnx, the final model with its preprocessing
     Onnx,
+    /// The LoRA adapters of a pretrained model, for `PeftModel.from_pretrained`
+    Peft,
 }
 
 pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -43,6 +45,7 @@ pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending>
         Format::Parquet => ExportFormat::Parquet,
         Format::Hips => ExportFormat::Hips,
         Format::Onnx => ExportFormat::Onnx,
+        Format::Peft => ExportFormat::Peft,
         Format::Npz => ExportFormat::Npz,
     };
     let options = ExportOptions { format, dir: args.dir.clone(), out: args.out.clone() };

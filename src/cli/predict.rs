@@ -1,6 +1,6 @@
 //! `hcddl predict RUN_OR_MODEL INPUT --out FILE.csv`
 
-use crate::app::{self, PredictOptions};
+use crate::app::{self, GenerateOptions, PredictOptions};
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use clap::Args;
@@ -17,10 +17,25 @@ pub struct PredictArgs {
     /// CSV file for the predictions and probabilities [default: standard output]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Most tokens that a language model adds to each line or record
+    #[arg(long, value_name = "N", default_value_t = GenerateOptions::default().max_tokens)]
+    max_tokens: usize,
+    /// Sampling temperature of a language model; 0 takes the likeliest token
+    #[arg(long, value_name = "T", default_value_t = GenerateOptions::default().temperature)]
+    temperature: f32,
+    /// Seed of the sampling
+    #[arg(long, value_name = "N", default_value_t = GenerateOptions::default().seed)]
+    seed: u64,
+    /// Give each text to a language model as a user's chat message
+    #[arg(long)]
+    chat: bool,
 }
 
 pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let options = PredictOptions { model: args.model, input: args.input, out: args.out };
+    let mut generate = GenerateOptions::default();
+    (generate.max_tokens, generate.temperature) = (args.max_tokens, args.temperature);
+    (generate.seed, generate.chat) = (args.seed, args.chat);
+    let options = PredictOptions { model: args.model, input: args.input, out: args.out, generate };
     let predictions = app::predict(&context(registry), &options)?;
     let Some(out) = options.out else {
         let mut csv = Vec::new();

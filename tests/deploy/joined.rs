@@ -86,6 +86,27 @@ fn devices_train_on_their_own_folders_and_resume_only_on_the_same_data() {
 }
 
 #[test]
+fn devices_fine_tune_a_pushed_model_and_resume() {
+    let fleet = Fleet::new("data: local, placement: {global: pi1, worker1: pi1, worker2: pi2}");
+    crate::finetune::write_model(&fleet.site.path("base"), hcddl_pretrained::Family::Llama);
+    for (site, animal) in [("east", "cat"), ("west", "fox")] {
+        write(&fleet.site.path(site).join("notes.txt"), crate::finetune::notes(animal));
+    }
+    let _devices =
+        [fleet.device("pi1", "pi1.token --data-dir east"), fleet.device("pi2", "pi2.token --data-dir west")];
+    let start = fleet
+        .deploy(r#"--devices 2 --set model=pretrained(base) --set data={"name":"documents","length":8}"#);
+    let mut commits = 0;
+    for (line, incarnation) in [(start.as_str(), 0), ("deploy --resume run", 1)] {
+        let mut controller = fleet.site.spawn("controller", line);
+        controller.says("3 running");
+        commits = fleet.reach("pi1", "global", incarnation, commits + 2);
+        controller.interrupt();
+    }
+    assert!(fleet.site.expect(0, "replay run --data-dir .").contains("have the digests"));
+}
+
+#[test]
 fn revoked_tokens_are_refused() {
     let fleet = Fleet::new("");
     let mut controller = fleet.site.spawn("controller", &fleet.deploy(""));

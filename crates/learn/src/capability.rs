@@ -47,6 +47,18 @@ pub struct Capabilities<'a> {
     pub data: Option<&'a dyn DataFingerprint>,
     /// Has weights outside the flat vector.
     pub frozen: Option<&'a FrozenWeights>,
+    /// Fine-tunes a pretrained model.
+    pub pretrained: Option<&'a dyn PretrainedBase>,
+}
+
+/// The memory-mapped weights of a pretrained model, which all nodes of a process share.
+pub trait PretrainedBase {
+    /// Their size.
+    fn bytes(&self) -> u64;
+    /// Identifies them; `None` if this process does not hold them.
+    fn checksum(&self) -> Option<Digest>;
+    /// What each sample costs in the first epoch only, if its features are cached afterwards.
+    fn encoding(&self) -> Option<crate::Operations>;
 }
 
 /// Computes the jobs of several nodes in one pass, with the results that each would have alone.

@@ -21,7 +21,16 @@ pub struct Description {
 }
 
 impl Description {
-    pub(crate) fn of(model: &Choice, dataset: &Choice, data: &DataSet, tables: &dyn Tables) -> Option<Self> {
+    pub(crate) fn of(
+        network: &Network,
+        model: &Choice,
+        dataset: &Choice,
+        data: &DataSet,
+        tables: &dyn Tables,
+    ) -> Option<Self> {
+        let recorded = network.pretrained().map(|pretrained| pretrained.recorded(dataset));
+        let (model, dataset) =
+            recorded.as_ref().map_or((model, dataset), |(model, dataset)| (model, dataset));
         let (row, mut model) = tables.of::<Network>().resolve(model).ok()?;
         // Defaults are spelled out, because a later release may have others.
         let schema = (row.options)(&mut schemars::SchemaGenerator::default()).to_value();

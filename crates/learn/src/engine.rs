@@ -12,6 +12,7 @@ mod inverted;
 mod jobs;
 mod notes;
 mod outputs;
+mod pretrained;
 mod private;
 mod scoring;
 mod sliced;
@@ -181,6 +182,10 @@ impl Engine {
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
+        if let Some(model) = network.pretrained_mut() {
+            pretrained::check(plan, model)?;
+            model.is_augmented = !augment.is_empty();
+        }
         let mut start = Pretrained::load(plan.init_from.as_deref(), &network.tensors())?;
         let steps = data.train.mean_steps().round() as usize;
         let frozen = freeze::apply(plan, &mut network, &mut start, seeds.init, steps)
@@ -204,7 +209,7 @@ impl Engine {
             rule: plan.rule.clone(),
             own_rules: plan.own_rules().collect(),
             data_seed: seeds.data,
-            description: Description::of(&plan.model, &plan.data, &data, tables),
+            description: Description::of(&network, &plan.model, &plan.data, &data, tables),
             dense: network
                 .layers()
                 .map(|layer| layer.as_linear().cloned())
@@ -285,6 +290,7 @@ impl Engine {
     /// Samples of one part of an evaluation.
     fn eval_part(&self) -> usize {
         match self.data.average {
+            _ if self.network.pretrained().is_some() => pretrained::EVAL_PART_SAMPLES,
             Average::Rows => EVAL_PART_SAMPLES,
             Average::Batches => EVAL_PART_SAMPLES.div_ceil(self.batch) * self.batch,
         }
@@ -339,6 +345,7 @@ impl Learner for Engine {
 
     fn classes(&self) -> Option<usize> {
         match self.data.shape.output {
+            _ if self.network.is_generative() => None,
             Output::Classes(classes) | Output::Tags(classes) => Some(classes),
             Output::Probabilities(_) | Output::Numbers(_) => None,
         }
@@ -361,6 +368,8 @@ impl Learner for Engine {
             private_training: Some(self),
             data: Some(self),
             frozen: self.frozen.as_ref(),
+            pretrained: self.network.pretrained().map(|_| self as _),
+            has_slow_jobs: self.network.pretrained().is_some(),
             ..Capabilities::default()
         }
     }
@@ -418,6 +427,7 @@ impl Learner for Engine {
             None => self.network.operations(batch, steps),
             Some(_) => private::alone(self.network.operations(1, steps), batch, params),
         };
+        all.working_set = self.peak_working_set(batch).unwrap_or(all.working_set);
         let row_len = self.data.shape.row_len();
         all.step.insert(0, Operation::new(Kind::Copy, [row_len, batch * steps.max(1)], 1));
         all.step.push(optimizer::operation(self.rule.optimizer.as_ref(), params));

@@ -256,8 +256,8 @@ fn example(text: &str) -> Choice {
 #[test]
 fn the_example_of_every_row_is_its_default() {
     let tables = LearnTables::default();
-    // A model of one's own layers has none.
-    for row in tables.models.rows().iter().filter(|row| row.name != "layers") {
+    // A model of one's own layers or files has none.
+    for row in tables.models.rows().iter().filter(|row| !matches!(row.name, "layers" | "pretrained")) {
         let shape = model::gradient_tests::usual(row.name);
         let built = [example(row.example), Choice::named(row.name)]
             .map(|c| (row.build)(&c, &crate::model::parts(), &shape).unwrap());
@@ -267,7 +267,7 @@ fn the_example_of_every_row_is_its_default() {
         let built = [example(row.example), Choice::named(row.name)]
             .map(|c| (row.build)(&c, &(), &DataContext::default()).map(|set| format!("{set:?}")));
         // These cannot do without the name of a file.
-        if ["conllu", "leaf", "text", "table", "csv", "npz", "folders"].contains(&row.name) {
+        if ["conllu", "leaf", "text", "table", "csv", "npz", "folders", "documents"].contains(&row.name) {
             assert!(
                 built[0].as_ref().is_err_and(|e| e.message.starts_with("no file or folder")),
                 "{built:?}"

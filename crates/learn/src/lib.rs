@@ -10,7 +10,6 @@
 //! check gradients against. This file, `quadratic`, `local`, `optimizer` and `schedule` are pure.
 
 pub mod calibrate;
-#[cfg(feature = "candle")]
 pub mod candle;
 pub mod capability;
 pub mod columns;
@@ -35,7 +34,6 @@ pub mod ppo;
 mod pretrained;
 pub mod privacy;
 pub mod quadratic;
-#[cfg(feature = "candle")]
 pub mod reference;
 pub mod safetensors;
 #[doc(hidden)]

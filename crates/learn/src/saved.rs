@@ -1,10 +1,14 @@
 //! Loads a model file and predicts with it, without the scenario or the training data.
 
+mod text;
+
+pub use text::GenerateOptions;
+
 use crate::batch::Batch;
 use crate::data::Samples;
 use crate::data::raw::Signature;
 use crate::description::{Description, FORMAT, KEY};
-use crate::model::{Network, Workspace};
+use crate::model::{Network, Workspace, pretrained};
 use hcddl_domain::{OptionError, Tables, math};
 use safetensors::SafeTensors;
 use serde_json::Value;
@@ -23,6 +27,9 @@ pub enum ModelError {
         "needs a model that this program cannot build: {0}; use a custom model from the program that registers it, as with `run.predict` in Python"
     )]
     Architecture(OptionError),
+    /// Its pretrained base is missing or has changed.
+    #[error("needs its pretrained model: {0}")]
+    Base(OptionError),
     /// The training diverged.
     #[error("has weights that are NaN; train again with a lower learning rate")]
     Diverged,
@@ -69,7 +76,8 @@ impl SavedModel {
             return Err(invalid("its preprocessing does not fit its shapes"));
         }
         let (row, choice) = tables.of::<Network>().resolve(&model).map_err(ModelError::Architecture)?;
-        let network = (row.build)(&choice, tables, &signature.shape).map_err(ModelError::Architecture)?;
+        let unbuilt = if pretrained::is_named(&choice) { ModelError::Base } else { ModelError::Architecture };
+        let network = (row.build)(&choice, tables, &signature.shape).map_err(unbuilt)?;
         if network.is_only_costed() || network.params_len() > bytes.len() {
             return Err(invalid("its weights do not fit its architecture"));
         }

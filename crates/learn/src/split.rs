@@ -37,7 +37,7 @@ impl Holdings {
             return Self::of_sites(sites, plan, data_seed, tables);
         }
         let context = DataContext { data_dir: plan.data_dir.clone(), seed: data_seed };
-        let (data, augment) = data_set(&with_one_test_split(plan), &context, tables)
+        let (data, augment) = data_set(&with_one_test_split(plan)?, &context, tables)
             .map_err(|error| LearnError::at("data", error))?;
         if plan.shard_limit == Some(0) {
             return Err(LearnError::at("shard_limit", OptionError::new("", "shard_limit is 0", "1 or more")));
@@ -61,25 +61,29 @@ impl Holdings {
         tables: &dyn Tables,
     ) -> Result<Self, LearnError> {
         let in_data = |error| LearnError::at("data", error);
-        let reader = SiteReader::new(&plan.data, seed, plan.shard_limit, tables).map_err(in_data)?;
-        let Partitioned { data, shards, held, sizes } = pool(sites, &reader)
-            .map_err(|mut error| LearnError { key: std::mem::take(&mut error.key), error })?;
+        let reader = SiteReader::new(&plan.dataset().map_err(keyed)?, seed, plan.shard_limit, tables)
+            .map_err(in_data)?;
+        let Partitioned { data, shards, held, sizes } = pool(sites, &reader).map_err(keyed)?;
         let augment = pipeline(&plan.data, &data.shape, tables).map_err(in_data)?;
         Ok(Self { data, augment, shards, held, sizes })
     }
 }
 
-/// A table holds out no rows by default if the partition does, since they would never be used.
-fn with_one_test_split(plan: &LearningPlan) -> hcddl_domain::Choice {
+fn keyed(mut error: OptionError) -> LearnError {
+    LearnError { key: std::mem::take(&mut error.key), error }
+}
+
+/// Tables and documents hold out no rows by default if the partition does, since they would never be used.
+fn with_one_test_split(plan: &LearningPlan) -> Result<hcddl_domain::Choice, LearnError> {
     let is_set = |choice: &hcddl_domain::Choice, key: &str| {
         choice.options.get(key).is_some_and(|value| !value.is_null())
     };
-    let mut data = plan.data.clone();
+    let mut data = plan.dataset().map_err(keyed)?;
     let has_own = ["test", "test_rows", "test_fraction"].iter().any(|key| is_set(&data, key));
-    if data.name == "table" && is_set(&plan.partition, "test_share") && !has_own {
+    if matches!(&*data.name, "table" | "documents") && is_set(&plan.partition, "test_share") && !has_own {
         data.options.insert("test_fraction".to_owned(), 0.into());
     }
-    data
+    Ok(data)
 }
 
 #[cfg(test)]

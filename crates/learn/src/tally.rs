@@ -19,6 +19,8 @@ pub enum Task {
     Classification(usize),
     /// This many numbers.
     Regression(usize),
+    /// The next token of a text.
+    NextToken,
 }
 
 /// Which statistics to collect besides loss and accuracy.
@@ -243,6 +245,7 @@ impl Task {
         match self {
             Self::Classification(classes) => (classes.min(CLASSES_MAX), 0),
             Self::Regression(targets) => (0, targets),
+            Self::NextToken => (0, 0),
         }
     }
 

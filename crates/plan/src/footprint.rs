@@ -66,12 +66,16 @@ impl Footprint {
         let buffers = learner.operations(batches.max().unwrap_or(1).max(1)).working_set as u64;
         // One copy serves all nodes and threads of a process.
         let frozen = learner.capabilities().frozen.map_or(0, |frozen| 4 * frozen.params_len() as u64);
+        let base = learner.capabilities().pretrained.map_or(0, |base| base.bytes());
+        // Sites evaluate for their server, which then holds no base.
+        let (frozen, on_server) =
+            (frozen + base, if plan.learning.sites.is_some() { frozen } else { frozen + base });
         let step = buffers.saturating_sub(frozen).max(vectors(2)) + vectors(optimizer.moments());
         let (tensors, thread) = if plan.timing_only { (0, 0) } else { (vectors(all), step) };
         let nodes = plan.nodes.len() as u64;
         Ok(Self {
             trainer: frozen + step + vectors(OWN_VECTORS + trainer),
-            server: if server == 0 { 0 } else { frozen + vectors(server) },
+            server: if server == 0 { 0 } else { on_server + vectors(server) },
             simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + frozen),
             thread,
             actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
@@ -85,7 +89,17 @@ impl Footprint {
 /// [`OptionError`] with the estimate and the limit.
 pub fn ensure_simulation(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<(), OptionError> {
     let what = format!("simulating {} nodes with {} parameters", plan.nodes.len(), learner.params_len());
-    hcddl_learn::memory::ensure(Footprint::of(plan, learner, registry)?.simulation, &what)
+    ensure(Footprint::of(plan, learner, registry)?.simulation, &what, learner)
+}
+
+fn ensure(bytes: u64, what: &str, learner: &dyn Learner) -> Result<(), OptionError> {
+    hcddl_learn::memory::ensure(bytes, what).map_err(|mut error| {
+        if learner.capabilities().pretrained.is_some() {
+            error.hint +=
+                "; a lower `dataset.length` or `model.lora.rank`, and `model.recompute: true`, save memory";
+        }
+        error
+    })
 }
 
 /// Refuses a deployed node that cannot fit in this process. The plan's largest node may be elsewhere, so this counts only what
@@ -102,5 +116,5 @@ pub fn ensure_node(plan: &Plan, learner: &dyn Learner, id: NodeId) -> Result<(),
     let batch = node.shard.map(|_| learner.batch_of(id).min(learner.shard_len(id)).max(1));
     let step = batch.map_or(0, |batch| learner.operations(batch).working_set as u64);
     let what = format!("the node `{}` with {params} parameters", node.name);
-    hcddl_learn::memory::ensure(step.saturating_add(4 * params * OWN_VECTORS as u64), &what)
+    ensure(step.saturating_add(4 * params * OWN_VECTORS as u64), &what, learner)
 }

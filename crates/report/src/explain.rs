@@ -152,6 +152,8 @@ fn model(plan: &LearningPlan, learner: Option<&dyn Learner>, timing_only: bool) 
         let params = learner.params_len();
         let frozen = learner.capabilities().frozen.map(|frozen| frozen.params_len());
         let frozen = frozen.map_or(String::new(), |count| format!(", and {count} frozen"));
+        let base = learner.capabilities().pretrained.map(|base| super::terminal::bytes(base.bytes()));
+        let frozen = base.map_or(frozen, |size| format!(", on a base of {size}"));
         format!(", {params} parameters, {} as f32{frozen}", super::terminal::bytes(params as u64 * 4))
     });
     let timing = if timing_only { "; timing only: no gradients are computed" } else { "" };

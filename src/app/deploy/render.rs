@@ -158,14 +158,14 @@ fn record(target: &Target<'_>, form: Form, run: &str) -> Record {
 
 /// Files of the run for one host; all for their owner alone.
 fn bundle(dir: &Path, parcel: &Parcel, host: &str) -> anyhow::Result<()> {
-    for (path, bytes) in &parcel.common {
+    for (path, bytes) in parcel.files_of(host) {
+        write(&dir.join(path), bytes)?;
+    }
+    for (path, _, bytes) in parcel.shared_of(host) {
         write(&dir.join(path), bytes)?;
     }
     for (node, own) in parcel.deployment.nodes.iter().zip(&parcel.nodes).filter(|(node, _)| node.host == host)
     {
-        for (path, bytes) in &own.files {
-            write(&dir.join(path), bytes)?;
-        }
         if let Some((_, bytes)) = &own.data {
             write(&dir.join(format!("data/{}.bin", node.name)), bytes)?;
         }

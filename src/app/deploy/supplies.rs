@@ -1,10 +1,12 @@
-//! What the hosts are given: who is where, the scenario, identities and samples.
+//! What the hosts are given: who is where, the scenario, identities, samples and a pretrained model.
 
 use crate::app::session::Session;
+use anyhow::Context as _;
 use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::bundle::{self, BundleFile, Keys};
 use hcddl_deploy::deploy::controller::{NodeParcel, Parcel, RunFile};
 use hcddl_deploy::deploy::deployment::Deployment;
+use hcddl_learn::model::pretrained::{Deployed, deployed_files};
 use std::path::PathBuf;
 
 /// Puts together what a run needs on its hosts.
@@ -26,7 +28,20 @@ pub fn parcel(
         nodes.push(NodeParcel::new(identity, data.transpose()?.map(|file| file.bytes)));
     }
     let common = common.map(named).chain(session.surveyed.get().cloned()).collect();
-    Ok(Parcel { deployment, common, nodes, attached, node_program })
+    let mut parcel = Parcel { deployment, common, nodes, attached, node_program };
+    add_pretrained_model(session, &mut parcel)?;
+    Ok(parcel)
+}
+
+fn add_pretrained_model(session: &Session<'_>, parcel: &mut Parcel) -> anyhow::Result<()> {
+    let plan = &session.plan;
+    let files = deployed_files(&plan.learning.model, !plan.pushes_samples());
+    for Deployed { path, is_for_all } in files.map_err(|error| session.option_error("model", error))? {
+        let bytes = std::fs::read(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        parcel.share(&name, bytes, |node| is_for_all || bundle::runs_model(plan, NodeId(node as u32)));
+    }
+    Ok(())
 }
 
 /// The defaults of the run, for nodes that a later release restarts. Each node keeps the fingerprint of its own data.

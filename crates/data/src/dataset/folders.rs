@@ -3,7 +3,7 @@
 mod listing;
 
 use super::files::{file_error, find_folder, given, wrong};
-use super::images::{Image, WHITE};
+use super::images::{CROPS, Image, WHITE};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};
@@ -56,6 +56,9 @@ struct Given {
 struct Options {
     /// Width and height to resize all images to. Without it, all images must have the same size.
     resize: Option<[u32; 2]>,
+    /// With `resize`, keeps the aspect ratio and cuts out this fraction of the shorter side, instead of stretching the image.
+    /// A pretrained model brings its own `resize`, `centre_crop` and `normalise`.
+    centre_crop: Option<f64>,
     /// Whether to convert images to greyscale.
     grey: bool,
     /// Pixel normalisation: `unit` (0 to 1), a mean and standard deviation such as `[0.13, 0.31]`, or `per_pixel`.
@@ -93,6 +96,10 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
     if let Some([width, height]) = options.resize {
         let right = (1..=4096).contains(&width) && (1..=4096).contains(&height);
         OptionError::check(right, "resize", format!("{width}x{height}"), "1 to 4096 for each side")?;
+    }
+    if let Some(fraction) = options.centre_crop {
+        let right = CROPS.contains(&fraction) && options.resize.is_some();
+        OptionError::check(right, "centre_crop", fraction, "0.25 to 1, together with `resize`")?;
     }
     let Listing { train, test, validation, mut notes } = Listing::of(directory, seed)?;
     let found = || train.iter().map(|(name, _)| name.clone()).collect();
@@ -146,7 +153,7 @@ fn part(
     let mut part = Part { order: shuffled(images.len(), ORDER_SEED, "folders"), ..Part::default() };
     for at in &part.order {
         let (path, class) = &images[*at as usize];
-        let image = Image::read(path, options.background.unwrap_or(WHITE))?;
+        let mut image = Image::read(path, options.background.unwrap_or(WHITE))?;
         let (own, [width, height]) = (image.size(), *size.get_or_insert(image.size()));
         if options.resize.is_none() && own != [width, height] {
             let message = format!("`{}` has {}x{} pixels", path.display(), own[0], own[1]);
@@ -163,6 +170,9 @@ fn part(
             part.pixels.reserve_exact(bytes as usize);
         }
         part.transparent += usize::from(image.was_transparent);
+        if let Some(fraction) = options.centre_crop {
+            image.centre_crop([width, height], fraction);
+        }
         image.append([width, height], options.grey, &mut part.pixels);
         part.classes.push(*class);
     }

@@ -10,6 +10,9 @@ use std::path::{Path, PathBuf};
 /// The default grey level behind transparent pixels.
 pub(super) const WHITE: u8 = 255;
 
+/// The fractions that a centre crop may keep.
+pub(super) const CROPS: std::ops::RangeInclusive<f64> = 0.25..=1.0;
+
 /// An upright, opaque image.
 pub(super) struct Image {
     image: DynamicImage,
@@ -27,6 +30,25 @@ impl Image {
     /// Width and height.
     pub fn size(&self) -> [u32; 2] {
         [self.image.width(), self.image.height()]
+    }
+
+    /// Scales the image, keeping its aspect ratio, until `size` is this `fraction` of it, and cuts out the centre. This is
+    /// timm's preprocessing for evaluation, with its rounding.
+    pub fn centre_crop(&mut self, size: [u32; 2], fraction: f64) {
+        let own = self.size().map(f64::from);
+        let ratios = [0, 1].map(|axis| (f64::from(size[axis]) / fraction).floor() / own[axis]);
+        let ratio = ratios[0].max(ratios[1]);
+        let centre = |image: &DynamicImage, [width, height]: [u32; 2]| {
+            let margin = |outer: u32, inner: u32| {
+                (f64::from(outer.saturating_sub(inner)) / 2.0).round_ties_even() as u32
+            };
+            image.crop_imm(margin(image.width(), width), margin(image.height(), height), width, height)
+        };
+        // A thin strip would otherwise be scaled to gigabytes.
+        self.image =
+            centre(&self.image, size.map(|side| (4.0 * f64::from(side) / fraction / ratio).ceil() as u32));
+        let [width, height] = self.size().map(|side| (f64::from(side) * ratio + 1e-6) as u32);
+        self.image = centre(&self.image.resize_exact(width, height, FilterType::CatmullRom), size);
     }
 
     /// Appends the pixels at this size, channel by channel.

@@ -56,6 +56,19 @@ impl DataSet {
     }
 
     fn in_words(&self, samples: &Samples) -> String {
+        if let (Input::Token { vocabulary }, Labels::Tags(counted)) = (self.shape.input, samples.targets())
+            && vocabulary == self.classes() + 1
+            && self.names.is_empty()
+            && samples.largest_label() == Some(1)
+        {
+            // These are `documents`, whose tags only mark the tokens that the loss counts.
+            let predicted = counted.iter().filter(|tag| **tag == 1).count();
+            return format!(
+                "{} rows with {} tokens, of which {predicted} are predicted",
+                samples.len(),
+                counted.len()
+            );
+        }
         let mut text = format!("{} of {}", samples.len(), self.shape.input);
         if self.shape.sequence {
             let steps = || (0..samples.len()).map(|i| samples.steps(i));

@@ -5,6 +5,8 @@ mod cifar;
 mod conllu;
 mod csv;
 mod digits;
+#[doc(hidden)]
+pub mod documents;
 mod files;
 #[doc(hidden)]
 pub mod folders;
@@ -91,6 +93,7 @@ pub fn table() -> Table<BuildData> {
         leaf::row(),
         text::tinyshakespeare(),
         text::row(),
+        documents::row(),
         csv::occupancy(),
         csv::susy(),
         table::row(),

@@ -1,7 +1,7 @@
 //! What every process knows about all sites: the schema and each site's size, but no sample.
 
 use super::{SiteSchema, at_site, refusal};
-use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale};
+use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale, documents};
 use crate::shape::DataShape;
 use crate::source::DataSource;
 use hcddl_domain::OptionError;
@@ -115,6 +115,7 @@ impl Federation {
     pub fn remote_sources(&self) -> (Arc<DataSet>, Vec<DataSource>) {
         let empty = match &self.schema {
             SiteSchema::Table(agreement) => agreement.empty_set(),
+            SiteSchema::Documents(classes) => documents::empty_set(self.shape, classes),
             SiteSchema::Images(classes) => {
                 let pixels = self.scale.clone().map(|scale| Features::Bytes { pixels: Vec::new(), scale });
                 let features = pixels.unwrap_or(Features::Floats(Vec::new()));
@@ -159,7 +160,7 @@ impl Federation {
         data.notes.clone_from(&self.warnings);
         match &self.schema {
             SiteSchema::Table(agreed) => data.with_table(agreed.schema.clone(), agreed.decisions.clone()),
-            SiteSchema::Images(_) => data,
+            SiteSchema::Images(_) | SiteSchema::Documents(_) => data,
         }
     }
 }
@@ -167,7 +168,8 @@ impl Federation {
 fn warnings(schema: &SiteSchema, sites: &[Description]) -> Vec<String> {
     let mut all = match schema {
         SiteSchema::Table(agreement) => agreement.warnings.clone(),
-        SiteSchema::Images(classes) => similar_classes(classes),
+        SiteSchema::Images(classes) => similar_classes(classes, "folders"),
+        SiteSchema::Documents(classes) => similar_classes(classes, "labels"),
     };
     let mut seen = BTreeMap::new();
     for Description { record: SiteRecord { name, fingerprint, .. }, warnings, .. } in sites {
@@ -179,12 +181,12 @@ fn warnings(schema: &SiteSchema, sites: &[Description]) -> Vec<String> {
     all
 }
 
-/// Each site names its class folders on its own, so one class may be spelled in two ways.
-fn similar_classes(classes: &[String]) -> Vec<String> {
+/// Each site names its classes on its own, so one class may be spelled in two ways.
+fn similar_classes(classes: &[String], what: &str) -> Vec<String> {
     let mut seen = BTreeMap::new();
     let similar = classes.iter().filter_map(|name| {
         let other = seen.insert(name.to_lowercase().replace([' ', '_', '-'], ""), name)?;
-        Some(format!("`{other}` and `{name}` are two classes; rename the folders if they mean the same"))
+        Some(format!("`{other}` and `{name}` are two classes; rename the {what} if they mean the same"))
     });
     similar.collect()
 }

@@ -106,21 +106,32 @@ fn consecutive(sizes: impl Iterator<Item = u32>) -> Vec<Vec<u32>> {
 /// Each part is freed once it is copied, so the peak memory is one site more than the result.
 fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let (mut features, mut labels) = (empty.train.features().clone(), empty.train.targets().clone());
+    let mut starts = vec![0];
     for part in parts {
+        if empty.shape.sequence {
+            let offset = starts[starts.len() - 1];
+            starts.extend((0..part.len()).map(|sample| offset + part.place(sample).end as u32));
+        }
         match (&mut features, part.features()) {
             (Features::Floats(all), Features::Floats(more)) => all.extend_from_slice(more),
+            (Features::Tokens(all), Features::Tokens(more)) => all.extend_from_slice(more),
             (Features::Bytes { pixels: all, .. }, Features::Bytes { pixels, .. }) => {
                 all.extend_from_slice(pixels)
             }
             _ => unreachable!("one schema gives one kind of features"),
         }
         match (&mut labels, part.targets()) {
-            (Labels::Classes(all), Labels::Classes(more)) => all.extend_from_slice(more),
+            (Labels::Classes(all), Labels::Classes(more)) | (Labels::Tags(all), Labels::Tags(more)) => {
+                all.extend_from_slice(more)
+            }
             (Labels::Values { values: all, .. }, Labels::Values { values, .. }) => {
                 all.extend_from_slice(values)
             }
             _ => unreachable!("one schema gives one kind of labels"),
         }
+    }
+    if empty.shape.sequence {
+        return Samples::sequences(features, labels, 1, starts);
     }
     Samples::new(features, labels, empty.shape.row_len())
 }

@@ -2,6 +2,7 @@
 
 use super::refusal;
 use crate::central::apply_options;
+use crate::dataset::documents::{self, Corpus, Encoder};
 use crate::dataset::table::{self, Agreement, SITE_MIN_COUNT, Summary, TableData, TableError, TableOptions};
 use crate::dataset::{BuildData, DataContext, DataOptions, DataSet, folders};
 use crate::options::{common, taken};
@@ -9,15 +10,18 @@ use hcddl_domain::{Choice, OptionError, Tables};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
+use std::sync::OnceLock;
 
 /// The datasets that sites can hold.
-const DATASETS: [&str; 2] = ["table", "folders"];
+const DATASETS: [&str; 3] = ["table", "folders", documents::NAME];
 
 /// The option that would spare the sites their exchange, unless the scenario sets it.
 #[must_use]
 pub fn missing_schema(data: &Choice) -> Option<&'static str> {
     let key = if data.name == "table" { "schema" } else { "classes" };
-    data.options.get(key).is_none_or(serde_json::Value::is_null).then_some(key)
+    let lacks = |key: &str| data.options.get(key).is_none_or(serde_json::Value::is_null);
+    let is_unlabelled = data.name == documents::NAME && lacks("label");
+    (lacks(key) && !is_unlabelled).then_some(key)
 }
 
 /// What a site reveals in order to agree on a schema.
@@ -28,6 +32,8 @@ pub enum SiteSummary {
     Table(Box<Summary>),
     /// The classes with enough training images.
     Images(Vec<String>),
+    /// The classes with enough documents.
+    Documents(Vec<String>),
 }
 
 /// How all sites turn their files into samples.
@@ -38,6 +44,8 @@ pub enum SiteSchema {
     Table(Box<Agreement>),
     /// The classes, in the order of the model's outputs.
     Images(Vec<String>),
+    /// The classes of labelled text; none for next-token prediction.
+    Documents(Vec<String>),
 }
 
 /// A site whose files were found.
@@ -46,6 +54,8 @@ pub enum Site {
     Table(Box<TableData>),
     /// Its image folder, with the number of training images in each class.
     Images(PathBuf, Vec<(String, u64)>),
+    /// Its text.
+    Documents(Box<Corpus>),
 }
 
 /// The dataset options of a scenario, to be applied to each site.
@@ -53,8 +63,10 @@ pub struct SiteReader<'a> {
     build: BuildData,
     choice: Choice,
     common: DataOptions,
-    /// `None` for images.
     table: Option<TableOptions>,
+    documents: Option<documents::Options>,
+    /// Loaded once for all sites.
+    encoder: OnceLock<Result<Encoder, OptionError>>,
     seed: u64,
     shard_limit: Option<usize>,
     is_redacting: bool,
@@ -76,7 +88,21 @@ impl<'a> SiteReader<'a> {
         check_options(&choice)?;
         let table = (choice.name == "table").then(|| TableOptions::from_choice(&choice)).transpose();
         let table = table.map_err(|error| error.or_options(&common::<DataSet>()))?;
-        Ok(Self { build, choice, common: shared, table, seed, shard_limit, is_redacting: false, tables })
+        let documents =
+            (choice.name == documents::NAME).then(|| documents::Options::from_choice(&choice)).transpose();
+        let documents = documents.map_err(|error| error.or_options(&common::<DataSet>()))?;
+        Ok(Self {
+            build,
+            choice,
+            common: shared,
+            table,
+            documents,
+            encoder: OnceLock::new(),
+            seed,
+            shard_limit,
+            is_redacting: false,
+            tables,
+        })
     }
 
     /// Keeps cell values out of errors and warnings, for a process whose messages leave the device.
@@ -96,6 +122,9 @@ impl<'a> SiteReader<'a> {
     /// # Errors
     /// When they are missing or damaged.
     pub fn open(&self, folder: &Path) -> Result<Site, OptionError> {
+        if let Some(options) = &self.documents {
+            return Ok(Site::Documents(Box::new(Corpus::of_site(folder, options)?)));
+        }
         let Some(mut options) = self.table.clone() else {
             let inner = self.choice.options.get("directory").and_then(|value| value.as_str());
             let directory = inner.map_or(folder.to_owned(), |inner| folder.join(inner));
@@ -119,6 +148,10 @@ impl<'a> SiteReader<'a> {
         let min_count = self.table.as_ref().and_then(|table| table.min_count).unwrap_or(SITE_MIN_COUNT);
         match site {
             Site::Table(data) => SiteSummary::Table(Box::new(data.summary(min_count))),
+            Site::Documents(corpus) => {
+                let frequent = corpus.label_counts().into_iter().filter(|(_, count)| *count >= min_count);
+                SiteSummary::Documents(frequent.map(|(name, _)| name).collect())
+            }
             Site::Images(_, counts) => {
                 let frequent = counts.iter().filter(|(_, count)| *count >= min_count);
                 SiteSummary::Images(frequent.map(|(name, _)| name.clone()).collect())
@@ -135,13 +168,18 @@ impl<'a> SiteReader<'a> {
         for (name, summary) in summaries {
             match summary {
                 SiteSummary::Table(summary) => of_tables.push((name.as_str(), &**summary)),
-                SiteSummary::Images(names) => classes.extend(names.iter().cloned()),
+                SiteSummary::Images(names) | SiteSummary::Documents(names) => {
+                    classes.extend(names.iter().cloned())
+                }
             }
         }
         if let Some(options) = &self.table {
             return Ok(SiteSchema::Table(Box::new(
                 table::agree(&of_tables, options).map_err(TableError::into_option_error)?,
             )));
+        }
+        if let Some(options) = &self.documents {
+            return Ok(SiteSchema::Documents(options.classes(classes)));
         }
         let written = self.choice.options.get("classes").cloned().unwrap_or_default();
         let written: Option<Vec<String>> = serde_json::from_value(written).map_err(|error| {
@@ -166,6 +204,14 @@ impl<'a> SiteReader<'a> {
             (Site::Images(directory, counts), SiteSchema::Images(classes)) => {
                 self.check_classes(directory, counts, classes)?;
                 self.load_images(directory, classes)?
+            }
+            (Site::Documents(corpus), SiteSchema::Documents(classes)) => {
+                let load = || Ok(Encoder::from_choice(&self.choice)?.redacting(self.is_redacting));
+                corpus.load(
+                    self.encoder.get_or_init(load).as_ref().map_err(Clone::clone)?,
+                    classes,
+                    self.seed,
+                )?
             }
             _ => return Err(refusal("", "the sites agreed on another kind of dataset", "start a new run")),
         };
@@ -217,7 +263,11 @@ impl<'a> SiteReader<'a> {
 fn check_options(choice: &Choice) -> Result<(), OptionError> {
     if !DATASETS.contains(&choice.name.as_str()) {
         let message = format!("sites cannot agree on the columns and classes of a `{}` dataset", choice.name);
-        return Err(refusal("", message, "use `table` for CSV and other tables, or `folders` for images"));
+        return Err(refusal(
+            "",
+            message,
+            "use `table` for CSV and other tables, `folders` for images, or `documents` for text",
+        ));
     }
     let text = |key: &str| choice.options.get(key).and_then(|value| value.as_str());
     for key in ["train", "test", "directory"] {

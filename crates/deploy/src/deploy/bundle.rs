@@ -73,6 +73,13 @@ pub fn common(deployment: &Deployment, scenario: &str) -> Vec<BundleFile> {
     vec![BundleFile::open(Deployment::FILE, deployment.to_json()), BundleFile::open("scenario.yml", scenario)]
 }
 
+/// Whether a node runs the model, and so needs the weights of a pretrained one. Sites evaluate for their server.
+#[doc(hidden)]
+#[must_use]
+pub fn runs_model(plan: &Plan, node: NodeId) -> bool {
+    plan.nodes[node.index()].shard.is_some() || evaluates(plan, node) && plan.learning.sites.is_none()
+}
+
 /// The samples that a node needs, when they are pushed; `None` for one that only aggregates.
 ///
 /// # Errors

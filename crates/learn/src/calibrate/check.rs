@@ -55,7 +55,7 @@ pub fn cases() -> Vec<Case> {
         Case::of(row.name, options, shape, steps)
     };
     // What only has a cost cannot be measured.
-    model::table().rows().iter().filter(|row| row.name != "llm").map(case).collect()
+    model::table().rows().iter().filter(|row| !matches!(row.name, "llm" | "pretrained")).map(case).collect()
 }
 
 /// Steps that are measured again and again; as for the table, the fastest pass counts.

@@ -17,6 +17,11 @@ const LOOKED_AT: usize = 100;
 impl Engine {
     /// See [`Learner::invert`].
     pub(super) fn inverted(&self, node: NodeId, seen: &Seen, effort: &Effort) -> Result<Inversion, String> {
+        if self.network.pretrained().is_some() {
+            return Err(
+                "gradient inversion does not support pretrained models; use a built-in model".to_owned()
+            );
+        }
         if self.frozen.is_some() {
             return Err(
                 "gradient inversion needs the gradient of every layer; remove `training.freeze`".to_owned()

@@ -33,7 +33,7 @@ impl Engine {
                     tally.add_number(target, f64::from(*output) * unit, f64::from(*value) * unit);
                 }
             }
-            (Targets::Values(_), Task::Regression(_)) => {}
+            (Targets::Values(_), _) => {}
         }
     }
 }
@@ -41,6 +41,7 @@ impl Engine {
 impl Scoring for Engine {
     fn task(&self) -> Task {
         match self.data.shape.output {
+            _ if self.network.is_generative() => Task::NextToken,
             Output::Classes(classes) | Output::Tags(classes) => Task::Classification(classes),
             Output::Probabilities(_) => Task::Classification(2),
             Output::Numbers(targets) => Task::Regression(targets),

@@ -314,7 +314,7 @@ fn gradients_explain_the_loss_and_a_planted_error_of_one_percent_is_caught() {
 fn every_model_is_checked() {
     let checked: Vec<_> = networks().into_iter().map(|(name, _)| name).collect();
     // What only has a cost has no gradient.
-    for name in table().names().into_iter().filter(|name| *name != "llm") {
+    for name in table().names().into_iter().filter(|name| !matches!(*name, "llm" | "pretrained")) {
         assert!(checked.contains(&name), "{name}");
     }
 }

@@ -67,6 +67,6 @@ impl Network {
     /// Whether it is known only by what it costs, so that it cannot be trained.
     #[must_use]
     pub fn is_only_costed(&self) -> bool {
-        self.layers().any(|layer| layer.kind() == costed::KIND)
+        self.pretrained().is_none() && self.layers().any(|layer| layer.kind() == costed::KIND)
     }
 }

@@ -17,6 +17,8 @@ mod llm;
 mod mlp;
 mod mobilenet;
 mod network;
+#[doc(hidden)]
+pub mod pretrained;
 mod resnet18_gn;
 mod resnet56;
 mod sequential;
@@ -60,6 +62,7 @@ pub fn table() -> Table<BuildModel> {
         char_lstm::row(),
         fourier::row(),
         llm::row(),
+        pretrained::row(),
     ];
     Table::new::<Network>(rows)
 }

@@ -1,5 +1,8 @@
 //! A model: a chain of layers over one flat parameter vector, under a loss.
 
+mod pretrained;
+
+use super::pretrained::PretrainedModel;
 use super::{DataShape, Init};
 use crate::batch::Batch;
 use crate::frozen::Layout;
@@ -22,6 +25,8 @@ pub struct Network {
     /// The trainable tensors, numbered within the whole model: freezing must not change the initial values of the others.
     drawn: Vec<(Tensor, u64)>,
     frozen_len: usize,
+    /// It computes in place of the chain, which then only has its sizes.
+    pretrained: Option<Box<PretrainedModel>>,
 }
 
 /// Memory that a thread reuses from step to step; it grows to what its largest network and batch need.
@@ -134,7 +139,16 @@ impl Network {
         assert_eq!(chain.input_len(), shape.row_len(), "a network for other samples");
         assert_eq!(chain.output_len(), shape.output_len(), "a network for other targets");
         let drawn = chain.tensors().into_iter().zip(0..).collect();
-        Self { statistics: statistics(&chain), chain, shape, loss, init, drawn, frozen_len: 0 }
+        Self {
+            statistics: statistics(&chain),
+            chain,
+            shape,
+            loss,
+            init,
+            drawn,
+            frozen_len: 0,
+            pretrained: None,
+        }
     }
 
     /// Takes the frozen tensors out of its parameters.
@@ -183,12 +197,18 @@ impl Network {
     /// Names and shapes of the parameter tensors, in flat order: `conv1.weight`, `conv1.bias`, ...
     #[must_use]
     pub fn tensors(&self) -> Vec<(String, Vec<usize>)> {
+        if let Some(model) = &self.pretrained {
+            return model.tensors();
+        }
         self.chain.tensors().into_iter().map(|t| (t.name.into_owned(), t.shape)).collect()
     }
 
     /// Initial parameters from a seed.
     #[must_use]
     pub fn init(&self, seed: u64) -> Vec<f32> {
+        if let Some(model) = &self.pretrained {
+            return model.init(seed);
+        }
         let mut params = Vec::with_capacity(self.params_len());
         for (tensor, index) in &self.drawn {
             self.init.fill(tensor, seed, *index, &mut params);
@@ -207,6 +227,9 @@ impl Network {
     /// Counted cost of a sample of `steps` time steps (1 unless samples are sequences), in batches of this size.
     #[must_use]
     pub fn cost(&self, batch: usize, steps: f64) -> Cost {
+        if let Some(model) = &self.pretrained {
+            return model.cost(batch, steps.round() as usize);
+        }
         let mut pass = Pass { isa: Isa::Portable, batch: 1, steps: 2, threads: 1, training: None };
         let (mut flops, mut values) = (0.0, 0.0);
         for layer in self.layers() {
@@ -222,6 +245,9 @@ impl Network {
     /// What the forward and backward pass over a batch do, each sample of so many time steps.
     #[must_use]
     pub fn operations(&self, batch: usize, steps: usize) -> Operations {
+        if let Some(model) = &self.pretrained {
+            return model.operations(batch, steps);
+        }
         let pass = Pass { isa: Isa::Portable, batch, steps: steps.max(1), threads: 1, training: Some(0) };
         let mut step = Vec::new();
         self.chain.operations(pass, true, &mut step);
@@ -250,6 +276,9 @@ impl Network {
     /// # Panics
     /// If a slice has the wrong length or a label is out of range.
     pub fn evaluate(&self, work: &mut Workspace, params: &[f32], batch: &Batch) -> BatchLoss {
+        if let Some(model) = &self.pretrained {
+            return self.evaluate_pretrained(model, work, params, batch);
+        }
         let pass = pass(work, batch, None);
         self.forward(work, pass, params, batch);
         self.judge(work, pass, batch)
@@ -260,6 +289,10 @@ impl Network {
     /// # Panics
     /// If a slice has the wrong length.
     pub fn predict<'a>(&self, work: &'a mut Workspace, params: &[f32], batch: &Batch) -> &'a [f32] {
+        if let Some(model) = &self.pretrained {
+            work.outputs = model.logits(work, params, batch);
+            return &work.outputs;
+        }
         let pass = pass(work, batch, None);
         self.forward(work, pass, params, batch);
         self.outputs(work, self.chain.after(pass).rows())
@@ -278,6 +311,9 @@ impl Network {
         key: u64,
         gradient: &mut [f32],
     ) -> BatchLoss {
+        if let Some(model) = &self.pretrained {
+            return model.gradient(work, params, batch, gradient);
+        }
         let isa = work.isa;
         self.gradient_under(work, params, batch, key, gradient, |outputs, delta| {
             self.apply_loss(isa, outputs, batch, delta)
@@ -328,6 +364,7 @@ impl Network {
         (gradient, dx): (&mut [f32], Option<&mut [f32]>),
         loss: impl FnOnce(&[f32], &mut [f32]) -> BatchLoss,
     ) -> BatchLoss {
+        assert!(self.pretrained.is_none(), "a pretrained model has only the gradient of its own loss");
         assert!(batch.samples > 0, "a gradient needs samples");
         assert_eq!(gradient.len(), self.params_len(), "a gradient is as long as the parameters");
         let pass = pass(work, batch, Some(key));
@@ -350,7 +387,7 @@ impl Network {
     /// The outputs `[rows, output_len]` of the last batch that went through a workspace, and their rows.
     #[must_use]
     pub fn outputs<'a>(&self, work: &'a Workspace, rows: usize) -> &'a [f32] {
-        &work.outputs[..rows * self.chain.output_len()]
+        if self.is_generative() { &[] } else { &work.outputs[..rows * self.chain.output_len()] }
     }
 
     /// Runs the layers, which leaves the outputs in `work.outputs`.

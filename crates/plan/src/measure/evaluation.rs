@@ -126,6 +126,7 @@ pub(crate) fn misfit(metric: &str, learner: &dyn Learner) -> Option<String> {
         (Some(Task::Classification(n)), false) => {
             format!("`{metric}` supports {CLASSES_MAX} classes, and the data has {n}")
         }
+        (Some(Task::NextToken), _) => format!("`{metric}` does not apply to next-token prediction"),
         _ => format!("`{metric}` needs the model's predictions, which this learner does not provide"),
     })
 }

@@ -154,6 +154,7 @@ impl Base {
                 }
             })?;
         }
+        written.locate_model(&folder);
         unread_topology(&written, &folder)?;
         if let Some(name) = file_name(&written.file.topology) {
             let path = folder.join(name);

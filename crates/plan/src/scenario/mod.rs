@@ -23,6 +23,7 @@ mod learner;
 pub mod load;
 mod matrix;
 mod platform;
+mod pretrained;
 mod resolve;
 mod robots;
 pub mod schema;

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Predictions {
-    /// The file or text that each row is about, if any, then the class as `prediction`.
+    /// The file or text that each row is about, if any, then the class or the generated text as `prediction`.
     pub text: Vec<(String, Vec<String>)>,
     /// `probability_CLASS` for each class. Regression has `prediction`, or `prediction_TARGET` for each of several targets.
     pub numbers: Vec<(String, Vec<f64>)>,
@@ -49,10 +49,20 @@ impl Predictions {
         Self { text, numbers: names.iter().map(heading).zip(outputs).collect(), labelled, accuracy }
     }
 
+    /// Names the columns of [`SavedModel::generate`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn generated(rows: Vec<(String, String)>) -> Self {
+        let (prompts, continuations) = rows.into_iter().unzip();
+        let text = vec![("text".to_owned(), prompts), ("prediction".to_owned(), continuations)];
+        Self { text, numbers: Vec::new(), labelled: 0, accuracy: None }
+    }
+
     /// The number of rows.
     #[must_use]
     pub fn rows(&self) -> usize {
-        self.numbers.first().map_or(0, |(_, column)| column.len())
+        let texts = self.text.first().map_or(0, |(_, column)| column.len());
+        self.numbers.first().map_or(texts, |(_, column)| column.len())
     }
 
     /// Writes the table. Text that a spreadsheet would run as a formula gets a leading apostrophe.

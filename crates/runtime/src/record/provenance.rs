@@ -56,6 +56,7 @@ pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerp
         ("data", capabilities.data.map(|data| data.fingerprint())),
         ("training.init_from", of_file(written.file.training.init_from.as_deref())),
         ("training.freeze", capabilities.frozen.map(|frozen| frozen.digest())),
+        ("model.from", capabilities.pretrained.and_then(|base| base.checksum())),
         ("schedule", of_file(written.file.schedule.as_deref())),
     ];
     all.into_iter().filter_map(|(key, digest)| Some((key.to_owned(), digest?.to_string()))).collect()

@@ -1,7 +1,10 @@
 //! Modelled compute time: what a job costs, and how jobs of one host share its cores and its memory. How long a job takes
 //! on an idle host, the chain of rules decides ([`super::rules`]).
 
+mod first_epoch;
+
 use super::rules::{Beginning, Chain, ChainState, Took};
+use first_epoch::FirstEpoch;
 use hcddl_core::compress::Codec;
 use hcddl_core::device::efficiency::LARGE_STEP;
 use hcddl_core::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
@@ -51,6 +54,7 @@ pub struct Compute<'a> {
     /// Cores and memory as constraints, when jobs of some host can get in each other's way.
     cores: Option<Box<dyn hcddl_core::net::Fabric>>,
     crowded: Vec<bool>,
+    first_epoch: Option<FirstEpoch>,
     pub state: ComputeState,
 }
 
@@ -128,6 +132,7 @@ impl<'a> Compute<'a> {
             codecs,
             cores,
             crowded,
+            first_epoch: FirstEpoch::of(learner, plan.nodes.len()),
             state,
         }
     }
@@ -193,7 +198,11 @@ impl<'a> Compute<'a> {
                 let memory = self.device(node).memory_bytes_per_second;
                 let predicted = self.predicted(node).map(seconds);
                 let predicted = predicted.map(|seconds| seconds + times * around.bytes / memory);
-                JobCost { predicted, flops, bytes, ..cost }
+                let mut cost = JobCost { predicted, flops, bytes, ..cost };
+                if let Some(first) = &self.first_epoch {
+                    first.add(&mut cost, (node, batch), job, self.device(node));
+                }
+                cost
             }
             Work::Fold(job) => {
                 let count = job.inputs.len();

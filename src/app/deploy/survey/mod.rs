@@ -25,6 +25,8 @@ pub(super) struct Survey<'a> {
     fleet: &'a Fleet,
     /// The path of hcddl on each host; `None` for a host that cannot run it.
     programs: &'a [Option<String>],
+    /// With the preprocessing of a pretrained model.
+    dataset: hcddl_core::domain::Choice,
     /// By host.
     findings: Vec<Findings>,
     /// By host: what fails a check but does not stop a run.
@@ -40,7 +42,8 @@ impl<'a> Survey<'a> {
     ) -> anyhow::Result<Self> {
         let (plan, hosts) = (&target.session.plan, target.hosts.len());
         let (findings, doubts) = (vec![Findings::default(); hosts], vec![None; hosts]);
-        let mut survey = Self { target, fleet, programs, findings, doubts };
+        let dataset = target.session.dataset()?;
+        let mut survey = Self { target, fleet, programs, dataset, findings, doubts };
         match &plan.deploy.settings.data_on_device {
             _ if !is_needed(plan) => {}
             Some(dir) => survey.compare_replicas(dir).await,
@@ -55,7 +58,8 @@ impl<'a> Survey<'a> {
         task: impl Fn(usize) -> Option<Task>,
     ) -> Vec<Option<T>> {
         let asked = self.fleet.each(|host, remote| {
-            let request = task(host).map(|task| Request::new(&self.target.session.plan, task));
+            let request =
+                task(host).map(|task| Request::new(&self.target.session.plan, self.dataset.clone(), task));
             let job = request.zip(self.programs[host].clone());
             async move {
                 let Some((request, program)) = job else { return Ok(None) };

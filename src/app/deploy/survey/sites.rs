@@ -11,7 +11,12 @@ impl Survey<'_> {
     pub(super) async fn agree_on_schema(&mut self) -> anyhow::Result<()> {
         let session = &self.target.session;
         let (plan, cx) = (&session.plan, session.context());
-        let reader = SiteReader::new(&plan.learning.data, plan.seeds.data, None, cx.registry)?;
+        let reader = SiteReader::new(&self.dataset, plan.seeds.data, None, cx.registry)?;
+        // A BERT model makes text labelled, which the scenario alone does not show.
+        anyhow::ensure!(
+            !(plan.is_private() && reader.needs_summaries()),
+            "private training needs `dataset.classes`: the sites would otherwise reveal their labels without noise"
+        );
         let Some(federation) = self.federation(&reader).await else { return Ok(()) };
         for (host, SiteRecord { name, train, test, .. }) in
             self.site_hosts().into_iter().zip(&federation.sites)

@@ -22,8 +22,11 @@ pub(super) fn read(signature: &Signature, how: &Pixels, path: &Path) -> Result<I
     crate::memory::ensure(files.len() as u64 * len as u64, "the images")?;
     let (mut pixels, mut resized) = (Vec::with_capacity(files.len() * len), 0);
     for file in &files {
-        let image = Image::read(file, how.background)?;
+        let mut image = Image::read(file, how.background)?;
         resized += usize::from(image.size() != size);
+        if let Some(fraction) = how.centre_crop {
+            image.centre_crop(size, fraction);
+        }
         image.append(size, channels == 1, &mut pixels);
     }
     pixels

@@ -4,6 +4,8 @@ mod arrays;
 mod images;
 mod text;
 
+use super::documents::{self, Fields};
+use super::images::CROPS;
 use super::table::TableSchema;
 use super::{DataSet, Features, Labels, Names, Samples, Scale};
 use crate::shape::{DataShape, Input};
@@ -39,6 +41,8 @@ pub enum Preprocessing {
     },
     /// Numbers are used as they are.
     Values,
+    /// Text goes through the tokenizer of a pretrained model.
+    Documents(Fields),
 }
 
 /// How images are encoded.
@@ -52,6 +56,9 @@ pub struct Pixels {
     background: u8,
     /// Whether the training images were resized.
     resized: bool,
+    /// The fraction of the shorter side that is kept; `None` if images are stretched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    centre_crop: Option<f64>,
 }
 
 /// Encoded input. A prediction is made for each sample, or for each step if the model tags sequences.
@@ -96,6 +103,7 @@ impl Signature {
             {
                 return None;
             }
+            (_, documents::NAME, Features::Tokens(_)) => Preprocessing::Documents(Fields::of(choice)?),
             (_, "conllu" | "ud_english_ewt", _) => Preprocessing::Words,
             (_, "text" | "tinyshakespeare", _) => Preprocessing::Characters {
                 window: Some(number("window").map_or(super::text::WINDOW, |n| n as usize)),
@@ -110,6 +118,7 @@ impl Signature {
                 white: if name == "digits" { 16 } else { u8::MAX },
                 background: number("background").map_or(super::images::WHITE, |level| level as u8),
                 resized: choice.options.get("resize").is_some_and(|size| !size.is_null()),
+                centre_crop: choice.options.get("centre_crop").and_then(serde_json::Value::as_f64),
             }),
             _ => Preprocessing::Values,
         };
@@ -126,6 +135,12 @@ impl Signature {
         let (len, outputs) = (sides.into_iter().fold(1, usize::saturating_mul), self.shape.output_len());
         let fits = match &self.preprocessing {
             Preprocessing::Table(schema) => schema.shape() == self.shape,
+            Preprocessing::Documents(_) => self.shape.sequence && vocabulary.is_some(),
+            Preprocessing::Pixels(Pixels { centre_crop: Some(fraction), .. })
+                if !CROPS.contains(fraction) =>
+            {
+                false
+            }
             Preprocessing::Pixels(Pixels { scale: Scale::Each { mean, deviation, .. }, .. }) => {
                 vocabulary.is_none() && mean.len() == len && deviation.len() == len
             }
@@ -193,6 +208,7 @@ impl Signature {
             Preprocessing::Words | Preprocessing::Characters { .. } if is_array || is_image => {
                 unfit("a text file")
             }
+            Preprocessing::Documents(_) => unfit("text, encoded by the tokenizer of its pretrained model"),
             Preprocessing::Words => text::words(self, path),
             Preprocessing::Characters { window } => text::characters(self, path, *window),
             _ if is_array || has_extension(path, &[".csv", ".tsv"]) => arrays::read(self, path, is_array),

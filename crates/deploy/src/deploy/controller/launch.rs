@@ -37,9 +37,23 @@ pub async fn launch(
         let path = format!("{}/data/{hash}", host.base);
         launched.data += usize::from(remote.push(&path, &bytes, &hash).await?);
     }
+    launched.data += push_shared(remote, host, parcel).await?;
     let archive = parcel.archive(&host.host.name);
     remote.unpack(&host.run_dir(&parcel.deployment.run), &archive, LAST).await?;
     Ok(launched)
+}
+
+/// Pushes the shared files that a host lacks, and returns their number.
+pub(super) async fn push_shared(
+    remote: &Remote,
+    host: &HostRecord,
+    parcel: &Parcel,
+) -> Result<usize, RemoteError> {
+    let mut pushed = 0;
+    for (_, hash, bytes) in parcel.shared_of(&host.host.name) {
+        pushed += usize::from(remote.push(&format!("{}/data/{hash}", host.base), bytes, hash).await?);
+    }
+    Ok(pushed)
 }
 
 /// Offers a run to a restricted device, which may refuse it before any samples travel.
@@ -50,7 +64,11 @@ async fn offer(remote: &Remote, host: &HostRecord, parcel: &Parcel) -> Result<La
     for bytes in data.values() {
         remote.must("store samples", &Request::Store.encode(), bytes).await?;
     }
-    Ok(Launched { program: false, data: data.len() })
+    let shared = parcel.shared_of(&host.host.name);
+    for (_, _, bytes) in &shared {
+        remote.must("store the pretrained model", &Request::Store.encode(), bytes).await?;
+    }
+    Ok(Launched { program: false, data: data.len() + shared.len() })
 }
 
 /// Replaces `files` in the directory of a stopped run. The nodes keep their own.

@@ -46,19 +46,63 @@ pub struct Parcel {
 /// The name of the file that comes last, by which a host knows that all arrived.
 pub const LAST: &str = crate::deploy::agent::status::FILE;
 
+/// A shared file is listed as `shared/HASH/NAME`: once with its bytes among the common files, and empty among those of each
+/// node that needs it. A field of its own would break users' struct literals.
+const SHARED: &str = "shared/";
+
+fn hash_and_name(path: &str) -> Option<(&str, &str)> {
+    path.strip_prefix(SHARED)?.split_once('/')
+}
+
 impl Parcel {
+    /// Adds a file that some nodes find at `data/NAME`. Each of their hosts stores it once, by its hash, for all runs.
+    #[doc(hidden)]
+    pub fn share(&mut self, name: &str, bytes: Vec<u8>, is_needed: impl Fn(usize) -> bool) {
+        let path = format!("{SHARED}{}/{name}", sha256(&bytes));
+        for (_, node) in self.nodes.iter_mut().enumerate().filter(|(index, _)| is_needed(*index)) {
+            node.files.push((path.clone(), Vec::new()));
+        }
+        self.common.push((path, bytes));
+    }
+
+    fn nodes_on(&self, host: &str) -> Vec<&NodeParcel> {
+        let nodes = self.deployment.nodes.iter().zip(&self.nodes);
+        nodes.filter(|(node, _)| node.host == host).map(|(_, parcel)| parcel).collect()
+    }
+
+    /// A host's files, except for samples and shared files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn files_of(&self, host: &str) -> Vec<&RunFile> {
+        let own = self.nodes_on(host).into_iter().flat_map(|node| &node.files);
+        self.common.iter().chain(own).filter(|(path, _)| hash_and_name(path).is_none()).collect()
+    }
+
+    /// The path in the run's directory, the hash and the bytes of each shared file of a host.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shared_of(&self, host: &str) -> Vec<(String, &str, &[u8])> {
+        let nodes = self.nodes_on(host);
+        let is_needed = |path: &str| nodes.iter().flat_map(|node| &node.files).any(|(own, _)| own == path);
+        let files = self.common.iter().filter_map(|(path, bytes)| {
+            let (hash, name) = hash_and_name(path).filter(|_| is_needed(path))?;
+            Some((format!("data/{name}"), hash, bytes.as_slice()))
+        });
+        files.collect()
+    }
+
     /// The archive for a host.
     #[must_use]
     pub fn archive(&self, host: &str) -> Vec<u8> {
         let mut archive = Archive::default();
-        for (path, bytes) in &self.common {
+        for (path, bytes) in self.files_of(host) {
             archive.file(path, bytes);
+        }
+        for (path, hash, _) in self.shared_of(host) {
+            archive.link(&path, &format!("../../../data/{hash}"));
         }
         let nodes = self.deployment.nodes.iter().zip(&self.nodes);
         for (node, parcel) in nodes.filter(|(node, _)| node.host == host) {
-            for (path, bytes) in &parcel.files {
-                archive.file(path, bytes);
-            }
             if let Some((hash, _)) = &parcel.data {
                 archive.link(&format!("data/{}.bin", node.name), &format!("../../../data/{hash}"));
             }

@@ -30,6 +30,8 @@ impl Rehearsal {
         parcel: &Parcel,
     ) -> Result<(Self, Report), RemoteError> {
         let dir = host.run_dir(&parcel.deployment.run);
+        // A pretrained model stays in the cache, so that the run need not push it again.
+        super::launch::push_shared(remote, host, parcel).await?;
         remote.unpack(&dir, &parcel.archive(&host.host.name), LAST).await?;
         let script = format!(
             "dir={}; trap 'rm -rf \"$dir\"' EXIT; cd \"$dir\" && {} rehearse \"$dir\" {} 2>&1",

@@ -1,11 +1,12 @@
 //! A node's learner, from pushed samples, the host's copy of the dataset, or the node's own site.
 
 use super::{Place, evaluates};
-use crate::deploy::Deployment;
 use crate::deploy::survey::{SitesRecord, same_data};
+use crate::deploy::{Deployment, bundle};
 use anyhow::Context;
 use hcddl_learn::Learner;
 use hcddl_learn::engine::Engine;
+use hcddl_learn::model::pretrained::use_pushed;
 use hcddl_learn::portion::Portion;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
@@ -24,6 +25,9 @@ pub(super) fn learner(
     if let Some(learner) = written.without_data(plan, registry, &shards)? {
         return Ok(learner);
     }
+    let mut on_host = plan.clone();
+    use_pushed(&mut on_host.learning.model, &place.run.join("data"), bundle::runs_model(plan, place.me));
+    let plan = &on_host;
     let engine = if plan.reads_local_data() {
         let sources = SitesRecord::read(&place.run, plan)?.sources(plan, place.me, registry)?;
         written.engine_of(sources, plan, registry)?

@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use hcddl_core::domain::digest::of_bytes;
 use hcddl_core::domain::{Choice, OptionError};
 use hcddl_learn::data::DataContext;
+use hcddl_learn::data::documents::TEXT_MODEL;
 use hcddl_learn::sites::{Description, Site, SiteReader, assign, at_site, name_of};
 use hcddl_learn::split::data_set;
 use hcddl_plan::plan::Plan;
@@ -82,7 +83,7 @@ fn stays_inside(options: &Value, dir: &Path) -> bool {
     match options {
         Value::String(text) => dir.join(text).starts_with(dir) && !text.split('/').any(|part| part == ".."),
         Value::Array(items) => items.iter().all(|item| stays_inside(item, dir)),
-        Value::Object(map) => map.values().all(|item| stays_inside(item, dir)),
+        Value::Object(map) => map.iter().all(|(key, item)| key == TEXT_MODEL || stays_inside(item, dir)),
         _ => true,
     }
 }
@@ -131,7 +132,7 @@ pub fn same_data(run: &Path, host: &str, dir: &Path, plan: &Plan, registry: &Reg
         read => read.with_context(|| format!("cannot read `{UNVERIFIED}`"))?,
     };
     if text.lines().skip(1).any(|name| name == host) {
-        let own = replica(&plan.learning.data, plan.seeds.data, dir, registry)?;
+        let own = replica(&plan.learning.dataset()?, plan.seeds.data, dir, registry)?;
         anyhow::ensure!(
             text.lines().next() == Some(&own.fingerprint),
             "the data in `{}` differs from that of the other hosts; copy it again",

@@ -63,10 +63,10 @@ pub struct Replica {
 }
 
 impl Request {
-    /// A task within a plan.
+    /// A task within a plan, whose dataset with the model's preprocessing is `data`.
     #[must_use]
-    pub fn new(plan: &Plan, task: Task) -> Self {
-        let (data, shard_limit) = (plan.learning.data.clone(), plan.learning.shard_limit);
+    pub fn new(plan: &Plan, data: Choice, task: Task) -> Self {
+        let shard_limit = plan.learning.shard_limit;
         Self { data, seed: plan.seeds.data, shard_limit, is_private: withholds_fingerprints(plan), task }
     }
 

@@ -75,8 +75,8 @@ impl SitesRecord {
         let missing = || format!("`{}` names no folder for `{}`", Self::FILE, node.name);
         let (data_dir, index) = found.with_context(missing)?;
         let folder = data_dir.folders()?.into_iter().nth(index).with_context(missing)?;
-        let reader =
-            SiteReader::new(&learning.data, plan.seeds.data, learning.shard_limit, registry)?.redacting();
+        let reader = SiteReader::new(&learning.dataset()?, plan.seeds.data, learning.shard_limit, registry)?
+            .redacting();
         let own = reader.load(&reader.open(&folder)?, &self.federation.schema)?;
         Ok(self.federation.sources(shard, own)?)
     }

@@ -12,8 +12,8 @@ use std::path::{Component, Path};
 
 const SCENARIO: &str = "scenario.yml";
 /// Nodes run in the run's directory, so it must hold nothing that an interpreter or a linker would load.
-const EXTENSIONS: [&str; 10] =
-    ["json", "yml", "pem", "key", "bin", "txt", "log", "csv", "safetensors", "fingerprint"];
+const EXTENSIONS: [&str; 11] =
+    ["json", "yml", "pem", "key", "bin", "txt", "log", "csv", "safetensors", "fingerprint", "jinja"];
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -90,6 +90,11 @@ fn check_data(terms: &Terms, deployment: &Deployment, files: &Files) -> Result<(
     // These name files of the controller, which nodes do not open.
     scenario.remove("data_dir");
     scenario.remove("sites");
+    if let Some(Value::Object(model)) =
+        scenario.get_mut("model").filter(|model| model["name"] == "pretrained")
+    {
+        model.remove("from");
+    }
     if own.is_none() && !deployment.settings.data_local {
         scenario.remove("data");
     }

@@ -1,0 +1,189 @@
+//! The training and test documents of a scenario or a site.
+
+use super::read::{self, Document, Format};
+use super::rows::Rows;
+use super::{Encoder, Options, TEST_FRACTION, refusal};
+use crate::dataset::files::wrong;
+use crate::dataset::images::{name, select};
+use crate::dataset::{DataSet, Samples, shuffled};
+use crate::shape::{DataShape, Input, Output};
+use hcddl_domain::OptionError;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+/// Documents that were read, but not tokenised yet.
+pub struct Corpus {
+    train: Vec<Document>,
+    test: Vec<Document>,
+    options: Options,
+    /// Entries of folders that are not text files.
+    unread: usize,
+}
+
+/// The file itself, or the text files in a folder.
+fn files(path: &Path, unread: &mut Vec<PathBuf>) -> Result<Vec<PathBuf>, OptionError> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let found = select(path, |file| !file.is_dir() && Format::of(file).is_some(), unread)?;
+    if found.is_empty() {
+        Err(wrong(path, "holds no text files", ".txt, .md, .jsonl, .csv or .tsv"))
+    } else {
+        Ok(found)
+    }
+}
+
+fn is_named_test(path: &Path) -> bool {
+    name(path).to_lowercase().split(|c: char| !c.is_alphabetic()).any(|word| word == "test")
+}
+
+impl Corpus {
+    pub(super) fn open(train: &Path, test: Option<&Path>, options: &Options) -> Result<Self, OptionError> {
+        let mut unread = Vec::new();
+        let mut train_files = files(train, &mut unread)?;
+        let test_files = match test {
+            Some(test) => files(test, &mut unread)?,
+            None if options.train.is_some() => Vec::new(),
+            None => train_files.iter().filter(|file| is_named_test(file)).cloned().collect(),
+        };
+        if train.is_dir() {
+            train_files.retain(|file| !test_files.contains(file));
+        }
+        let read = |files: &[PathBuf]| -> Result<Vec<Document>, OptionError> {
+            let mut documents = Vec::new();
+            for file in files {
+                documents.extend(read::file(file, &options.fields())?);
+            }
+            Ok(documents)
+        };
+        let corpus = Self {
+            train: read(&train_files)?,
+            test: read(&test_files)?,
+            options: options.clone(),
+            unread: unread.len(),
+        };
+        corpus.check_labels()?;
+        Ok(corpus)
+    }
+
+    pub(crate) fn of_site(folder: &Path, options: &Options) -> Result<Self, OptionError> {
+        let inside = |path: &Option<PathBuf>| path.as_ref().map(|path| folder.join(path));
+        Self::open(
+            inside(&options.train).as_deref().unwrap_or(folder),
+            inside(&options.test).as_deref(),
+            options,
+        )
+    }
+
+    fn documents(&self) -> impl Iterator<Item = &Document> {
+        self.train.iter().chain(&self.test)
+    }
+
+    fn check_labels(&self) -> Result<(), OptionError> {
+        let Options { label, classes, assistant_only, .. } = &self.options;
+        match (label, self.documents().find(|document| document.label.is_none())) {
+            (None, _) if classes.is_some() => Err(refusal("classes", "classes need labelled text", "set `label`")),
+            (Some(_), _) if *assistant_only => Err(refusal("assistant_only", "a classifier has no loss per token", "remove it")),
+            (Some(field), Some(document)) => Err(document.place.error(
+                &format!("has no class in a field `{field}`"),
+                "classification needs JSON Lines or CSV with one label per record; name its field in `dataset.label`",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// The number of documents in each class.
+    pub(crate) fn label_counts(&self) -> BTreeMap<String, u64> {
+        let mut counts = BTreeMap::new();
+        for label in
+            self.documents().filter_map(|document| self.options.label.as_ref().and(document.label.clone()))
+        {
+            *counts.entry(label).or_default() += 1;
+        }
+        counts
+    }
+
+    pub(crate) fn load(
+        &self,
+        encoder: &Encoder,
+        classes: &[String],
+        seed: u64,
+    ) -> Result<DataSet, OptionError> {
+        let is_labelled = self.options.label.is_some();
+        let (train, test) =
+            (self.rows(&self.train, encoder, classes)?, self.rows(&self.test, encoder, classes)?);
+        if is_labelled && !(2..=1 << 16).contains(&classes.len()) {
+            let message = format!("the number of classes is {}", classes.len());
+            return Err(OptionError::new("label", message, "2 to 65536"));
+        }
+        let notes = self.notes(train.truncated + test.truncated, train.skipped + test.skipped);
+        let (train, test) = match self.test.is_empty() {
+            true => self.hold_out(train, seed),
+            false => (train.into_samples(is_labelled), test.into_samples(is_labelled)),
+        };
+        let output =
+            if is_labelled { Output::Classes(classes.len()) } else { Output::Tags(encoder.vocabulary) };
+        let shape =
+            DataShape { input: Input::Token { vocabulary: encoder.vocabulary + 1 }, sequence: true, output };
+        Ok(DataSet { train, test, notes, ..super::empty_set(shape, classes) })
+    }
+
+    fn rows(
+        &self,
+        documents: &[Document],
+        encoder: &Encoder,
+        classes: &[String],
+    ) -> Result<Rows, OptionError> {
+        let numbers: BTreeMap<&String, usize> = classes.iter().zip(0..).collect();
+        let why = if self.options.classes.is_some() {
+            "is not listed"
+        } else {
+            "is too rare for any site to reveal"
+        };
+        let mut rows = Rows::default();
+        for document in documents {
+            let Some(label) = self.options.label.as_ref().and(document.label.as_ref()) else {
+                rows.add(document, encoder, &self.options)?;
+                continue;
+            };
+            let unknown = || {
+                document
+                    .place
+                    .error(&format!("has a label that {why}"), "list all classes in `dataset.classes`")
+            };
+            rows.add_labelled(
+                document,
+                *numbers.get(label).ok_or_else(unknown)? as u16,
+                encoder,
+                self.options.length(),
+            )?;
+        }
+        Ok(rows)
+    }
+
+    /// Splits by record, so that no chat is on both sides.
+    fn hold_out(&self, mut rows: Rows, seed: u64) -> (Samples, Samples) {
+        let (total, records) = (rows.record_count() as usize, std::mem::take(&mut rows.records));
+        let wanted =
+            (self.options.test_fraction.unwrap_or(TEST_FRACTION) * total as f64 - 1e-9).ceil() as usize;
+        let held: BTreeSet<u32> =
+            shuffled(total, seed, "test documents").into_iter().skip(1).take(wanted).collect();
+        let (test, train): (Vec<u32>, Vec<u32>) =
+            (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]));
+        let all = rows.into_samples(self.options.label.is_some());
+        (all.select(&train), all.select(&test))
+    }
+
+    fn notes(&self, truncated: usize, skipped: usize) -> Vec<String> {
+        let Self { options, unread, .. } = self;
+        let has_unused_labels =
+            options.label.is_none() && self.documents().any(|document| document.label.is_some());
+        let notes = [
+            (truncated > 0).then(|| format!("{truncated} texts are truncated to {} tokens (`dataset.length`)", options.length())),
+            (skipped > 0).then(|| format!("{skipped} documents have no token to predict and are skipped")),
+            (*unread > 0).then(|| format!("{unread} files or subfolders are not read: text must be in .txt, .md, .jsonl, .csv or .tsv files")),
+            has_unused_labels.then(|| "the model learns to predict the next token and ignores the field `label`; to classify, set `dataset.label: label`".to_owned()),
+        ];
+        notes.into_iter().flatten().collect()
+    }
+}

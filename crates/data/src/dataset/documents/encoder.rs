@@ -1,0 +1,239 @@
+//! A model's tokenizer and chat template.
+
+use super::chat::Template;
+use super::read::Place;
+use super::{TEXT_MODEL, refusal};
+use crate::dataset::files::{read_text, wrong};
+use hcddl_domain::{Choice, OptionError};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::Path;
+use tokenizers::{Encoding, PostProcessor, Tokenizer, TruncationDirection};
+
+/// Long texts are tokenised in pieces of about this many bytes, because the tokenizer needs `WORKING_BYTES` for each.
+const PIECE_BYTES: usize = 1 << 14;
+const WORKING_BYTES: u64 = 200;
+/// A cut is tested with this many characters on each side.
+const CONTEXT_CHARS: usize = 64;
+const CUTS_TRIED: usize = 16;
+
+/// What a dataset needs of a model.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TextModel {
+    tokenizer: String,
+    chat_template: Option<String>,
+    special_tokens: BTreeMap<String, String>,
+    vocabulary: usize,
+    end_token: Option<u32>,
+}
+
+impl TextModel {
+    /// The files of a model's folder that it is read from.
+    pub const FILES: [&str; 3] = ["tokenizer.json", "tokenizer_config.json", "chat_template.jinja"];
+
+    /// Reads it from a model's folder. `end_token` applies if the tokenizer names none.
+    ///
+    /// # Errors
+    /// The tokenizer is missing, or a file cannot be read.
+    pub fn read(folder: &Path, vocabulary: usize, end_token: Option<u32>) -> Result<Self, OptionError> {
+        let [tokenizer, config, template] = Self::FILES.map(|name| folder.join(name));
+        if !tokenizer.is_file() {
+            let message = format!("`{}` has no tokenizer.json", folder.display());
+            return Err(refusal(
+                "",
+                message,
+                "save the model's tokenizer there with `tokenizer.save_pretrained`",
+            ));
+        }
+        let optional = |path: &Path| path.is_file().then(|| read_text(path)).transpose();
+        let settings: Value = serde_json::from_str(optional(&config)?.as_deref().unwrap_or("{}"))
+            .map_err(|error| wrong(&config, &format!("is damaged: {error}"), ""))?;
+        let special = |name: &str| {
+            let token = settings[name].as_str().or(settings[name]["content"].as_str())?;
+            Some((name.to_owned(), token.to_owned()))
+        };
+        let inline = &settings["chat_template"];
+        let default = inline.as_array().and_then(|named| named.iter().find(|one| one["name"] == "default"));
+        let inline = default.map_or(inline, |one| &one["template"]).as_str().map(str::to_owned);
+        Ok(Self {
+            tokenizer: read_text(&tokenizer)?,
+            chat_template: optional(&template)?.or(inline),
+            special_tokens: ["bos_token", "eos_token", "unk_token", "pad_token"]
+                .into_iter()
+                .filter_map(special)
+                .collect(),
+            vocabulary,
+            end_token,
+        })
+    }
+}
+
+/// Turns text into token ids and back.
+pub struct Encoder {
+    tokenizer: Tokenizer,
+    /// A template that cannot be parsed matters only for chats.
+    template: Result<Template, String>,
+    pub(super) vocabulary: usize,
+    end_token: Option<u32>,
+    /// Whether errors leave out what the template says, since it may quote a message.
+    is_redacting: bool,
+}
+
+fn failed(error: tokenizers::Error) -> OptionError {
+    refusal(
+        "",
+        format!("the model's tokenizer.json cannot be used: {error}"),
+        "replace it with an intact copy",
+    )
+}
+
+impl Encoder {
+    /// Loads the tokenizer.
+    ///
+    /// # Errors
+    /// It is damaged.
+    pub fn new(model: TextModel) -> Result<Self, OptionError> {
+        let mut tokenizer: Tokenizer = model.tokenizer.parse().map_err(failed)?;
+        // Some files ask for a fixed length, which transformers ignores too.
+        tokenizer.with_padding(None).with_truncation(None).map_err(failed)?;
+        let template = model.chat_template.ok_or_else(|| "the model has no chat template".to_owned());
+        let template = template.and_then(|source| {
+            Template::new(source, &model.special_tokens)
+                .map_err(|error| format!("the model's chat template is not supported: {error}"))
+        });
+        let named = model.special_tokens.get("eos_token").and_then(|token| tokenizer.token_to_id(token));
+        let end_token = named.or(model.end_token).filter(|id| (*id as usize) < model.vocabulary);
+        Ok(Self { tokenizer, template, vocabulary: model.vocabulary, end_token, is_redacting: false })
+    }
+
+    pub(crate) fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
+        let model = choice.options.get(TEXT_MODEL).and_then(|value| TextModel::deserialize(value).ok());
+        let hint = "use `model: {name: pretrained, from: NAME}`, or the dataset `text` for a character model";
+        Self::new(
+            model
+                .ok_or_else(|| refusal("", "`documents` needs the tokenizer of a pretrained model", hint))?,
+        )
+    }
+
+    pub(crate) fn redacting(self, is_redacting: bool) -> Self {
+        Self { is_redacting, ..self }
+    }
+
+    /// The token that ends a document.
+    #[must_use]
+    pub fn end_token(&self) -> Option<u32> {
+        self.end_token
+    }
+
+    /// The text that `new` tokens add to a prompt.
+    ///
+    /// # Errors
+    /// The tokenizer is damaged.
+    pub fn continuation(&self, prompt: &[u32], new: &[u32]) -> Result<String, OptionError> {
+        let decode = |ids: &[u32]| self.tokenizer.decode(ids, true).map_err(failed);
+        // Decoded alone, the first token may lose its leading space.
+        let whole = decode(&[prompt, new].concat())?;
+        whole.strip_prefix(&decode(prompt)?).map_or_else(|| decode(new), |rest| Ok(rest.to_owned()))
+    }
+
+    fn encode(&self, text: &str, adds_special: bool) -> Result<Encoding, OptionError> {
+        crate::memory::ensure(text.len() as u64 * WORKING_BYTES, "tokenising the text")?;
+        self.tokenizer.encode(text, adds_special).map_err(failed)
+    }
+
+    fn checked(&self, encoding: &Encoding) -> Result<Vec<u32>, OptionError> {
+        if encoding.get_ids().iter().any(|id| *id as usize >= self.vocabulary) {
+            let message =
+                format!("the tokenizer gives tokens beyond the model's vocabulary of {}", self.vocabulary);
+            return Err(refusal("", message, "use the tokenizer.json that belongs to the model"));
+        }
+        Ok(encoding.get_ids().to_vec())
+    }
+
+    pub(super) fn ids(&self, text: &str, adds_special: bool) -> Result<Vec<u32>, OptionError> {
+        self.checked(&self.encode(text, adds_special)?)
+    }
+
+    /// The ids of a text of any length, without special tokens.
+    pub(super) fn long(&self, text: &str) -> Result<Vec<u32>, OptionError> {
+        let (mut ids, mut start) = (Vec::new(), 0);
+        let cuts =
+            (PIECE_BYTES..text.len()).step_by(PIECE_BYTES).filter_map(|near| self.cut_near(text, near));
+        for end in cuts.chain([text.len()]) {
+            ids.extend(self.ids(&text[start..end], false)?);
+            start = end;
+        }
+        Ok(ids)
+    }
+
+    /// A position at the end of a word where cutting changes no token.
+    fn cut_near(&self, text: &str, near: usize) -> Option<usize> {
+        let is_space = |at: usize| text.as_bytes()[at].is_ascii_whitespace();
+        let ends = (near..text.len().min(near + PIECE_BYTES)).filter(|at| is_space(*at) && !is_space(at - 1));
+        ends.take(CUTS_TRIED).find(|&at| {
+            let start = text[..at].char_indices().nth_back(CONTEXT_CHARS).map_or(0, |(start, _)| start);
+            let end = text[at..].char_indices().nth(CONTEXT_CHARS).map_or(text.len(), |(len, _)| at + len);
+            let [left, right, whole] =
+                [start..at, at..end, start..end].map(|part| self.ids(&text[part], false).unwrap_or_default());
+            [left, right].concat() == whole
+        })
+    }
+
+    /// At most `length` ids, special tokens included, and whether the text was truncated.
+    pub(super) fn truncated(&self, text: &str, length: usize) -> Result<(Vec<u32>, bool), OptionError> {
+        let special =
+            self.tokenizer.get_post_processor().map_or(0, |processor| processor.added_tokens(false));
+        OptionError::check(
+            length > special,
+            "length",
+            length,
+            &format!("more than the {special} special tokens"),
+        )?;
+        let mut encoding = self.encode(text, false)?;
+        encoding.truncate(length - special, 0, TruncationDirection::Right);
+        let is_truncated = !encoding.take_overflowing().is_empty();
+        Ok((self.checked(&self.tokenizer.post_process(encoding, None, true).map_err(failed)?)?, is_truncated))
+    }
+
+    fn with_template<T>(
+        &self,
+        place: &Place,
+        call: impl FnOnce(&Template) -> Result<T, minijinja::Error>,
+    ) -> Result<T, OptionError> {
+        let hint = "use an instruction-tuned model, put a chat_template.jinja into the model's folder, or use plain text";
+        let template =
+            self.template.as_ref().map_err(|why| place.error(&format!("is a chat, but {why}"), hint))?;
+        call(template).map_err(|error| {
+            let why = if self.is_redacting { error.kind().to_string() } else { error.to_string() };
+            place.error(
+                &format!("does not fit the model's chat template: {why}"),
+                "check the roles and their order",
+            )
+        })
+    }
+
+    /// The ids of a chat. The template writes the special tokens itself.
+    pub(super) fn chat(
+        &self,
+        messages: &[Value],
+        is_prompt: bool,
+        place: &Place,
+    ) -> Result<Vec<u32>, OptionError> {
+        self.ids(&self.with_template(place, |template| template.render(messages, is_prompt))?, false)
+    }
+
+    /// The ids of a chat, each with whether the assistant wrote it.
+    pub(super) fn attributed(
+        &self,
+        messages: &[Value],
+        place: &Place,
+    ) -> Result<Vec<(u32, bool)>, OptionError> {
+        let text = self.with_template(place, |template| template.render(messages, false))?;
+        let spans = self.with_template(place, |template| template.assistant_spans(messages, &text))?;
+        let encoding = self.encode(&text, false)?;
+        let is_inside =
+            |(_, end): &(usize, usize)| spans.iter().any(|span| span.start < *end && *end <= span.end);
+        Ok(self.checked(&encoding)?.into_iter().zip(encoding.get_offsets().iter().map(is_inside)).collect())
+    }
+}

@@ -1,0 +1,114 @@
+//! Cuts documents into rows of tokens.
+
+use super::read::{Content, Document};
+use super::{Encoder, Options};
+use crate::dataset::{DataSet, Features, Labels, Samples};
+use crate::shape::{DataShape, Output};
+use hcddl_domain::OptionError;
+
+/// Rows in the order of their documents.
+#[derive(Default)]
+pub(super) struct Rows {
+    tokens: Vec<u32>,
+    /// A class for each row, or a tag for each token.
+    labels: Vec<u16>,
+    ends: Vec<u32>,
+    /// For each row, the number of its record. A row of plain text is a record of its own.
+    pub records: Vec<u32>,
+    pub truncated: usize,
+    /// Documents that gave no row.
+    pub skipped: usize,
+}
+
+impl Rows {
+    pub fn record_count(&self) -> u32 {
+        self.records.last().map_or(0, |last| last + 1)
+    }
+
+    fn push(&mut self, ids: impl Iterator<Item = u32>, record: u32) {
+        self.tokens.extend(ids.map(|id| id + 1));
+        self.ends.push(self.tokens.len() as u32);
+        self.records.push(record);
+    }
+
+    /// Adds a document as one row.
+    pub fn add_labelled(
+        &mut self,
+        document: &Document,
+        class: u16,
+        encoder: &Encoder,
+        length: usize,
+    ) -> Result<(), OptionError> {
+        let (mut ids, is_truncated) = match &document.content {
+            Content::Plain(text) | Content::Text(text) => encoder.truncated(text, length)?,
+            Content::Chat(messages) => (encoder.chat(messages, false, &document.place)?, false),
+        };
+        if ids.is_empty() {
+            return Err(document.place.error("has no text to classify", "remove the line"));
+        }
+        self.truncated += usize::from(is_truncated || ids.len() > length);
+        ids.truncate(length);
+        self.push(ids.into_iter(), self.record_count());
+        self.labels.push(class);
+        Ok(())
+    }
+
+    /// Adds a document as consecutive rows for next-token prediction.
+    pub fn add(
+        &mut self,
+        document: &Document,
+        encoder: &Encoder,
+        options: &Options,
+    ) -> Result<(), OptionError> {
+        let (first, is_plain) = (self.record_count(), matches!(document.content, Content::Plain(_)));
+        for row in tokens(document, encoder, options)?.chunks(options.length()) {
+            // Nothing precedes a row's first token, so it is never predicted.
+            let tags = row[1..].iter().map(|(_, counts)| u16::from(*counts));
+            if tags.clone().any(|tag| tag == 1) {
+                self.push(row.iter().map(|(id, _)| *id), if is_plain { self.record_count() } else { first });
+                self.labels.extend([0].into_iter().chain(tags));
+            }
+        }
+        self.skipped += usize::from(self.record_count() == first);
+        Ok(())
+    }
+
+    pub fn into_samples(self, is_labelled: bool) -> Samples {
+        let labels = if is_labelled { Labels::Classes(self.labels) } else { Labels::Tags(self.labels) };
+        Samples::sequences(Features::Tokens(self.tokens), labels, 1, [vec![0], self.ends].concat())
+    }
+}
+
+/// A document's ids, each with whether the loss counts it.
+fn tokens(
+    document: &Document,
+    encoder: &Encoder,
+    options: &Options,
+) -> Result<Vec<(u32, bool)>, OptionError> {
+    let (place, length) = (&document.place, options.length());
+    let ids = match &document.content {
+        Content::Chat(messages) if options.assistant_only => return encoder.attributed(messages, place),
+        Content::Chat(messages) => encoder.chat(messages, false, place)?,
+        _ if options.assistant_only => return Err(place.error("is not a chat", "remove `assistant_only`")),
+        Content::Text(text) if text.trim().is_empty() => Vec::new(),
+        Content::Text(text) => {
+            let mut ids = encoder.ids(text, true)?;
+            ids.extend(encoder.end_token().filter(|end| ids.last() != Some(end)));
+            ids
+        }
+        Content::Plain(text) => {
+            let mut ids = encoder.long(text)?;
+            ids.truncate((ids.len() / length).max(1) * length);
+            ids
+        }
+    };
+    Ok(ids.into_iter().map(|id| (id, true)).collect())
+}
+
+/// The dataset of a process that holds no text.
+pub(crate) fn empty_set(shape: DataShape, classes: &[String]) -> DataSet {
+    let none = Rows::default().into_samples(matches!(shape.output, Output::Classes(_)));
+    let mut data = DataSet::new(shape, none.clone(), none);
+    data.names.classes = classes.to_vec();
+    data
+}

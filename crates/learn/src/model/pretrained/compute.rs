@@ -1,0 +1,142 @@
+//! Runs a pretrained model on the engine's batches.
+
+use super::{PretrainedModel, refusal};
+use crate::batch::{Batch, Targets};
+use crate::model::{self, Workspace};
+use hcddl_domain::OptionError;
+use hcddl_domain::digest::{Digest, of_values};
+use hcddl_kernels::loss::BatchLoss;
+use hcddl_pretrained::{Compute, Generation, IGNORE, Input, Tuning};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Mutex, PoisonError};
+
+const CHECKED: &str = "the samples were checked against the model";
+
+/// The frozen encoder's output for each sample seen so far. Samples are found by content, so the cache is right for any
+/// partition or site, and for samples that an attack has changed.
+#[derive(Debug, Default)]
+pub(super) struct FeatureCache(Mutex<BTreeMap<Digest, Vec<f32>>>);
+
+impl FeatureCache {
+    fn get(&self, key: Digest, compute: impl FnOnce() -> Vec<f32>) -> Vec<f32> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached = lock().get(&key).cloned();
+        cached.unwrap_or_else(|| {
+            let features = compute();
+            lock().insert(key, features.clone());
+            features
+        })
+    }
+}
+
+/// One sample's stored tokens in a time-major batch, with its padding.
+fn tokens(batch: &Batch, sample: usize) -> impl Iterator<Item = f32> {
+    batch.x[sample..].iter().step_by(batch.samples).copied()
+}
+
+/// Datasets store an id plus 1, and pad with 0.
+fn id(token: f32) -> u32 {
+    (token as u32).checked_sub(1).unwrap_or(IGNORE)
+}
+
+impl PretrainedModel {
+    pub(super) fn trains_head(&self) -> bool {
+        matches!(self.options.tuning, Tuning::Head)
+    }
+
+    fn compute(&self, work: &Workspace) -> Compute {
+        Compute { isa: work.isa, threads: work.threads, recompute: self.source.settings.recompute }
+    }
+
+    fn pixels<'a>(&self, batch: &'a Batch, samples: Range<usize>) -> &'a [f32] {
+        &batch.x[samples.start * self.shape.row_len()..samples.end * self.shape.row_len()]
+    }
+
+    fn with_input<T>(&self, batch: &Batch, samples: Range<usize>, call: impl FnOnce(Input<'_>) -> T) -> T {
+        if let model::Input::Values { height, width, .. } = self.shape.input {
+            return call(Input::Images { pixels: self.pixels(batch, samples), height, width });
+        }
+        let ids: Vec<u32> = samples.flat_map(|sample| tokens(batch, sample)).map(id).collect();
+        call(Input::Tokens { ids: &ids, length: batch.steps })
+    }
+
+    fn targets(&self, batch: &Batch) -> Vec<u32> {
+        let Targets::Classes(labels) = &batch.targets else { unreachable!("{CHECKED}") };
+        if !self.is_generative() {
+            return labels.clone();
+        }
+        let target = |next: usize| if labels.get(next) == Some(&1) { id(batch.x[next]) } else { IGNORE };
+        (0..batch.samples)
+            .flat_map(|sample| (1..=batch.steps).map(move |step| step * batch.samples + sample))
+            .map(target)
+            .collect()
+    }
+
+    fn features(&self, batch: &Batch, compute: Compute, is_cached: bool) -> Vec<f32> {
+        let of_sample = |sample: usize| {
+            let encode = || {
+                self.with_input(batch, sample..sample + 1, |input| self.model.features(input, compute))
+                    .expect(CHECKED)
+            };
+            if !is_cached {
+                return encode();
+            }
+            let key = match self.shape.sequence {
+                true => {
+                    of_values(&tokens(batch, sample).take_while(|token| *token > 0.0).collect::<Vec<_>>())
+                }
+                false => of_values(self.pixels(batch, sample..sample + 1)),
+            };
+            self.cache.get(key, encode)
+        };
+        (0..batch.samples).flat_map(of_sample).collect()
+    }
+
+    pub(in crate::model) fn gradient(
+        &self,
+        work: &Workspace,
+        weights: &[f32],
+        batch: &Batch,
+        gradient: &mut [f32],
+    ) -> BatchLoss {
+        let (compute, targets) = (self.compute(work), self.targets(batch));
+        let mut step = |input: Input<'_>| {
+            self.model.gradient(weights, input, &targets, gradient, compute).expect(CHECKED)
+        };
+        if self.trains_head() {
+            return step(Input::Features(&self.features(batch, compute, !self.is_augmented)));
+        }
+        self.with_input(batch, 0..batch.samples, step)
+    }
+
+    /// A classifier's outputs `[samples, classes]`.
+    pub(in crate::model) fn logits(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> Vec<f32> {
+        let compute = self.compute(work);
+        let logits = |input: Input<'_>| self.model.logits(weights, input, compute).expect(CHECKED);
+        if self.trains_head() {
+            return logits(Input::Features(&self.features(batch, compute, true)));
+        }
+        self.with_input(batch, 0..batch.samples, logits)
+    }
+
+    /// A language model's loss. Its outputs would not fit in memory, so they are never stored.
+    pub(in crate::model) fn loss(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> BatchLoss {
+        let (compute, targets) = (self.compute(work), self.targets(batch));
+        self.with_input(batch, 0..batch.samples, |input| self.model.loss(weights, input, &targets, compute))
+            .expect(CHECKED)
+    }
+
+    /// The tokens that follow a prompt, up to the model's own end tokens and its length limit.
+    pub(crate) fn generate(
+        &self,
+        weights: &[f32],
+        prompt: &[u32],
+        mut how: Generation,
+    ) -> Result<Vec<u32>, OptionError> {
+        how.stop.extend(self.source.config.end_tokens());
+        how.tokens = how.tokens.min(self.positions().saturating_sub(prompt.len()));
+        let compute = Compute::new(std::thread::available_parallelism().map_or(1, usize::from));
+        self.model.generate(weights, prompt, &how, compute).map_err(|error| refusal("", error, ""))
+    }
+}

@@ -1,0 +1,64 @@
+//! Gives a dataset the preprocessing that a pretrained model was trained with.
+
+use super::files::Source;
+use super::{is_named, misfit};
+use crate::data::documents;
+use hcddl_domain::{Choice, OptionError};
+use hcddl_pretrained::{Config, Family};
+use serde_json::{Value, json};
+
+/// The dataset with the model's tokenizer or image preprocessing; unchanged unless the model is pretrained.
+///
+/// # Errors
+/// [`OptionError`] whose key starts with `model` or `data`.
+pub fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionError> {
+    if !is_named(model) {
+        return Ok(data.clone());
+    }
+    let source = Source::find(model, &mut |_, _, _| {}).map_err(|error| error.below("model"))?;
+    let (config, is_text) = (&source.config, data.name == documents::NAME);
+    if is_text == config.image().is_some() {
+        return Err(misfit(config, &format!("the dataset `{}`", data.name)).below("model"));
+    }
+    let mut data = with_defaults(config, data);
+    if is_text {
+        let (length, limit) = (data.options["length"].as_u64().unwrap_or(0), config.positions());
+        OptionError::check(
+            length <= limit as u64,
+            "data.length",
+            length,
+            &format!("2 to {limit} tokens for this model"),
+        )?;
+        let text_model = source.text_model().map_err(|error| error.below("model.from"))?;
+        data.options.insert(documents::TEXT_MODEL.to_owned(), json!(text_model));
+    }
+    Ok(data)
+}
+
+/// Fills in the options that the scenario leaves out.
+pub(super) fn with_defaults(config: &Config, data: &Choice) -> Choice {
+    let mut defaults: Vec<(&str, Value)> = Vec::new();
+    match (config.image(), data.name.as_str()) {
+        (Some(image), "folders" | "cinic10" | "cifar10" | "cifar100") => {
+            defaults.push(("normalise", json!([image.mean, image.deviation])));
+            if data.name == "folders" {
+                defaults.extend([
+                    ("resize", json!([image.size[2], image.size[1]])),
+                    ("centre_crop", json!(image.crop)),
+                ]);
+            }
+        }
+        (None, documents::NAME) => {
+            defaults.push(("length", documents::LENGTH.min(config.positions()).into()));
+            defaults.extend((config.family() == Family::Bert).then(|| ("label", "label".into())));
+        }
+        _ => {}
+    }
+    let mut data = data.clone();
+    for (key, value) in defaults {
+        if data.options.get(key).is_none_or(Value::is_null) {
+            data.options.insert(key.to_owned(), value);
+        }
+    }
+    data
+}

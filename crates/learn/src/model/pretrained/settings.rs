@@ -1,0 +1,107 @@
+//! The options of `model: pretrained`.
+
+use super::refusal;
+use hcddl_domain::{Choice, OptionError};
+use hcddl_pretrained::{Lora, Tuning};
+use serde::Deserialize;
+
+pub(super) const NAME: &str = "pretrained";
+const RANK_MAX: usize = 1024;
+
+/// Whether a scenario's model, with its positional options named, is the built-in `pretrained`.
+#[must_use]
+pub fn is_named(model: &Choice) -> bool {
+    model.name == NAME && model.options.contains_key("from")
+}
+
+#[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Settings {
+    /// A Hugging Face name, or a folder with config.json and safetensors weights.
+    pub from: String,
+    /// A branch, tag or commit of the Hugging Face model. A run records the commit. Default: `main`.
+    pub revision: Option<String>,
+    /// What is trained. Default: `lora` for next-token prediction or if `lora` is set, otherwise `head`.
+    pub train: Option<Trained>,
+    /// Options of the LoRA adapters.
+    lora: Option<LoraSettings>,
+    /// Whether to recompute activations in the backward pass, which saves memory and costs time.
+    #[serde(default)]
+    pub recompute: bool,
+    /// The digest of the configuration and weights. A run records it, and refuses other files.
+    pub checksum: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Trained {
+    /// A linear classifier on the frozen encoder's features, which are cached.
+    Head,
+    /// Low-rank adapters, and the classifier if there is one.
+    Lora,
+    /// All weights.
+    All,
+}
+
+#[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+struct LoraSettings {
+    /// The rank of the adapters.
+    rank: usize,
+    /// The adapters are scaled by `alpha / rank`. Default: the rank.
+    alpha: Option<f32>,
+    /// The layers to adapt, as in peft's `target_modules`; `[all-linear]` for all. Default: peft's for the architecture.
+    targets: Vec<String>,
+    /// Whether to train only B, so that averaging adapters is exact (FFA-LoRA).
+    freeze_a: bool,
+}
+
+impl Default for LoraSettings {
+    fn default() -> Self {
+        Self { rank: 8, alpha: None, targets: Vec::new(), freeze_a: false }
+    }
+}
+
+impl Settings {
+    pub fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
+        let settings: Self = choice.options()?;
+        if let Some(LoraSettings { rank, alpha, .. }) = settings.lora {
+            OptionError::check(
+                (1..=RANK_MAX).contains(&rank),
+                "lora.rank",
+                rank,
+                &format!("1 to {RANK_MAX}"),
+            )?;
+            let alpha = alpha.unwrap_or(1.0);
+            OptionError::check(alpha > 0.0 && alpha.is_finite(), "lora.alpha", alpha, "above 0")?;
+            if matches!(settings.train, Some(Trained::Head | Trained::All)) {
+                return Err(refusal(
+                    "lora",
+                    "adapters are trained only with `train: lora`",
+                    "remove `lora` or `train`",
+                ));
+            }
+        }
+        Ok(settings)
+    }
+
+    pub fn tuning(&self, is_generative: bool) -> Result<Tuning, OptionError> {
+        let usual = if is_generative || self.lora.is_some() { Trained::Lora } else { Trained::Head };
+        match self.train.unwrap_or(usual) {
+            Trained::Head if is_generative => Err(refusal(
+                "train",
+                "a head needs labelled text",
+                "set `dataset.label`, or use `lora` or `all`",
+            )),
+            Trained::Head if self.recompute => {
+                Err(refusal("recompute", "training a head keeps no activations", "remove it"))
+            }
+            Trained::Head => Ok(Tuning::Head),
+            Trained::All => Ok(Tuning::All),
+            Trained::Lora => {
+                let LoraSettings { rank, alpha, targets, freeze_a } = self.lora.clone().unwrap_or_default();
+                Ok(Tuning::Lora(Lora { rank, alpha: alpha.unwrap_or(rank as f32), targets, freeze_a }))
+            }
+        }
+    }
+}

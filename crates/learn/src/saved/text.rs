@@ -1,0 +1,86 @@
+//! Classifies and continues text with a saved pretrained model.
+
+use super::SavedModel;
+use crate::data::documents::Fields;
+use crate::data::raw::{Inputs, Preprocessing};
+use crate::model::pretrained::PretrainedModel;
+use hcddl_domain::OptionError;
+use hcddl_domain::rng::derived;
+use hcddl_pretrained::Generation;
+use std::path::Path;
+
+/// How a language model continues its prompts.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct GenerateOptions {
+    /// The most new tokens per prompt. Default: 64.
+    pub max_tokens: usize,
+    /// The sampling temperature. Default: 0, which takes the likeliest token.
+    pub temperature: f32,
+    /// The seed of the sampling. Default: 0.
+    pub seed: u64,
+    /// Whether each text is a user's message for the model's chat template.
+    pub chat: bool,
+}
+
+impl Default for GenerateOptions {
+    fn default() -> Self {
+        Self { max_tokens: 64, temperature: 0.0, seed: 0, chat: false }
+    }
+}
+
+impl SavedModel {
+    fn text_model(&self) -> Option<(&PretrainedModel, &Fields)> {
+        let Preprocessing::Documents(fields) = &self.signature.preprocessing else { return None };
+        self.network.pretrained().filter(|model| fields.length <= model.positions()).zip(Some(fields))
+    }
+
+    /// Reads raw input and encodes it as the training data were.
+    ///
+    /// # Errors
+    /// The input cannot be read or does not fit the model.
+    pub fn encode(&self, input: &Path) -> Result<Inputs, OptionError> {
+        match self.text_model() {
+            Some((model, fields)) => fields.encode(input, &model.encoder()?, &self.signature.names.classes),
+            None => self.signature.encode(input),
+        }
+    }
+
+    /// Each prompt of a file with its continuation. Stops early unless `go_on`.
+    ///
+    /// # Errors
+    /// This is no language model, an option is out of bounds, or a prompt does not fit.
+    pub fn generate(
+        &self,
+        input: &Path,
+        options: GenerateOptions,
+        go_on: &dyn Fn() -> bool,
+    ) -> Result<Vec<(String, String)>, OptionError> {
+        let Some((model, fields)) = self.text_model().filter(|(model, _)| model.is_generative()) else {
+            let hint = "leave out the options of generation".to_owned();
+            return Err(OptionError {
+                hint,
+                ..OptionError::new("", "this model does not generate text", "")
+            });
+        };
+        let GenerateOptions { max_tokens: tokens, temperature, seed, chat } = options;
+        OptionError::check(tokens > 0, "max_tokens", tokens, "1 or more tokens")?;
+        OptionError::check(
+            temperature >= 0.0 && temperature.is_finite(),
+            "temperature",
+            temperature,
+            "a temperature of 0 or more",
+        )?;
+        let encoder = model.encoder()?;
+        let mut rows = Vec::new();
+        for prompt in
+            fields.prompts(input, &encoder, chat, model.positions())?.into_iter().take_while(|_| go_on())
+        {
+            let stop = encoder.end_token().into_iter().collect();
+            let how = Generation { tokens, temperature, seed: derived(seed, rows.len() as u64), stop };
+            let new = model.generate(&self.weights, &prompt.ids, how)?;
+            rows.push((prompt.text, encoder.continuation(&prompt.ids, &new)?));
+        }
+        Ok(rows)
+    }
+}
