@@ -35,6 +35,7 @@ nav:
       - how-to/partition-data.md
       - how-to/train-across-sites.md
       - how-to/evaluate-a-model.md
+      - how-to/fine-tune-a-pretrained-model.md
       - how-to/fine-tune-a-model.md
       - how-to/use-python.md
       - how-to/train-a-pytorch-model.md
@@ -84,6 +85,7 @@ nav:
       - Algorithms and components: algorithms.md
       - Which settings work together: compatibility.md
       - Python: python-reference.md
+      - pretrained.md
       - inventories.md
       - downloads.md
       - Output files: output-files.md

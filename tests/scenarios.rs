@@ -31,7 +31,7 @@ fn scenario(name: &str) -> PathBuf {
 
 #[test]
 fn every_scenario_resolves_without_a_warning() {
-    let systems = ["hcddl", "pos_tagger", "dinno", "fedml", "hips", "niid_bench", "diloco"]
+    let systems = ["hcddl", "pos_tagger", "dinno", "fedml", "hips", "niid_bench", "diloco", "pretrained"]
         .map(|name| format!("scenarios/{name}"));
     for folder in systems.iter().map(String::as_str).chain(["scenarios", "bench/scenarios"]) {
         for path in files(folder) {
