@@ -42,6 +42,10 @@ pub(super) fn of_run(
 
 /// The warnings about a study's finished runs, one for each combination of levels.
 pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>, StudyError> {
+    // A search expects many of its runs to diverge.
+    if study.trial().is_some() {
+        return Ok(Vec::new());
+    }
     let mut classes_by_learner = BTreeMap::new();
     let mut found: BTreeMap<u64, (String, u64)> = BTreeMap::new();
     dir.each(|run| {

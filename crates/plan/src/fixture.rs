@@ -150,6 +150,7 @@ fn plan(name: &str, mut nodes: Vec<NodePlan>, tiers: Vec<TierPlan>) -> Plan {
             fine_tune: 0,
             detailed: Vec::new(),
             baselines: false,
+            on_validation: false,
             best: BestBy::ValLoss,
         },
         network: NetworkPlan {

@@ -17,6 +17,7 @@ use hcddl_plan::scenario::{Source, Written};
 use hcddl_sim::study::Study;
 use hcddl_sim::study::design::Cell;
 use hcddl_sim::study::file::Keep;
+use hcddl_sim::study::trial::Trial;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -37,6 +38,7 @@ pub(super) const COLLECTED: &str = "collected";
 #[derive(Serialize, Deserialize)]
 pub(super) struct Manifest {
     pub keep: Vec<Keep>,
+    pub trial: Option<Trial>,
     pub threads: usize,
     pub absolute_paths: BTreeSet<String>,
     pub runs: BTreeMap<u64, Run>,
@@ -91,7 +93,7 @@ pub(super) fn create(work: &Work<'_>, node: &NodeOptions, dir: &Path) -> anyhow:
         needs.python = Some(exported.interpreter);
     }
     let (keep, threads) = (study.keep.clone(), node.cpus_per_run);
-    let manifest = Manifest { keep, threads, absolute_paths: mentions.absolute, runs };
+    let manifest = Manifest { keep, trial: study.trial(), threads, absolute_paths: mentions.absolute, runs };
     write(&dir.join(VERSION), &serde_json::to_string(&(release::VERSION, release::commit()))?)?;
     write(&dir.join(MANIFEST), &serde_json::to_string(&manifest)?)?;
     write(&dir.join(LAUNCHER), &launcher(node, needs.python.as_deref()))?;

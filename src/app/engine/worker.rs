@@ -84,7 +84,16 @@ impl<'a> Worker<'a> {
             }
             let (keep, threads) = (&self.manifest.keep, self.manifest.threads);
             queue::simulate(
-                queue::Run { number, plan, learner, keep, threads, started, watch: Watch::default() },
+                queue::Run {
+                    number,
+                    plan,
+                    learner,
+                    keep,
+                    trial: self.manifest.trial,
+                    threads,
+                    started,
+                    watch: Watch::default(),
+                },
                 registry,
                 &self.cx.token.0,
             )

@@ -282,6 +282,10 @@ pub struct EvaluationPlan {
     pub baselines: bool,
     /// Which model counts as the best, where there is a validation split.
     pub best: BestBy,
+    /// Whether the validation split takes the place of the test split, which is then never evaluated.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub on_validation: bool,
 }
 
 /// Which model counts as the best one of a run.

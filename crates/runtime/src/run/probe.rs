@@ -223,7 +223,8 @@ impl<'a> Probe<'a> {
         if self.evaluates {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
-                sites = self.plan.learning.sites.is_some().then(|| self.start_sites(pool, models, &model));
+                let asks_sites = self.plan.learning.sites.is_some() && !self.plan.evaluation.on_validation;
+                sites = asks_sites.then(|| self.start_sites(pool, models, &model));
                 candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
@@ -244,6 +245,10 @@ impl<'a> Probe<'a> {
 
     /// Starts the evaluation of a model on the test split, and on the validation split if there is one.
     fn measure(&self, pool: &mut Pool, model: &Params, suffix: &str, to: &mut Vec<Measured>) {
+        if self.plan.evaluation.on_validation {
+            let handles = self.parts(pool, model, Split::Validation);
+            return to.push(Measured { prefix: "", suffix: suffix.to_owned(), handles });
+        }
         let validation = self.tools.learner.has_validation().then_some(("val_", Split::Validation));
         let is_central = self.plan.learning.sites.is_none() || !suffix.is_empty();
         for (prefix, split) in is_central.then_some(("", Split::Test)).into_iter().chain(validation) {

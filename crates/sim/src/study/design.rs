@@ -7,6 +7,7 @@ use super::axis::{Axis, Level, axes};
 use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
+use super::trial::Trial;
 use hcddl_core::domain::{NodeId, Seeds};
 use hcddl_core::error::UserError;
 use hcddl_learn::{Learner, Split};
@@ -55,6 +56,7 @@ pub struct Study<'a> {
     provenance: Provenance,
     /// Where runs in progress are shown.
     pub(super) live: std::sync::OnceLock<std::path::PathBuf>,
+    trial: Option<Trial>,
     registry: &'a Registry,
 }
 
@@ -130,6 +132,7 @@ impl<'a> Study<'a> {
             restored: Vec::new(),
             live: std::sync::OnceLock::new(),
             provenance: Provenance::current(),
+            trial: Trial::of(&written)?,
             written,
             registry,
         };
@@ -155,7 +158,11 @@ impl<'a> Study<'a> {
             timing_only &= plan.timing_only;
             let next = known.len() as u32;
             let class = *known.entry(learner_class(&plan, &written)).or_insert(next);
-            if class == next {
+            if class == next && class > 0 && self.trial.is_some() {
+                // Trials differ in neither data nor model, and loading these for each would take much of the budget.
+                prints.extend(prints.first().cloned());
+                seeded.insert(class);
+            } else if class == next {
                 let learner = written.learner(&plan, self.registry).map_err(|e| self.at(&cell, e))?;
                 self.check_keep(learner.as_ref())?;
                 // A learner that loads a module draws its frozen weights from the init seed too.
@@ -214,6 +221,9 @@ impl<'a> Study<'a> {
     fn digest_of(&self, mut hasher: Hasher) -> String {
         let (target, keep, timing) = (json!(self.target_accuracy), json!(self.keep), self.timing_only);
         hasher.text(&format!(r#"],"target_accuracy":{target},"keep":{keep},"timing_only":{timing}}}"#));
+        if let Some(trial) = self.trial {
+            hasher.text(&json!(trial).to_string());
+        }
         hasher.finish().to_string()
     }
 
@@ -256,7 +266,15 @@ impl<'a> Study<'a> {
             self.axes.iter().rev().map(|axis| &axis.levels[take(axis.levels.len())]).collect();
         levels.reverse();
         let combination = number / self.runs_of_combination();
-        Cell { combination, levels, seeds: Seeds { data, init, interleaving } }
+        let seeds = if self.trial.is_some() { Seeds::all(data) } else { Seeds { data, init, interleaving } };
+        Cell { combination, levels, seeds }
+    }
+
+    /// Set in the studies of `hcddl tune`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn trial(&self) -> Option<Trial> {
+        self.trial
     }
 
     /// Which learner a run needs: runs of the same one can share it.

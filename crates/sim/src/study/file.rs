@@ -148,6 +148,9 @@ pub fn read(path: &Path, sets: &[String]) -> Result<StudyWritten, UserError> {
     let cloned = |sets: Vec<&String>| -> Vec<String> { sets.into_iter().cloned().collect() };
     default_seeds(&mut value);
     source.apply_sets(&mut value, &cloned(own))?;
+    if let Some(keys) = value.as_object_mut() {
+        keys.shift_remove(super::trial::KEY);
+    }
     let file: StudyFile = source.typed(value)?;
     let (base, base_text) = base(path, &source, &file)?;
     Ok(StudyWritten { file, source, text, base, base_text, sets: cloned(others) })

@@ -23,6 +23,8 @@ pub mod outcome;
 pub mod queue;
 pub mod summary;
 pub mod tables;
+#[doc(hidden)]
+pub mod trial;
 pub mod watch;
 
 pub use design::Study;

@@ -5,6 +5,7 @@ use super::file::Keep;
 use super::learners::Learners;
 use super::live::LiveRun;
 use super::outcome::{Finished, ended, slim};
+use super::trial::Trial;
 use super::watch::Watch;
 use crate::sim;
 use hcddl_learn::Learner;
@@ -96,7 +97,8 @@ fn attempt(
     let mut watch = Watch::default();
     watch.live = LiveRun::new(study, number);
     // With one thread the event loop computes each job itself when its result is due.
-    let run = Run { number, plan, learner, keep: &study.keep, threads: 1, started, watch };
+    let run =
+        Run { number, plan, learner, keep: &study.keep, trial: study.trial(), threads: 1, started, watch };
     simulate(run, study.registry(), interrupt)
 }
 
@@ -107,6 +109,7 @@ pub struct Run<'a> {
     pub plan: Plan,
     pub learner: Arc<dyn Learner>,
     pub keep: &'a [Keep],
+    pub trial: Option<Trial>,
     pub threads: usize,
     /// The wall time includes loading the data.
     pub started: Instant,
@@ -120,11 +123,15 @@ pub fn simulate(
     registry: &Registry,
     interrupt: &Arc<AtomicBool>,
 ) -> Result<Option<Finished>, String> {
-    let Run { number, plan, learner, keep, threads, started, mut watch } = run;
+    let Run { number, plan, learner, keep, trial, threads, started, mut watch } = run;
     let options = SimOptions { threads, runner: RunnerKind::Direct, ..SimOptions::default() };
-    let ran =
-        sim::run(&plan, registry, Arc::clone(&learner), &options, &mut watch, Arc::clone(interrupt), None);
-    let ran = ran.map_err(|error| error.to_string())?;
+    let ran = match trial {
+        Some(trial) => trial.run(&plan, registry, Arc::clone(&learner), &options, &mut watch, interrupt)?,
+        None => {
+            sim::run(&plan, registry, Arc::clone(&learner), &options, &mut watch, Arc::clone(interrupt), None)
+                .map_err(|error| error.to_string())?
+        }
+    };
     if registry.problem().is_some() {
         // Mended, it is made again when the study is continued.
         return Ok(None);

@@ -156,6 +156,8 @@ fn run_row(json: &StudyJson, finished: &Finished) -> Vec<String> {
         cells.resize(width, String::new());
         return cells;
     };
+    // The seeds of trials are not crossed.
+    cells[1 + json.axes.len()..][..3].clone_from_slice(&summary.seeds.map(|seed| seed.to_string()));
     let number = |value: Option<f64>| value.map_or(String::new(), |value| value.to_string());
     let reached = finished.reached(json.target_accuracy);
     cells.extend([

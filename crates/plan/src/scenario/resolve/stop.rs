@@ -98,6 +98,7 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         detailed: Vec::new(),
         baselines: file.baselines && !cx.file.timing_only,
         best: file.best,
+        on_validation: false,
     })
 }
 

@@ -1,0 +1,131 @@
+//! The runs of `hcddl tune`, which its study files ask for with the key `trial`.
+//!
+//! Such a run can be judged on the validation set, and stops at a cost limit. Its three seeds are equal, so that the
+//! runs of one setting are independent of each other.
+
+use super::file::StudyWritten;
+use super::watch::Watch;
+use crate::sim::{self, RunResult};
+use hcddl_core::domain::{NodeId, Time};
+use hcddl_core::error::UserError;
+use hcddl_core::node::work::Work;
+use hcddl_core::node::{Effect, Reason};
+use hcddl_learn::Learner;
+use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, SimOptions, TimelineSpan};
+use hcddl_plan::plan::Plan;
+use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::Source;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+pub(super) const KEY: &str = "trial";
+/// The measures of differential privacy, which a trial keeps whatever its metrics.
+pub const EPSILONS: [&str; 2] = ["epsilon", "epsilon_clients"];
+
+/// How a run is judged, and where it is stopped.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Trial {
+    /// The validation set takes the place of the test set.
+    pub on_validation: bool,
+    pub time_s_max: Option<f64>,
+    pub energy_j_max: Option<f64>,
+    pub bytes_max: Option<f64>,
+    /// Gradient steps of all nodes together.
+    pub steps_max: Option<f64>,
+}
+
+impl Trial {
+    /// Read from the text, because a new field would break users' literals of `StudyFile`.
+    pub(super) fn of(study: &StudyWritten) -> Result<Option<Self>, UserError> {
+        if !study.source.has(KEY) {
+            return Ok(None);
+        }
+        let (source, mut value) = Source::read(&study.source.file, &study.text)?;
+        source.below(KEY).typed(value[KEY].take())
+    }
+
+    /// As [`sim::run`]. A run that exceeds any limit ends as at a time limit.
+    pub(super) fn run(
+        self,
+        plan: &Plan,
+        registry: &Registry,
+        learner: Arc<dyn Learner>,
+        options: &SimOptions,
+        watch: &mut Watch,
+        interrupt: &AtomicBool,
+    ) -> Result<RunResult, String> {
+        if self.on_validation && !learner.has_validation() {
+            return Err("the data have no validation set".to_owned());
+        }
+        let mut plan = plan.clone();
+        plan.evaluation.on_validation = self.on_validation;
+        let stop = Arc::new(AtomicBool::new(false));
+        let mut pruner = Pruner { trial: self, watch, interrupt, stop: &stop, steps: 0 };
+        let ran = sim::run(&plan, registry, learner, options, &mut pruner, Arc::clone(&stop), None);
+        let mut ran = ran.map_err(|error| error.to_string())?;
+        if ran.summary.reason == Reason::Interrupted && !interrupt.load(Ordering::SeqCst) {
+            ran.summary.reason = Reason::TimeLimit;
+        }
+        for name in EPSILONS {
+            let epsilon = ran.summary.metrics.get(name).filter(|epsilon| epsilon.is_finite());
+            watch.measured.extend(epsilon.map(|epsilon| (name.to_owned(), *epsilon)));
+        }
+        Ok(ran)
+    }
+}
+
+/// Stops a run at its limits. That is deterministic: the simulator reads `stop` before every event, and a run with a
+/// target waits for each evaluation.
+struct Pruner<'a> {
+    trial: Trial,
+    watch: &'a mut Watch,
+    interrupt: &'a AtomicBool,
+    stop: &'a AtomicBool,
+    steps: u64,
+}
+
+impl Pruner<'_> {
+    fn check(&self, spent: f64, limit: Option<f64>) {
+        if limit.is_some_and(|limit| spent > limit) || self.interrupt.load(Ordering::Relaxed) {
+            self.stop.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Observer for Pruner<'_> {
+    fn commit(&mut self, row: &CommitRow) {
+        self.watch.commit(row);
+    }
+
+    fn evaluation(&mut self, row: &EvaluationRow) {
+        self.watch.evaluation(row);
+        self.check(row.energy_j.unwrap_or(0.0), self.trial.energy_j_max);
+        self.check(row.bytes.unwrap_or(0) as f64, self.trial.bytes_max);
+    }
+
+    fn effects(&mut self, now: Time, _: NodeId, effects: &[Effect]) {
+        for effect in effects {
+            if let Effect::Run { work: Work::Train(job), .. } = effect {
+                self.steps = self.steps.saturating_add(job.steps);
+            }
+        }
+        self.check(self.steps as f64, self.trial.steps_max);
+        self.check(now.seconds(), self.trial.time_s_max);
+    }
+
+    fn span(&mut self, _: &TimelineSpan) {}
+
+    fn progress(&mut self, progress: &Progress) {
+        self.watch.progress(progress);
+    }
+
+    fn wants_spans(&self) -> bool {
+        false
+    }
+
+    fn wants_events(&self) -> bool {
+        true
+    }
+}
