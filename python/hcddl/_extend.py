@@ -216,6 +216,7 @@ class Learner:
         train(shard, version, params, steps, key) -> (params, loss, samples)
 
     Both must depend only on their arguments and `hcddl.client_state()`; seed all randomness with `key`.
+    `hcddl.tune` also needs `evaluate_validation(params)`, which returns what `evaluate` does, for validation data.
 
     Attributes:
         tensors: Name and shape of each tensor in flat order; known after `begin`. A third item `True` marks a statistic or extra

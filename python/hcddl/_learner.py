@@ -139,6 +139,7 @@ class Adapter:
         step: tuple[list[Any], float] = getattr(learner, "_counted_step", ([], 0))
         self.kernels, self.working_set = step
         self.has_accuracy = bool(getattr(learner, "_has_accuracy", True))
+        self.has_validation = getattr(learner, "_has_validation", hasattr(learner, "evaluate_validation"))
         self.is_parallel = bool(getattr(learner, "_parallel", False))
         self.fingerprint = getattr(learner, "_data_fingerprint", None)
         self.notes = list(getattr(learner, "_notes", []))
@@ -158,8 +159,13 @@ class Adapter:
         self._watch.started(shard, step)
         return _Job(self._learner, Client(shard, version, step, from_floats(state)), self._watch)
 
-    def evaluate(self, params: Vector, shard: int | None) -> tuple[float, float, int, dict[str, float]]:
-        loss, accuracy, samples, *more = self._learner.evaluate(params, shard)
+    def evaluate(
+        self, params: Vector, shard: int | None, on_validation: bool = False
+    ) -> tuple[float, float, int, dict[str, float]]:
+        if on_validation and self.has_validation:
+            loss, accuracy, samples, *more = self._learner.evaluate_validation(params)
+        else:
+            loss, accuracy, samples, *more = self._learner.evaluate(params, shard)
         metrics = dict(*more)
         if taken := sorted(metrics.keys() & {*_COLUMNS, "loss", "accuracy"}):
             raise ValueError(f"every evaluation already has a column {taken[0]!r}; give your metric another name")

@@ -161,7 +161,9 @@ class Batches:
 class Data:
     """The training and test data of all clients."""
 
-    def __init__(self, train: Any, test: Any, settings: Settings, collate: Any, device: Any) -> None:
+    def __init__(
+        self, train: Any, test: Any, settings: Settings, collate: Any, device: Any, validation: Any = None
+    ) -> None:
         self._settings, self._collate, self._device = settings, collate, device
         self._train = PerClient(train, "data", settings)
         lengths = [len(self._train.get(client)) for client in range(self._train.count)]
@@ -176,6 +178,9 @@ class Data:
             self._central = checked(test, "`test`")
         if not self.evaluation(None):
             raise ValueError("`test` has no samples")
+        if validation is not None and (is_per_client(validation) or not len(checked(validation, "`validation`"))):
+            raise ValueError("`validation`: expected one dataset with samples; join several with `ConcatDataset`")
+        self._validation = validation
 
     def training(self, client: int, first: int, count: int) -> Batches:
         """Consecutive batches of a client's endless sequence of epochs."""
@@ -202,7 +207,12 @@ class Data:
         else:
             owner = self._test if self._test_sizes[client] else self._train
             sources = [(functools.partial(owner.get, client), self._test_sizes[client] or self.sizes[client])]
-        batch = self._settings.batch_sizes[client or 0]
+        return self._batches(sources, self._settings.batch_sizes[client or 0])
+
+    def validation(self) -> Batches:
+        return self._batches([(lambda: self._validation, len(self._validation))], self._settings.batch_sizes[0])
+
+    def _batches(self, sources: list[tuple[Callable[[], Any], int]], batch: int) -> Batches:
         return Batches(
             [(source, range(size)[at : at + batch]) for source, size in sources for at in range(0, size, batch)],
             self._collate,

@@ -29,6 +29,7 @@ class _TorchLearner:
     labels: Any
     collate: Any
     given_flops: float | str | None
+    validation: Any = None
 
     _parallel = True
     _is_pure = True
@@ -79,7 +80,7 @@ class _TorchLearner:
 
     def _new_trainer(self) -> Trainer:
         settings, device = self._settings, self.task.device
-        data = Data(self.data, self.test, settings, self.collate, device)
+        data = Data(self.data, self.test, settings, self.collate, device, self.validation)
         module = build(self.make, settings.init_seed)
         trainer = Trainer(self.task, Replica(module if device is None else module.to(device)), data, settings.lr)
         if settings.init_from:
@@ -138,6 +139,14 @@ class _TorchLearner:
         seed = seed_of(self._settings.data_seed, "evaluation", str(shard))
         metrics, samples = self._workers.call(seed, "evaluate", params, shard)
         return metrics.pop("loss"), metrics.pop("accuracy", 0.0), samples, metrics
+
+    @property
+    def _has_validation(self) -> bool:
+        return self.validation is not None
+
+    def evaluate_validation(self, params: Vector) -> tuple[float, float, int]:
+        metrics, samples = self._workers.call(seed_of(self._settings.data_seed, "validation"), "validate", params)
+        return metrics["loss"], metrics.get("accuracy", 0.0), samples
 
     def _run(self, params: Vector, first: int, count: int, key: int) -> tuple[Vector, float, int]:
         client = current_client()

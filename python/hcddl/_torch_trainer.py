@@ -122,6 +122,10 @@ class Trainer:
         batches = self.data.evaluation(client)
         return self.score(params, batches), sum(batches.sizes)
 
+    def validate(self, params: Vector) -> tuple[dict[str, float], int]:
+        batches = self.data.validation()
+        return self.score(params, batches), sum(batches.sizes)
+
     def score(self, params: Vector, batches: Batches) -> dict[str, float]:
         client = self.load(params, Client())
         with (

@@ -26,6 +26,7 @@ def learner(
     data: Any,
     *,
     test: Any = None,
+    validation: Any = None,
     loss: Callable[..., Any] | None = None,
     metrics: Callable[..., Mapping[str, Any]] | None = None,
     evaluate: Callable[..., Mapping[str, Any]] | None = None,
@@ -49,6 +50,7 @@ def learner(
             Its arguments are options in scenarios.
         data: One dataset for the scenario's `partition`, a list with one per client, or a function of the client id.
         test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
+        validation: One validation dataset, for `val_loss`, `val_accuracy` and `hcddl.tune`.
         loss: `loss(model, batch)`, or a loss of `torch.nn` for batches of (inputs, targets). Default: cross-entropy.
         metrics: `metrics(model, batch)` returns means by name, which are averaged over the test data.
         evaluate: `evaluate(model, batches)` returns `loss` and other metrics of the whole test data, such as AUROC.
@@ -85,7 +87,7 @@ def learner(
     kind, collate = LoopLearner if fit else GradientLearner, collate_fn or torch.utils.data.default_collate
 
     def build(**options: Any) -> Any:
-        return kind(name, functools.partial(make, **options), task, data, test, labels, collate, flops)
+        return kind(name, functools.partial(make, **options), task, data, test, labels, collate, flops, validation)
 
     vars(build).update(_reads_data=True, _module=make)
     add("learners", name, build, build, "a PyTorch module with its own data", _row(make, False)[2])

@@ -59,6 +59,7 @@ struct InPython {
     /// The forward and backward pass over `cost.batch` samples, if it was counted.
     operations: Operations,
     has_accuracy: bool,
+    has_validation: bool,
     has_slow_jobs: bool,
     notes: Vec<String>,
     fingerprint: Option<String>,
@@ -215,7 +216,7 @@ impl Learner for InPython {
         };
         let doing = || format!("the learner `{}` evaluated a model", self.name);
         let judged = self.failure.call(doing, |py| {
-            let arguments = (PyArray1::from_slice(py, model), shard);
+            let arguments = (PyArray1::from_slice(py, model), shard, split == Split::Validation);
             self.adapter
                 .bind(py)
                 .call_method1(intern!(py, "evaluate"), arguments)?
@@ -234,6 +235,10 @@ impl Learner for InPython {
 
     fn score(&self) -> Option<&'static str> {
         self.has_accuracy.then_some("accuracy")
+    }
+
+    fn has_validation(&self) -> bool {
+        self.has_validation
     }
 
     fn shard_len(&self, node: NodeId) -> usize {

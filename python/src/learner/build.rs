@@ -88,6 +88,7 @@ fn read(
             working_set: adapter.getattr("working_set")?.extract()?,
         },
         has_accuracy: adapter.getattr("has_accuracy")?.extract()?,
+        has_validation: adapter.getattr("has_validation")?.extract()?,
         has_slow_jobs: adapter.getattr("is_parallel")?.extract()?,
         notes: adapter.getattr("notes")?.extract()?,
         fingerprint: adapter.getattr("fingerprint")?.extract()?,
