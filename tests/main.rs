@@ -51,6 +51,7 @@ mod storm;
 mod study;
 mod table;
 mod traces;
+mod tune;
 mod uplink;
 mod user_files;
 mod validation;

@@ -52,6 +52,7 @@ from ._hcddl import version as _version
 from ._learner import client_state
 from ._peers import Peer, PeerAlgorithm, peer_algorithm
 from ._results import Exploration, Plot, Run, Study, Summary
+from ._tune import Tuning, tune
 from .scenario import Scenario
 
 __version__ = _version()
@@ -80,6 +81,7 @@ __all__ = [
     "Slurm",
     "Study",
     "Summary",
+    "Tuning",
     "Update",
     "Verdict",
     "aggregator",
@@ -110,4 +112,5 @@ __all__ = [
     "simulate_async",
     "study",
     "trackers",
+    "tune",
 ]

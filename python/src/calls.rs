@@ -18,13 +18,13 @@ use std::time::Duration;
 const SIGNALS_EVERY: Duration = Duration::from_millis(50);
 
 /// A `threading.Event` that cancels the call.
-type Stop<'py> = Option<Bound<'py, PyAny>>;
+pub type Stop<'py> = Option<Bound<'py, PyAny>>;
 /// The result of a call and its warnings.
-type Outcome<T> = PyResult<(T, Vec<String>)>;
+pub type Outcome<T> = PyResult<(T, Vec<String>)>;
 /// A scenario's path, or its text if there is one.
-type Source = (PathBuf, Option<String>);
+pub type Source = (PathBuf, Option<String>);
 
-fn scenario((path, text): Source) -> Scenario {
+pub fn scenario((path, text): Source) -> Scenario {
     text.map_or(Scenario::File(path), Scenario::Text)
 }
 
@@ -209,7 +209,7 @@ impl Observer for Listener {
     }
 }
 
-fn call<T: Send + 'static>(
+pub fn call<T: Send + 'static>(
     py: Python<'_>,
     stop: Stop<'_>,
     progress: bool,

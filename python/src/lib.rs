@@ -28,6 +28,7 @@ mod server;
 mod state;
 mod stream;
 mod thread;
+mod tune;
 mod unfinished;
 
 use pyo3::prelude::pymodule;
@@ -47,6 +48,8 @@ mod _hcddl {
     use super::server::{Child, Event, Server, Update, Verdict};
     #[pymodule_export]
     use super::stream::RandomStream;
+    #[pymodule_export]
+    use super::tune::tune;
     #[pymodule_export]
     use super::unfinished::{run_state, summary_so_far};
     use pyo3::prelude::*;

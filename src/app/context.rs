@@ -38,7 +38,7 @@ impl From<Arc<AtomicBool>> for CancelToken {
 pub struct Context<'a> {
     pub(super) registry: &'a Registry,
     pub(super) token: CancelToken,
-    observer: Option<Arc<dyn Observer>>,
+    pub(super) observer: Option<Arc<dyn Observer>>,
 }
 
 impl<'a> Context<'a> {

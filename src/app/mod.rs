@@ -3,7 +3,7 @@
 //! | Task | Calls |
 //! |---|---|
 //! | Write a scenario | [`init()`] |
-//! | Simulate | [`simulate()`], [`study()`], [`merge_studies`] |
+//! | Simulate | [`simulate()`], [`study()`], [`merge_studies`], [`tune()`] |
 //! | Train on real hosts | [`deploy::start`], [`deploy::status`], [`deploy::stop`], [`deploy::fetch`], [`deploy::resume`] |
 //! | Use a finished run | [`replay()`], [`report()`], [`export()`], [`predict()`] |
 //!
@@ -65,6 +65,7 @@ mod simulate;
 mod study;
 mod tensorboard;
 pub(crate) mod test;
+mod tune;
 
 pub use context::{CancelToken, Context};
 pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
@@ -82,6 +83,7 @@ pub use report::{ReportOptions, report};
 pub use simulate::{SimulateOptions, SimulatedRun, Simulation, simulate};
 pub(crate) use study::design as design_study;
 pub use study::{StudyOptions, StudyResult, merge_studies, study};
+pub use tune::{Budget, Gain, Objective, TuneOptions, TuneResult, TuneVerdict, tune};
 
 // For the Python package.
 #[doc(hidden)]

@@ -68,6 +68,14 @@ fn write(cx: &Context<'_>, options: &ReportOptions) -> anyhow::Result<files::Wri
     let mut subjects = Vec::new();
     for dir in &options.dirs {
         cx.check_cancelled()?;
+        if dir.join(super::tune::FILE).is_file() {
+            let page = dir.join("report.html");
+            return Err(Usage(format!(
+                "`hcddl tune` writes its own report when it ends: open `{}`",
+                page.display()
+            ))
+            .into());
+        }
         let mut source = Source::read_so_far(dir)?;
         if let Source::Run(run) = &source
             && let Some(state) = run.unfinished()

@@ -8,7 +8,7 @@ use std::fmt::Write;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Main commands", &["init", "sim", "deploy"]),
     ("Scenario commands", &["check", "list", "topo", "data", "import", "schema"]),
-    ("Experiment commands", &["study", "flower", "explore", "test", "attack"]),
+    ("Experiment commands", &["study", "tune", "flower", "explore", "test", "attack"]),
     ("Result commands", &["report", "compare", "replay", "predict", "export"]),
     ("Other commands", &["profile", "node", "completions", "man", "help"]),
 ];

@@ -36,6 +36,7 @@ mod study;
 mod terminal;
 mod test;
 mod topo;
+mod tune;
 
 pub use crate::app::Ending;
 pub use terminal::Bars;
@@ -75,6 +76,8 @@ enum Command {
     Sim(Box<sim::SimArgs>),
     /// Run a parameter sweep over scenario keys and seeds
     Study(Box<study::StudyArgs>),
+    /// Search for the settings that reach the target accuracy at the lowest cost
+    Tune(Box<tune::TuneArgs>),
     /// Run an unchanged Flower app on a simulated network and devices
     Flower(Box<flower::FlowerArgs>),
     /// Validate a scenario and explain its settings
@@ -264,6 +267,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
     match command {
         Command::Sim(args) => sim::execute(&args, registry),
         Command::Study(args) => study::execute(&args, registry),
+        Command::Tune(args) => tune::execute(&args, registry),
         Command::Flower(args) => flower::execute(&args),
         Command::Check(args) => check::execute(&args, registry),
         Command::Explore(args) => explore::execute(&args, registry),

@@ -122,3 +122,15 @@ def gives_up_on_a_crashing_run(engine):
     assert "killed 4 times" in notes and ",failed," in Path("there/runs.csv").read_text()
     study("study.yml", *engine, **plugin("pass"))
     assert ",finished," in Path("there/runs.csv").read_text()
+
+
+def tunes_as_locally(engine):
+    """The tables differ unless the nodes evaluate on validation data and stop the slow setting early."""
+    training = "training: {rounds: 99, target_accuracy: 0.6}, tiers: {global: {policy: fedavg}}"
+    scenario = write("scenario.yml", f"{{topology: flat(2), model: softmax, {training}}}")
+    space = write("space.yml", "axes: {training.optimizer.learning_rate: [0.0001]}")
+    for out, more in ("here", []), ("there", engine):
+        arguments = [scenario, "--space", space, "--budget", "1steps", "--out", out, *more]
+        subprocess.run([*NATIVE, "tune", *arguments], check=True)
+    for name in "studies/001/runs.csv", "result.json", "best.yml":
+        assert Path("here", name).read_text() == Path("there", name).read_text()

@@ -75,3 +75,7 @@ def test_a_crashing_run_fails_and_is_retried_by_the_next_command():
 # Last, because the node does not come back.
 def test_the_whole_stragglers_study_survives_a_killed_node():
     cases.survives_a_kill(RAY, [cases.STRAGGLERS], after=150, victim="--node-name=second")
+
+
+def test_tuning_gives_the_local_result():
+    cases.tunes_as_locally(cases.RAY)

@@ -50,3 +50,7 @@ def test_python_sends_its_components():
     hcddl.study(file, out="here")
     hcddl.study(file, on=hcddl.Slurm(cpus_per_run=2), threads=1, out="it's 5%j $HOME")
     cases.assert_same_tables("it's 5%j $HOME")
+
+
+def test_tuning_gives_the_local_result():
+    cases.tunes_as_locally(SLURM)
