@@ -49,6 +49,7 @@ nav:
       - how-to/train-without-a-server.md
       - how-to/run-a-study.md
       - how-to/run-a-study-on-a-cluster.md
+      - how-to/tune-a-scenario.md
       - how-to/work-with-results.md
       - how-to/track-experiments.md
       - how-to/use-a-trained-model.md
