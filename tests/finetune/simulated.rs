@@ -56,7 +56,7 @@ fn documents_are_cut_into_rows() {
     let chat =
         r#"{"messages": [{"role": "user", "content": "a cat"}, {"role": "assistant", "content": "dog"}]}"#;
     project.write("chat.jsonl", format!("\u{feff}{chat}\r\n\r\n{chat}"));
-    project.write("text.csv", "id;text\n1;\"a cat\neats\"\n2;a a a a a a a a a\n");
+    project.write("text.csv", "Id\tText\n1\t\"a cat\neats\"\n \n\t\n2\ta a a a a a a a a\n");
     for (sets, rows, tokens, predicted) in [
         (&["data.test=notes.txt"][..], 12, 96, 84),
         (&["data.test=text.csv"], 3, 14, 11),

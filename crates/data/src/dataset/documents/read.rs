@@ -91,38 +91,49 @@ fn delimited(
     fields: &Fields,
 ) -> Result<Vec<Document>, OptionError> {
     let header = text.lines().next().unwrap_or_default();
-    // Spreadsheets write semicolons where the comma is the decimal mark.
-    let separator =
-        if header.contains(';') && !header.contains(char::from(separator)) { b';' } else { separator };
-    let mut reader = csv::ReaderBuilder::new().delimiter(separator).from_reader(text.as_bytes());
+    // Spreadsheets also save files with semicolons or tabs as .csv.
+    let separator = [separator, b';', b'\t']
+        .into_iter()
+        .find(|one| header.contains(char::from(*one)))
+        .unwrap_or(separator);
+    let mut reader =
+        csv::ReaderBuilder::new().delimiter(separator).flexible(true).from_reader(text.as_bytes());
     let at = |position: Option<&csv::Position>| Place {
         line: position.map_or(1, csv::Position::line),
         ..start.clone()
     };
     let hint = "put text that holds separators or quotes in double quotes, and double the quotes in it";
-    let ragged =
-        |error: csv::Error| at(error.position()).error("has another number of fields than the header", hint);
-    let names = reader.headers().map_err(ragged)?.clone();
+    let unreadable = |error: csv::Error| at(error.position()).error("cannot be read", hint);
+    let names = reader.headers().map_err(unreadable)?.clone();
     let (mut documents, mut row) = (Vec::new(), csv::StringRecord::new());
     let mut begin = reader.position().byte() as usize;
-    while reader.read_record(&mut row).map_err(ragged)? {
+    while reader.read_record(&mut row).map_err(unreadable)? {
         let end = reader.position().byte() as usize;
         let quotes = text.as_bytes()[begin..end].iter().filter(|byte| **byte == b'"').count();
         // The reader would silently take the following rows for part of the text.
         if quotes % 2 == 1 && row.as_slice().contains('\n') {
             return Err(at(row.position()).error("opens a quote that is not closed", hint));
         }
+        begin = end;
+        if row.as_slice().trim().is_empty() {
+            continue;
+        }
+        if row.len() != names.len() {
+            return Err(at(row.position()).error("has another number of fields than the header", hint));
+        }
         let cells = names.iter().zip(&row).map(|(name, cell)| (name.trim().to_owned(), cell.into()));
         documents.push(record(cells.collect(), at(row.position()), fields)?);
-        begin = end;
     }
     Ok(documents)
 }
 
 fn record(mut object: Map<String, Value>, place: Place, fields: &Fields) -> Result<Document, OptionError> {
-    let label = object.get(fields.label.as_deref().unwrap_or("label")).and_then(class_name);
     let is_message = |message: &Value| message["role"].is_string() && message["content"].is_string();
-    let mut take = |key: &str| object.remove(key).filter(|value| !value.is_null());
+    let mut take = |name: &str| {
+        let similar = object.keys().find(|key| key.eq_ignore_ascii_case(name))?.clone();
+        object.remove(name).or_else(|| object.remove(&similar)).filter(|value| !value.is_null())
+    };
+    let label = take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
     let content = match take(&fields.text).or_else(|| take("messages")) {
         Some(Value::String(text)) => Content::Text(text),
         Some(Value::Array(messages)) if !messages.is_empty() && messages.iter().all(is_message) => {

@@ -40,6 +40,7 @@ impl Rows {
         length: usize,
     ) -> Result<(), OptionError> {
         let (mut ids, is_truncated) = match &document.content {
+            Content::Text(text) if text.trim().is_empty() => (Vec::new(), false),
             Content::Plain(text) | Content::Text(text) => encoder.truncated(text, length)?,
             Content::Chat(messages) => (encoder.chat(messages, false, &document.place)?, false),
         };
