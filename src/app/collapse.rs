@@ -13,6 +13,8 @@ const CHANCE_MARGIN: f64 = 0.05;
 /// A collapse loses this much accuracy, and this fraction of the best. Smaller dips are common with non-IID cohorts.
 const DROP_MIN: f64 = 0.1;
 const DROP_FRACTION_MIN: f64 = 0.2;
+/// A model without known classes has learned if its loss fell by this much.
+const LOSS_GAIN_MIN: f64 = 0.01;
 /// Combinations of a study that get a warning of their own.
 const LISTED_MAX: usize = 5;
 
@@ -80,7 +82,7 @@ fn diagnose(accuracy: &Curve, loss: &Curve, classes: impl FnOnce() -> Option<usi
     if accuracy.iter().all(|(_, value)| *value == 0.0) {
         loss_rose(loss)
     } else {
-        accuracy_fell(accuracy).or_else(|| at_chance(accuracy, classes))
+        accuracy_fell(accuracy).or_else(|| at_chance(accuracy, loss, classes))
     }
 }
 
@@ -94,14 +96,18 @@ fn accuracy_fell(curve: &Curve) -> Option<String> {
     })
 }
 
-fn at_chance(curve: &Curve, classes: impl FnOnce() -> Option<usize>) -> Option<String> {
+fn at_chance(curve: &Curve, loss: &Curve, classes: impl FnOnce() -> Option<usize>) -> Option<String> {
     let (_, last) = *curve.last().filter(|(version, _)| *version > 0)?;
     let is_near = |chance: f64| last <= chance + CHANCE_MARGIN.min(chance / 2.0);
     if !is_near(0.5) {
         return None;
     }
+    let has_learned =
+        loss.first().zip(loss.last()).is_some_and(|(first, last)| first.1 - last.1 >= LOSS_GAIN_MIN);
     let level = match (classes(), curve[0]) {
         (Some(classes), _) if is_near(1.0 / classes as f64) => format!("chance level for {classes} classes"),
+        // Fine-tuning a language model lowers its loss, but rarely changes the likeliest token.
+        (None, _) if has_learned => return None,
         // Custom learners do not state their classes, and a random model may be lucky.
         (_, (0, initial)) if is_near(initial) => format!("that of the initial model, {initial:.3}"),
         _ => return None,
@@ -136,6 +142,7 @@ mod tests {
         assert_eq!(warning(&[0.1, 0.9, 0.8], Some(10)), "");
         assert_eq!(warning(&[0.001, 0.04, 0.02], Some(1000)), "");
         assert_eq!(warning(&[0.9, 0.9], None), "");
+        assert_eq!(diagnose(&curve(&[0.3, 0.3]), &curve(&[4.6, 4.5]), || None), None);
         assert_eq!(warning(&[0.0, 0.0], None), "");
     }
 
