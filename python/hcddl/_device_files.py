@@ -72,7 +72,11 @@ def package(architecture: str, given: list[Path], origin: str | None) -> Content
 
 def _own_architecture() -> str:
     machine = platform.machine().removesuffix("l")
-    return machine if sys.maxsize > 2**32 else {"aarch64": "armv7", "armv8": "armv7", "x86_64": "i686"}.get(machine, machine)
+    return (
+        machine
+        if sys.maxsize > 2**32
+        else {"aarch64": "armv7", "armv8": "armv7", "x86_64": "i686"}.get(machine, machine)
+    )
 
 
 def _unzip(wheel: Path) -> Contents:
@@ -113,7 +117,9 @@ def _rewrite(chain: list[Path], contents: Contents, extras: set[str]) -> str:
             # It is shipped. A package of this name in an index would be somebody else's.
             extras.update(re.findall(r"[\w-]+", own[1] or ""))
         elif re.match(r"((-e|--editable|-f|--find-links)[\s=]*)?\.", line):
-            raise HcddlError(f"{path}:{number}: `{line}` is not on the hosts; list the package by name, and pass --wheel")
+            raise HcddlError(
+                f"{path}:{number}: `{line}` is not on the hosts; list the package by name, and pass --wheel"
+            )
         else:
             lines.append(line)
     name = f"list-{len(contents)}.txt"
@@ -127,7 +133,9 @@ def _lines(path: Path) -> Iterator[tuple[int, str]]:
         data = path.read_bytes()
         text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")
     except (OSError, UnicodeError) as error:
-        raise HcddlError(f"--requirements: cannot read `{path}`: {getattr(error, 'strerror', 'save it as UTF-8')}") from error
+        raise HcddlError(
+            f"--requirements: cannot read `{path}`: {getattr(error, 'strerror', 'save it as UTF-8')}"
+        ) from error
     joined = ""
     for number, line in enumerate([*text.splitlines(), ""], 1):
         joined += re.sub(r"(^|\s)#.*", "", line)

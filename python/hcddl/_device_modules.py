@@ -32,7 +32,9 @@ def needed(scenario: str) -> list[str]:
     """The named modules, or else those that registered a component whose name occurs in the scenario."""
     # Keys, comments and the scenario's own name select no component.
     values = re.sub(r"(?m)^(name:|\s*#).*|\w+:(?=\s)", "", scenario)
-    used = (module for name, module in _origins.items() if re.search(rf"(?<![\w/.-]){re.escape(name)}(?![\w/.-])", values))
+    used = (
+        module for name, module in _origins.items() if re.search(rf"(?<![\w/.-]){re.escape(name)}(?![\w/.-])", values)
+    )
     return named() or list(dict.fromkeys(used))
 
 

@@ -47,6 +47,8 @@ printf '%s\n' "$launcher"
 """
 
 _ENVIRONMENT = r"""
+# A device that has joined with pip's `hcddl` names the interpreter of that environment.
+python=${python:-${HCDDL_INTERPRETER:-python3}}
 case $python in "~/"*) python=$HOME/${python#??} ;; esac
 command -v "$python" >/dev/null || fail "\`$python\` is not installed there; install Python, or name it with --python"
 "$python" -Ic 'import sys; sys.exit(sys.version_info < (3, 10))' ||
@@ -55,9 +57,9 @@ python=$("$python" -Ic 'import sys; print(sys.executable)')
 for archive in "$code" "$package" "$requirements"; do unpack "$archive"; done
 cd "$cache/$requirements"
 if [ -n "$requirements" ]; then
+    unset PYTHONPATH
     venv=$cache/venv-$({ echo "$requirements $python"; "$python" -VV; } | digest)
     if [ ! -f "$venv/ready" ]; then
-        unset PYTHONPATH
         "$python" -m venv --clear "$venv" >"$venv.log" 2>&1 ||
             fail "no virtual environment can be created (Debian needs python3-venv): $(tail -n 8 "$venv.log")"
         # /tmp may be in memory, and too small for PyTorch.

@@ -83,7 +83,7 @@ def setup(modules: list[str], options: dict[str, Any], host: dict[str, Any], scr
         return {"files": pushed, "script": _device_scripts.installed(program=host["program"], **common)}
     wheels = files.wheels(options["wheels"], architecture)
     script = _device_scripts.shipped(
-        python=options["interpreter"] or (sys.executable if host["is_local"] else "python3"),
+        python=options["interpreter"] or (sys.executable if host["is_local"] else ""),
         requirements=pack(f"requirements-{architecture}", lambda: files.requirements(options["requirements"], wheels)),
         package=pack(f"package-{architecture}", lambda: files.package(architecture, wheels, _origin())),
         missing=_missing_package(architecture),
