@@ -80,7 +80,9 @@ def test_a_host_that_lacks_something_names_the_option(tmp_path, interpreter, adv
     options = {"interpreter": interpreter, "requirements": None, "wheels": [], "files": []}
     host = {"base": str(tmp_path), "architecture": "riscv64", "program": None, "is_local": False}
     script = _devices.setup(["json"], options, host, str(tmp_path))["script"]
-    done = subprocess.run(["sh", "-c", "unset PYTHONPATH\n" + script], cwd=tmp_path, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        ["sh", "-c", "unset PYTHONPATH\n" + script], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 1 and advice in done.stderr
 
 

@@ -99,7 +99,7 @@ enum Command {
     /// Run one node of a deployment, or register this device with a controller
     Node(node::NodeArgs),
     /// Measure real devices and links to calibrate the simulator
-    Profile(profile::ProfileArgs),
+    Profile(Box<profile::ProfileArgs>),
     /// Re-execute a run and verify that every model is bit-identical
     Replay(replay::ReplayArgs),
     /// Run a privacy attack on the updates of a run

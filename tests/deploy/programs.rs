@@ -127,3 +127,21 @@ fn the_command_that_the_error_names_builds_the_missing_program() {
     let playbook = fs::read_to_string(site.path("site/playbook.yml")).unwrap();
     assert!(playbook.contains(&format!("armv7l: \"{}\"", built.display())), "{playbook}");
 }
+
+#[test]
+fn a_joined_device_runs_the_pushed_program_whatever_it_joined_with() {
+    let site = host("armv7l", 32, 4096);
+    write(&site, "home/.hcddl/bin/armv7/hcddl", working().replace("unset HCDDL_PROGRAM", ""));
+    site.expect(0, "deploy token t");
+    let join = format!("--join 127.0.0.1:{}", hcddl_deploy::transport::free_ports(1).unwrap()[0]);
+    let devices = ["a", "b", "c"].map(|name| {
+        let mut command = site.command(name, &format!("node {join} --token t/device.token --name {name}"));
+        command.env("HCDDL_PROGRAM", "/bin/false").stderr(std::process::Stdio::null()).spawn().unwrap()
+    });
+    let deploy = format!("deploy s.yml {join} --token t/controller.token --set training.rounds=1");
+    let output = site.command("home", &deploy).output().unwrap();
+    for mut device in devices {
+        device.kill().and_then(|()| device.wait()).unwrap();
+    }
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

@@ -139,7 +139,12 @@ async fn run(terms: &Terms, mut script: String, mut connection: Box<dyn Connecti
         }
     }
     let (reader, mut writer) = split(connection);
-    let started = Command::new("sh")
+    let mut shell = Command::new("sh");
+    if !terms.own_program {
+        // pip's `hcddl` names itself there, and would then run the nodes instead of the pushed program.
+        shell.env_remove("HCDDL_PROGRAM");
+    }
+    let started = shell
         .arg("-c")
         .arg(script)
         .envs(terms.site().into_iter().flat_map(|dir| [("HCDDL_DATA", dir), ("HCDDL_SITE", dir)]))
