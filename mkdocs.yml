@@ -51,6 +51,7 @@ nav:
       - how-to/run-a-study-on-a-cluster.md
       - how-to/tune-a-scenario.md
       - how-to/work-with-results.md
+      - how-to/watch-training.md
       - how-to/track-experiments.md
       - how-to/use-a-trained-model.md
       - how-to/explore-interleavings.md

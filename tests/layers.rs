@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 20] = [
+const LAYERS: [(&str, &[&str]); 21] = [
     ("crates/files", &["atomic", "bytes", "columns", "npy"]),
     ("crates/download", &[]),
     (
@@ -135,6 +135,7 @@ const LAYERS: [(&str, &[&str]); 20] = [
             "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
         ],
     ),
+    ("crates/view", &["folder", "read", "access", "assets", "routes", "server"]),
     ("crates/deploy", &["transport", "deploy"]),
     ("crates/replay", &["profile", "replay"]),
     ("crates/storm", &[]),

@@ -53,6 +53,7 @@ from ._learner import client_state
 from ._peers import Peer, PeerAlgorithm, peer_algorithm
 from ._results import Exploration, Plot, Run, Study, Summary
 from ._tune import Tuning, tune
+from ._view import Viewer, view
 from .scenario import Scenario
 
 __version__ = _version()
@@ -84,6 +85,7 @@ __all__ = [
     "Tuning",
     "Update",
     "Verdict",
+    "Viewer",
     "aggregator",
     "check",
     "check_repeats",
@@ -113,4 +115,5 @@ __all__ = [
     "study",
     "trackers",
     "tune",
+    "view",
 ]

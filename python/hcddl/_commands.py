@@ -16,7 +16,7 @@ from typing import Any, TypeVar, Union
 
 import numpy as np
 
-from . import _hcddl
+from . import _hcddl, _view
 from ._engines import Ray, Slurm, encode
 from ._errors import HcddlError, HcddlWarning
 from ._extend import keep, named, release
@@ -107,6 +107,7 @@ def simulate(
     timing_only: bool = False,
     timeline: bool = True,
     progress: bool = False,
+    view: bool = False,
     policy: Any = None,
     model: Any = None,
     data: Any = None,
@@ -131,6 +132,7 @@ def simulate(
         timing_only: Compute no gradients: only times, bytes, versions and staleness.
         timeline: Record each node's activity; disable it to save time in long runs.
         progress: Show a progress bar on a terminal.
+        view: Print the address of a live viewer, which serves for as long as the returned object exists.
         policy: The root server's policy: a name as in a scenario, or a class (`hcddl.Policy`).
         model: The model: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
         dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
@@ -173,6 +175,7 @@ def simulate(
     if init_from is not None:
         changes["training.init_from"] = init_from if isinstance(init_from, Mapping) else os.path.abspath(init_from)
     source, changes = _source(_store_state_dicts(scenario, Path(out))), _store_state_dicts(changes, Path(out))
+    server = _view.announce(out) if view else None
     with contextlib.ExitStack() as names:
         for key, kind, thing in (
             ("tiers.global.policy", "policies", policy),
@@ -194,6 +197,7 @@ def simulate(
                 keep(arrays)
             raise
         run = Run(out, kept)
+        _view.close_with(run, server)
         if "hcddl.torch" in sys.modules:
             # The name may stand for another module by the time of `state_dict()`.
             run._origin = _hcddl.trained_by(run.dir / "plan.yml")
@@ -243,6 +247,7 @@ def study(
     threads: int = 0,
     out: str | os.PathLike | None = None,
     timing_only: bool = False,
+    view: bool = False,
     progress: bool = False,
 ) -> Study:
     """Runs a study: a sweep of one scenario over settings and seeds, on all cores or on a cluster.
@@ -254,6 +259,7 @@ def study(
         threads: Number of parallel runs; 0 for one per core, or for as many as the cluster allows.
         out: The output directory; an unfinished study there is resumed. Default: a temporary one.
         timing_only: Compute no gradients.
+        view: Print the address of a live viewer, which serves for as long as the returned object exists.
         progress: Show a progress bar on a terminal.
 
     Returns:
@@ -271,8 +277,10 @@ def study(
         "timing_only": bool(timing_only),
         "progress": bool(progress),
     }
+    server = _view.announce(out) if view else None
     has_failed = _call(_hcddl.study, file, options)
     done = Study(out, kept)
+    _view.close_with(done, server)
     if has_failed:
         failed = [row["run"] for row in done.runs.to_pylist() if row["status"] == "failed"]
         warnings.warn(f"{len(failed)} of {done.runs.num_rows} runs failed: {failed[:10]}", HcddlWarning, stacklevel=2)

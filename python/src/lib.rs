@@ -30,6 +30,7 @@ mod stream;
 mod thread;
 mod tune;
 mod unfinished;
+mod view;
 
 use pyo3::prelude::pymodule;
 
@@ -52,6 +53,8 @@ mod _hcddl {
     use super::tune::tune;
     #[pymodule_export]
     use super::unfinished::{run_state, summary_so_far};
+    #[pymodule_export]
+    use super::view::ViewServer;
     use pyo3::prelude::*;
 
     #[pymodule_init]

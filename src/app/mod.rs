@@ -5,6 +5,7 @@
 //! | Write a scenario | [`init()`] |
 //! | Simulate | [`simulate()`], [`study()`], [`merge_studies`], [`tune()`] |
 //! | Train on real hosts | [`deploy::start`], [`deploy::status`], [`deploy::stop`], [`deploy::fetch`], [`deploy::resume`] |
+//! | Watch training | [`view()`] |
 //! | Use a finished run | [`replay()`], [`report()`], [`export()`], [`predict()`] |
 //!
 //! Each call takes a [`Context`] and options, and returns a result or an [`Error`]. A run that stalls or is cancelled
@@ -66,6 +67,7 @@ mod study;
 mod tensorboard;
 pub(crate) mod test;
 mod tune;
+mod view;
 
 pub use context::{CancelToken, Context};
 pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
@@ -74,6 +76,7 @@ pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
 pub use hcddl_core::error::UserError;
 pub use hcddl_report::export::predictions::Predictions;
+pub use hcddl_view::{ViewOptions, Viewer};
 pub use init::{Example, InitOptions, init};
 pub use input::{Overrides, Scenario};
 pub use observer::{Event, Observer};
@@ -84,6 +87,7 @@ pub use simulate::{SimulateOptions, SimulatedRun, Simulation, simulate};
 pub(crate) use study::design as design_study;
 pub use study::{StudyOptions, StudyResult, merge_studies, study};
 pub use tune::{Budget, Gain, Objective, TuneOptions, TuneResult, TuneVerdict, tune};
+pub use view::view;
 
 // For the Python package.
 #[doc(hidden)]

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Main commands", &["init", "sim", "deploy"]),
     ("Scenario commands", &["check", "list", "topo", "data", "import", "schema"]),
     ("Experiment commands", &["study", "tune", "flower", "explore", "test", "attack"]),
-    ("Result commands", &["report", "compare", "replay", "predict", "export"]),
+    ("Result commands", &["view", "report", "compare", "replay", "predict", "export"]),
     ("Other commands", &["profile", "node", "completions", "man", "help"]),
 ];
 

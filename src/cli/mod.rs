@@ -37,6 +37,7 @@ mod terminal;
 mod test;
 mod topo;
 mod tune;
+mod view;
 
 pub use crate::app::Ending;
 pub use terminal::Bars;
@@ -104,6 +105,8 @@ enum Command {
     Replay(replay::ReplayArgs),
     /// Run a privacy attack on the updates of a run
     Attack(attack::AttackArgs),
+    /// Watch runs and studies in a browser, live or finished
+    View(view::ViewArgs),
     /// Write an HTML report on runs and studies
     Report(report::ReportArgs),
     /// Compare two runs or studies, or a deployment with its simulation
@@ -138,6 +141,16 @@ enum Command {
 }
 
 impl Command {
+    /// The directory that `--view` serves.
+    fn viewed(&self) -> Option<PathBuf> {
+        match self {
+            Self::Sim(args) => args.viewed(),
+            Self::Study(args) => args.viewed(),
+            Self::Deploy(args) => args.viewed(),
+            _ => None,
+        }
+    }
+
     /// Who writes the records of a deployed run.
     fn node(&self) -> Option<&str> {
         match self {
@@ -238,8 +251,9 @@ fn lacks_room(error: &anyhow::Error) -> bool {
 /// Does what a command line says.
 fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
     app::select_kernels(cli.kernels).map_err(|error| error.0)?;
+    let ending = view::during(cli.command.viewed(), registry, || execute(cli.command, registry));
     // Callers downcast to the cause.
-    execute(cli.command, registry).map_err(|error| app::Error::from(error).0)
+    ending.map_err(|error| app::Error::from(error).0)
 }
 
 /// Repeats the command after each missing dataset that the user agrees to download. Commands read their data before they write.
@@ -281,6 +295,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Profile(args) => profile::execute(&args, registry),
         Command::Replay(args) => replay::execute(&args, registry),
         Command::Attack(args) => attack::execute(&args, registry),
+        Command::View(args) => view::execute(&args, registry),
         Command::Report(args) => report::execute(&args, registry),
         Command::Compare(args) => compare::execute(&args),
         Command::Predict(args) => predict::execute(args, registry),

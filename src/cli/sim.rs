@@ -32,6 +32,9 @@ pub struct SimArgs {
     /// Hide the progress bar and notes
     #[arg(short, long)]
     quiet: bool,
+    /// Watch it live in a browser, as with `hcddl view`
+    #[arg(long)]
+    view: bool,
     /// Do not write timeline.json
     #[arg(long)]
     no_timeline: bool,
@@ -73,6 +76,12 @@ enum ClockArg {
     Virtual,
     /// Wait out latencies in real time
     Real,
+}
+
+impl SimArgs {
+    pub fn viewed(&self) -> Option<PathBuf> {
+        self.view.then(|| super::view::served(self.resume.as_ref().or(self.out.as_ref())))
+    }
 }
 
 impl HowArgs {

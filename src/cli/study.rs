@@ -19,6 +19,12 @@ pub struct StudyArgs {
     run: RunArgs,
 }
 
+impl StudyArgs {
+    pub fn viewed(&self) -> Option<PathBuf> {
+        self.run.view.then(|| super::view::served(self.run.out.as_ref()))
+    }
+}
+
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Merge the shards of a study
@@ -72,6 +78,9 @@ struct RunArgs {
     /// Hide the progress bar and notes
     #[arg(short, long)]
     quiet: bool,
+    /// Watch it live in a browser, as with `hcddl view`
+    #[arg(long, conflicts_with = "dry_run")]
+    view: bool,
 }
 
 /// `2/8`.

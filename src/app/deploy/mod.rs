@@ -4,7 +4,7 @@ mod build;
 pub(crate) mod check;
 mod fetch;
 mod hosts;
-mod known;
+pub(crate) mod known;
 pub(crate) mod logs;
 mod options;
 pub(crate) mod programs;

@@ -32,6 +32,15 @@ pub struct DeployArgs {
     run: run::RunArgs,
 }
 
+impl DeployArgs {
+    pub fn viewed(&self) -> Option<std::path::PathBuf> {
+        match &self.what {
+            Some(What::Run(args)) => args.viewed(),
+            _ => self.run.viewed(),
+        }
+    }
+}
+
 #[derive(Debug, Subcommand)]
 enum What {
     /// Rehearse the start on the hosts: program, data, connections, memory and disk

@@ -34,12 +34,22 @@ pub struct RunArgs {
     /// Hide progress and notes
     #[arg(short, long)]
     quiet: bool,
+    /// Watch it live in a browser, as with `hcddl view`
+    #[arg(long, conflicts_with_all = ["detach", "dry_run"])]
+    view: bool,
     /// A program to start for each node instead of hcddl, by its path on the hosts
     #[arg(long, value_name = "PATH", hide = true)]
     node_program: Option<PathBuf>,
     /// Write TensorBoard events to the run directory during the run
     #[arg(long)]
     tensorboard: bool,
+}
+
+impl RunArgs {
+    pub fn viewed(&self) -> Option<PathBuf> {
+        let resumed = || deploy::known::find(self.resume.as_ref()?).ok();
+        self.view.then(|| crate::cli::view::served(resumed().as_ref().or(self.out.as_ref())))
+    }
 }
 
 pub fn execute(args: &RunArgs, registry: &Registry) -> anyhow::Result<Ending> {

@@ -15,6 +15,12 @@ matchMedia('(prefers-color-scheme:dark)').matches;r.dataset.theme=d?'light':'dar
 /// The report as the text of a file.
 #[must_use]
 pub fn page(report: &Report) -> String {
+    page_with_footer(report, "Figures as SVG and numbers as CSV and Parquet are stored beside this file.")
+}
+
+/// As [`page`], with another last sentence.
+#[must_use]
+pub fn page_with_footer(report: &Report, footer: &str) -> String {
     let mut html = String::new();
     let title = escaped(&report.title);
     let _ = write!(
@@ -33,9 +39,9 @@ pub fn page(report: &Report) -> String {
     }
     let _ = write!(
         html,
-        "</main>\n<footer>Written by hcddl {}. Figures as SVG and numbers as CSV and Parquet are stored beside this \
-         file.</footer>\n<script>{SCRIPT}</script>\n</body>\n</html>\n",
+        "</main>\n<footer>Written by hcddl {}. {}</footer>\n<script>{SCRIPT}</script>\n</body>\n</html>\n",
         env!("CARGO_PKG_VERSION"),
+        escaped(footer),
     );
     html
 }

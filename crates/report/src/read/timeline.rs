@@ -163,7 +163,9 @@ fn nodes(events: &[TraceEvent<'_>]) -> (Vec<TimelineNode>, BTreeMap<(u64, u64), 
             group: groups.get(pid).map_or("nodes", |group| *group).to_owned(),
         })
         .collect();
-    let position = |name: &str| nodes.iter().position(|node| node.name == name);
+    let positions: BTreeMap<&str, usize> =
+        nodes.iter().enumerate().rev().map(|(i, node)| (node.name.as_str(), i)).collect();
+    let position = |name: &str| positions.get(name).copied();
     let tracks = metadata("thread_name")
         .filter_map(|event| Some(((event.pid, event.tid), position(node_name(&event.args.name))?)))
         .collect();

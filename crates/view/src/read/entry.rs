@@ -1,0 +1,207 @@
+//! One row of a list: the state and the latest figures of a run or study.
+
+use super::curves;
+use crate::folder::{Folder, ReadError, Result};
+use hcddl_core::node::Reason;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::fs::TryLockError;
+
+#[derive(Clone, Copy, Default, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    Running,
+    Finished,
+    Interrupted,
+    Failed,
+    Killed,
+    /// A deployment that no controller follows.
+    Detached,
+    /// It has no result, and no file says whether it still runs.
+    #[default]
+    Unfinished,
+    Damaged,
+}
+
+#[derive(Clone, Default, Serialize)]
+pub struct Entry {
+    pub id: String,
+    pub name: String,
+    pub kind: &'static str,
+    pub state: State,
+    pub problem: Option<String>,
+    /// The main keys of a scenario, or the levels of a study's run.
+    pub settings: Map<String, Value>,
+    /// Changes when the curves do.
+    pub stamp: String,
+    started_unix_s: Option<f64>,
+    rounds: Option<f64>,
+    commits: Option<f64>,
+    time_s: Option<f64>,
+    bytes: Option<f64>,
+    energy_j: Option<f64>,
+    accuracy: Option<f64>,
+    loss: Option<f64>,
+}
+
+impl Entry {
+    pub fn new(id: &str, name: &str, kind: &'static str) -> Self {
+        Self { id: id.to_owned(), name: name.to_owned(), kind, ..Self::default() }
+    }
+
+    pub fn read(id: &str, folder: &Folder) -> Self {
+        let mut entry =
+            Self::new(id, &folder.path().file_name().unwrap_or_default().to_string_lossy(), "simulation");
+        let read = if folder.has("study.json") { entry.read_study(folder) } else { entry.read_run(folder) };
+        if let Err(error) = check_format(folder).and(read) {
+            entry.mark_damaged(&error);
+        }
+        entry
+    }
+
+    pub fn mark_damaged(&mut self, error: &ReadError) {
+        (self.state, self.problem) = (State::Damaged, Some(error.to_string()));
+    }
+
+    pub fn json(&self) -> String {
+        serde_json::to_string(self).expect("texts and numbers")
+    }
+
+    fn read_study(&mut self, folder: &Folder) -> Result<()> {
+        self.kind = "study";
+        self.started_unix_s = folder.modified_unix_s("study.yml");
+        let head = folder.json("study.json")?;
+        self.name =
+            head["name"].as_str().ok_or_else(|| ReadError::file("study.json", "it has no name"))?.to_owned();
+        self.settings.insert("runs".to_owned(), format!("{} runs", head["runs"]).into());
+        if head["complete"] == true {
+            self.state = State::Finished;
+        }
+        if let Some(live) = folder.child("live") {
+            let (status, state) = status(&live)?;
+            self.state = state.unwrap_or(self.state);
+            self.started_unix_s = status["started_unix_s"].as_f64().or(self.started_unix_s);
+        }
+        Ok(())
+    }
+
+    fn read_run(&mut self, folder: &Folder) -> Result<()> {
+        if folder.has("deployment.json") || folder.has("deploy.json") {
+            self.kind = "deployment";
+        }
+        self.started_unix_s = folder.modified_unix_s("plan.yml");
+        let has_ended = folder.child("live").map_or(Ok(false), |live| self.read_live(&live))?;
+        // Taken after the state, so that the stamp of a run that has ended is final.
+        self.stamp = folder.stamp("live/metrics.csv") + &folder.stamp("metrics.csv");
+        self.take_plan(&yaml(folder, "plan.yml")?.1);
+        // Any summary of these is from before a resume.
+        if matches!(self.state, State::Running | State::Killed) {
+            return Ok(());
+        }
+        let summary = folder.json("summary.json")?;
+        if !summary.is_null() {
+            self.take_summary(&summary)?;
+        } else if has_ended {
+            (self.state, self.problem) = (State::Failed, Some("the run ended without a summary".to_owned()));
+        }
+        let last = curves::last_row(folder)?;
+        if self.state == State::Unfinished {
+            self.take_figures(&last, "version", "virtual_time_s");
+        }
+        Ok(())
+    }
+
+    /// Takes the status in a `live/` folder, and returns whether its writer has ended.
+    pub fn read_live(&mut self, live: &Folder) -> Result<bool> {
+        let (status, state) = status(live)?;
+        self.state = state.unwrap_or(self.state);
+        self.started_unix_s = status["started_unix_s"].as_f64().or(self.started_unix_s);
+        self.rounds = status["rounds"].as_f64();
+        self.take_figures(&status, "commits", "time_s");
+        Ok(status["state"] == "ended")
+    }
+
+    pub fn take_summary(&mut self, summary: &Value) -> Result<()> {
+        let reason = Reason::deserialize(&summary["reason"]);
+        let reason =
+            reason.map_err(|_| ReadError::file("summary.json", "it does not say how the run ended"))?;
+        self.problem = reason.problem().map(str::to_owned);
+        self.state = match reason {
+            _ if reason.is_complete() => State::Finished,
+            // The summary of a `deploy fetch` in mid-run.
+            _ if self.state == State::Detached => State::Detached,
+            Reason::Interrupted => State::Interrupted,
+            _ => State::Failed,
+        };
+        self.take_figures(summary, "commits", "virtual_time_s");
+        self.bytes =
+            summary["bytes_up"].as_f64().zip(summary["bytes_down"].as_f64()).map(|(up, down)| up + down);
+        Ok(())
+    }
+
+    fn take_figures(&mut self, from: &Value, commits: &str, time: &str) {
+        [self.commits, self.time_s, self.bytes, self.energy_j, self.accuracy, self.loss] =
+            [commits, time, "bytes", "energy_j", "accuracy", "loss"].map(|key| from[key].as_f64());
+    }
+
+    fn take_plan(&mut self, plan: &Value) {
+        if let Some(name) = plan["name"].as_str() {
+            name.clone_into(&mut self.name);
+        }
+        let main = [
+            ("policy", &plan["tiers"]["global"]["policy"]),
+            ("algorithm", &plan["peers"]["algorithm"]),
+            ("topology", &plan["topology"]),
+            ("model", &plan["model"]),
+            ("dataset", plan.get("dataset").unwrap_or(&plan["data"])),
+        ];
+        for (key, component) in main {
+            if let Some(name) = component.as_str().or(component["name"].as_str()) {
+                self.settings.insert(key.to_owned(), name.into());
+            }
+        }
+    }
+}
+
+/// The text and value of a scenario. It is never resolved, because that reads the files that it names.
+pub fn yaml(folder: &Folder, name: &str) -> Result<(String, Value)> {
+    let text = folder.text(name)?.ok_or_else(|| ReadError::file(name, "the file is missing"))?;
+    match hcddl_core::yaml::parse(&text) {
+        Ok(document) => Ok((text, document.value)),
+        Err(error) => Err(ReadError::file(&format!("{name}:{}", error.line), error.message)),
+    }
+}
+
+fn check_format(folder: &Folder) -> Result<()> {
+    // The report's reader follows links, so these are checked first.
+    folder.open("study.json")?;
+    folder.open("provenance.json")?;
+    Ok(hcddl_report::read::check_format(folder.path())?)
+}
+
+/// status.json, and the state if the writer has not ended. A writer holds the lock for as long as it lives.
+fn status(live: &Folder) -> Result<(Value, Option<State>)> {
+    let mut status = live.json("status.json")?;
+    if status["format"].as_u64() > Some(1) {
+        return Err(ReadError::file("status.json", "a newer release wrote it; upgrade hcddl to open it"));
+    }
+    if status["state"] == "running" {
+        if let Some(lock) = live.open("lock")? {
+            match lock.try_lock_shared() {
+                // A file system without locks cannot show a kill.
+                Err(TryLockError::WouldBlock | TryLockError::Error(_)) => {
+                    return Ok((status, Some(State::Running)));
+                }
+                Ok(()) => drop(lock.unlock()),
+            }
+        }
+        // It may have ended since the first read.
+        status = live.json("status.json")?;
+    }
+    let state = match status["state"].as_str() {
+        Some("running") => Some(State::Killed),
+        Some("detached") => Some(State::Detached),
+        _ => None,
+    };
+    Ok((status, state))
+}
