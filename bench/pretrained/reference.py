@@ -45,7 +45,7 @@ class Reference:
             if values.requires_grad and not (self.case.tuning == "frozen_a" and "lora_A" in name)
         }
 
-    def backward(self) -> tuple[float, torch.Tensor]:
+    def backward(self, softmax: torch.dtype = torch.float32) -> tuple[float, torch.Tensor]:
         """Computes the gradients, and returns the loss and the logits."""
         inputs = self.case.inputs
         self.model.zero_grad()
@@ -54,7 +54,7 @@ class Reference:
         else:
             logits = self.model(input_ids=inputs.clamp(min=0), attention_mask=inputs != IGNORE).logits
         targets = self.case.targets.flatten()
-        loss = torch.nn.functional.cross_entropy(logits.flatten(0, -2).float(), targets, ignore_index=IGNORE)
+        loss = torch.nn.functional.cross_entropy(logits.flatten(0, -2).to(softmax), targets, ignore_index=IGNORE)
         torch.autograd.backward(loss)
         return loss.item(), logits.detach()
 
@@ -81,7 +81,8 @@ def compare(case: Case) -> str:
         assert error < TOLERANCE, error
         return f"features {error:.0e}"
     assert native.shapes == {name: list(values.shape) for name, values in reference.trained.items()}
-    (gradient, reply), (loss, logits) = native.call("gradient"), reference.backward()
+    # In f32, the rounding of PyTorch's own softmax over 50,257 tokens moves distilgpt2's gradients by 1e-3.
+    (gradient, reply), (loss, logits) = native.call("gradient"), reference.backward(softmax=torch.float64)
     assert abs(reply["loss"] - loss) < TOLERANCE, (reply, loss)
     assert reply["correct"] == (logits.argmax(-1) == case.targets).sum(), reply
     errors = {}
