@@ -60,6 +60,8 @@ mod _hcddl {
     #[pymodule_init]
     fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
         hcddl::app::deploy::set_python_bridge(super::devices::answer);
+        // SAFETY: none of our threads exists yet, and the GIL is held, as for a write to `os.environ`.
+        unsafe { hcddl_pretrained::disable_candle_threads() };
         let wait = wrap_pyfunction!(super::thread::wait_for_native_threads, module)?;
         module.py().import("atexit")?.call_method1("register", (wait,))?;
         Ok(())
