@@ -2,6 +2,7 @@
 //!
 //! | Task | Calls |
 //! |---|---|
+//! | Check a machine | [`doctor()`] |
 //! | Write a scenario | [`init()`] |
 //! | Simulate | [`simulate()`], [`study()`], [`merge_studies`], [`tune()`] |
 //! | Train on real hosts | [`deploy::start`], [`deploy::status`], [`deploy::stop`], [`deploy::fetch`], [`deploy::resume`] |
@@ -44,6 +45,7 @@ mod context;
 pub(crate) mod data;
 pub mod deploy;
 pub(crate) mod device;
+mod doctor;
 pub(crate) mod engine;
 mod error;
 mod explore;
@@ -70,6 +72,7 @@ mod tune;
 mod view;
 
 pub use context::{CancelToken, Context};
+pub use doctor::{Diagnosis, DoctorOptions, SelfTest, doctor};
 pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
 pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};

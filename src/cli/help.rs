@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Scenario commands", &["check", "list", "topo", "data", "import", "schema"]),
     ("Experiment commands", &["study", "tune", "flower", "explore", "test", "attack"]),
     ("Result commands", &["view", "report", "compare", "replay", "predict", "export"]),
-    ("Other commands", &["profile", "node", "completions", "man", "help"]),
+    ("Other commands", &["doctor", "profile", "node", "completions", "man", "help"]),
 ];
 
 /// Parses a command line. Building the help of all commands is slow, so that happens only if clap has something to print.

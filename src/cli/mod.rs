@@ -13,6 +13,7 @@ mod compare;
 mod completions;
 mod data;
 mod deploy;
+mod doctor;
 mod engine;
 mod explore;
 mod export;
@@ -132,6 +133,8 @@ enum Command {
     /// Run a host's part of `deploy check`
     #[command(hide = true)]
     Rehearse(deploy::rehearse::RehearseArgs),
+    /// Describe this machine or your devices, and test their results and speed
+    Doctor(doctor::DoctorArgs),
     /// Print the JSON Schema of a scenario, for editors
     Schema(schema::SchemaArgs),
     /// Print a completion script for a shell
@@ -306,6 +309,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Agent(args) => deploy::agent(&args),
         Command::Rehearse(args) => deploy::rehearse::execute(&args, registry),
         Command::Remote(args) => deploy::remote(&args, registry),
+        Command::Doctor(args) => doctor::execute(args, registry),
         Command::Schema(args) => schema::execute(&args, registry),
         Command::Completions(args) => completions::execute(&args),
         Command::Man(args) => man::execute(&args),

@@ -1,5 +1,6 @@
 //! The program outside a checkout: examples, man pages, `doctor`, and too little memory.
 
+mod doctor;
 mod examples;
 mod memory;
 

@@ -130,7 +130,7 @@ impl TargetArgs {
     }
 
     pub fn programs(&self) -> anyhow::Result<Programs> {
-        let mut programs = Programs::current()?;
+        let mut programs = programs(&self.binaries)?;
         // `--resume` reads these paths again, perhaps from another directory.
         let absolute =
             |paths: &[PathBuf]| paths.iter().map(std::path::absolute).collect::<Result<Vec<_>, _>>();
@@ -138,13 +138,6 @@ impl TargetArgs {
         programs.python.requirements = absolute(self.requirements.as_slice())?.pop();
         programs.python.wheels = absolute(&self.wheels)?;
         programs.python.files = absolute(&self.ship)?;
-        for given in &self.binaries {
-            let Some((arch, path)) = given.split_once('=') else {
-                let text = format!("--binary {given}: write ARCH=PATH, as in aarch64=target/release/hcddl");
-                return Err(Usage(text).into());
-            };
-            programs.by_architecture.push((arch.to_owned(), path.into()));
-        }
         Ok(programs)
     }
 
@@ -152,6 +145,19 @@ impl TargetArgs {
     pub fn file(&self) -> anyhow::Result<&PathBuf> {
         Ok(self.file.as_ref().ok_or_else(|| Usage("name a scenario file".to_owned()))?)
     }
+}
+
+/// This installation's programs, and those named by `--binary`.
+pub fn programs(binaries: &[String]) -> anyhow::Result<Programs> {
+    let mut programs = Programs::current()?;
+    for given in binaries {
+        let Some((arch, path)) = given.split_once('=') else {
+            let text = format!("--binary {given}: write ARCH=PATH, as in aarch64=target/release/hcddl");
+            return Err(Usage(text).into());
+        };
+        programs.by_architecture.push((arch.to_owned(), path.into()));
+    }
+    Ok(programs)
 }
 
 // A run that was started before.

@@ -14,7 +14,7 @@ mod results;
 mod run;
 mod token;
 
-pub use args::TargetArgs;
+pub use args::{ReachArgs, TargetArgs, programs};
 pub use host::{AgentArgs, RemoteArgs, agent, remote, survey};
 pub use progress::Progress;
 

@@ -277,7 +277,6 @@ fn all<T>(results: Vec<anyhow::Result<T>>) -> anyhow::Result<Vec<T>> {
 }
 
 /// Installs hcddl on every host and runs it with `arguments`. Returns each host's name and output.
-#[allow(dead_code)]
 pub(crate) fn run_on_hosts(
     cx: &Context<'_>,
     hosts: &Hosts,
