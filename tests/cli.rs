@@ -264,6 +264,7 @@ fn data_sets_are_listed_checked_and_shown() {
 #[test]
 fn a_data_set_is_fetched_into_the_cache() {
     use std::io::{BufRead, BufReader, Write};
+    const EMPTY_GZIP: &[u8] = &[31, 139, 8, 0, 0, 0, 0, 0, 0, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0];
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let base = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
@@ -271,10 +272,9 @@ fn a_data_set_is_fetched_into_the_cache() {
             let mut stream = stream.unwrap();
             let lines = BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
             let asked = lines.take_while(|line| !line.is_empty()).next().unwrap_or_default();
-            let found = asked.contains("/occupancy/");
-            let head = if found { "200 OK" } else { "404 Not Found" };
-            let answer = format!("HTTP/1.1 {head}\r\nContent-Length: 4\r\nConnection: close\r\n\r\nshort");
-            let _ = stream.write_all(&answer.as_bytes()[..answer.len() - 1]);
+            let head = if asked.contains("/mnist/") { "404 Not Found" } else { "200 OK" };
+            let answer = format!("HTTP/1.1 {head}\r\nContent-Length: 20\r\nConnection: close\r\n\r\n");
+            let _ = stream.write_all(&[answer.as_bytes(), EMPTY_GZIP].concat());
         }
     });
     let dir = folder();
@@ -285,12 +285,12 @@ fn a_data_set_is_fetched_into_the_cache() {
         assert!(stderr(&output).contains(part) && stdout(&output).is_empty(), "{}", stderr(&output));
     };
     failed("mnist", "answers 404");
-    failed("occupancy", "holds 4 bytes");
-    // A file without a known hash is taken as it comes; that it is not a CSV is the reader's business.
-    let output = hcddl(dir, &["data", "fetch", "susy", "--url-base", &format!("{base}/occupancy")]);
+    failed("occupancy", "holds 20 bytes");
+    // A file without a known hash only has to unpack; that it is not a CSV is the reader's business.
+    let output = hcddl(dir, &["data", "fetch", "susy", "--url-base", &base]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     assert!(stdout(&output).contains("no hash to compare with"), "{}", stdout(&output));
-    assert_eq!(fs::read(dir.join("cache/hcddl/susy/SUSY.csv.gz")).unwrap(), b"shor");
+    assert_eq!(fs::read(dir.join("cache/hcddl/susy/SUSY.csv.gz")).unwrap(), EMPTY_GZIP);
 }
 
 /// Steps that are far too long: the run stops and says where, or goes on with a warning for each worker.
