@@ -4,4 +4,5 @@ set -eu
 cd "$(dirname "$0")/.."
 venv="${HCDDL_TEST_VENV:-target/python}"
 [ -x "$venv/bin/python" ] || python3 -m venv "$venv"
-"$venv/bin/python" -m pip install --quiet --disable-pip-version-check -r python/requirements-dev.txt -r docs/requirements.txt
+# Tests import few of the installed modules, and compiling all of them takes minutes.
+"$venv/bin/python" -m pip install --no-compile --quiet --disable-pip-version-check -r python/requirements-dev.txt -r docs/requirements.txt

@@ -74,6 +74,7 @@ impl Repeat {
     }
 }
 
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 macro_rules! detected {
     ($detect:ident: $($name:tt),*) => {
         [$(($name, std::arch::$detect!($name))),*]
