@@ -43,10 +43,7 @@ fn the_package_of_python_passes_its_tests() {
         let mut command = Command::new(&python);
         // Not in the package's own folder, where Python would take the files without the module.
         command.args(arguments).current_dir(root).env("PYTHONPATH", &imports);
-        let ended = command
-            .env("HCDDL_BIN", env!("CARGO_BIN_EXE_hcddl"))
-            .env("PYTHONDONTWRITEBYTECODE", "1")
-            .output();
+        let ended = command.env("HCDDL_BIN", env!("CARGO_BIN_EXE_hcddl")).output();
         let ended = ended.unwrap();
         let said = [&ended.stdout[..], &ended.stderr[..]].map(String::from_utf8_lossy).concat();
         assert!(ended.status.success(), "{arguments:?}: {said}");
