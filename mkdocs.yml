@@ -27,6 +27,7 @@ validation:
 
 nav:
   - Home: index.md
+  - Install: install.md
   - Tutorial: tutorial.md
   - How-to guides:
       - how-to/write-a-scenario.md
