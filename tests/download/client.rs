@@ -32,6 +32,8 @@ fn proxies_follow_the_scheme_and_the_exceptions() {
     }
     assert!(proxy.heard().contains("Proxy-Authorization: Basic bWU6c2VjcmV0"));
     refused(get(&server.url, &[("ALL_PROXY", &address.replace("http", "socks5"))]), "is not an HTTP proxy");
+    let secure = server.url.replace("http", "https");
+    refused(get(&secure, &[("HTTP_PROXY", &address.replace("http", "socks5"))]), "is not an HTTP proxy");
 }
 
 #[test]

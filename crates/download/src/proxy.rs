@@ -18,7 +18,8 @@ impl Proxies {
         let proxy = |lower, upper| first_set(variables, &[lower, upper, "all_proxy", "ALL_PROXY"]);
         Self {
             http: proxy("http_proxy", "HTTP_PROXY"),
-            https: proxy("https_proxy", "HTTPS_PROXY"),
+            // Unlike curl: setups for hcddl 0.1 may name only the HTTP proxy.
+            https: proxy("https_proxy", "HTTPS_PROXY").or_else(|| proxy("http_proxy", "HTTP_PROXY")),
             exceptions: first_set(variables, &["no_proxy", "NO_PROXY"]).unwrap_or_default().to_lowercase(),
         }
     }
