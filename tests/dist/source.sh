@@ -53,7 +53,7 @@ for kind in "$@"; do
             ;;
     esac
     bin/hcddl init --example quickstart
-    bin/hcddl sim quickstart.yml --out run | tee summary.txt
+    bin/hcddl sim scenario.yml --out run | tee summary.txt
     grep --quiet "$digest" summary.txt
     echo "passed: $kind gives $digest"
 done

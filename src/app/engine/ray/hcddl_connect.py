@@ -63,6 +63,6 @@ def _import_ray() -> Any:
         # A submodule, because any folder called `ray` would pass for the package.
         importlib.import_module("ray.exceptions")
     except ImportError as error:
-        advice = "run `pip install 'hcddl[ray]'`, or name another Python with --python"
+        advice = "run `pip install 'ray[client]'` (the extra hcddl[ray]), or name another Python with --python"
         raise InvalidError(f"{sys.executable} cannot import Ray: {error}; {advice}") from error
     return sys.modules["ray"]
