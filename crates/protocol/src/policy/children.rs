@@ -55,6 +55,7 @@ struct Counts {
 }
 
 impl Counts {
+    #[inline]
     fn of(child: &Child) -> Self {
         Self { living: child.alive.into(), free: (child.alive && !child.busy).into() }
     }
