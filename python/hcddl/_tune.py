@@ -29,7 +29,7 @@ class Tuning:
         best: The path of `best.yml`; `None` if nothing reached the target.
         changes: The scenario keys that the winner sets.
         gain: Your scenario's cost divided by the winner's, on test data and fresh seeds. It is a lower bound if your
-            scenario missed the target, and `None` if no other setting won and reached it.
+            scenario missed the target. It is `None` unless a better setting was found and reached the target.
         interval: The gain's 95 % confidence interval.
     """
 
