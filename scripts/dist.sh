@@ -14,7 +14,8 @@ esac
 architectures=(x86_64 aarch64 armv7)
 version="$(cargo pkgid --locked --package hcddl | sed 's/.*[#@]//')"
 # Files in archives get the commit's date, not the build's.
-export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"
+# It is not exported, because a new value would recompile the C libraries and all that depends on them.
+epoch="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"
 stage="$build/dist-stage"
 out="$stage/dist"
 rm -rf "$stage"
@@ -26,7 +27,7 @@ archive() {
     cp -R "$stage"/{devices,man,completions} "$stage"/licenses/* README.md CHANGELOG.md "$stage/$name"
     mv "$stage/$name/devices/$1/hcddl" "$stage/$name"
     rmdir "$stage/$name/devices/$1"
-    tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
+    tar --create --gzip --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$epoch" \
         --file "$out/$name.tar.gz" --directory "$stage" "$name"
     cp "$stage/devices/$1/hcddl" "$out/$name"
 }
@@ -41,7 +42,7 @@ python_wheel() {
     wheel unpack --dest "$folder" "$folder"/*.whl
     cp -R "$stage/devices" "$unpacked/hcddl"
     cp -R "$stage/licenses" "$unpacked/hcddl-$version.dist-info"
-    wheel pack --dest-dir "$out" "$unpacked"
+    SOURCE_DATE_EPOCH="$epoch" wheel pack --dest-dir "$out" "$unpacked"
 }
 
 for architecture in "${architectures[@]}"; do
@@ -61,7 +62,7 @@ for architecture in "${architectures[@]}"; do
 done
 python_wheel x86_64
 python_wheel aarch64
-maturin sdist --manifest-path python/Cargo.toml --out "$out"
+SOURCE_DATE_EPOCH="$epoch" maturin sdist --manifest-path python/Cargo.toml --out "$out"
 (cd "$out" && sha256sum hcddl-* >SHA256SUMS)
 
 mkdir -p dist
