@@ -7,6 +7,9 @@
 set -eu
 cd "$(dirname "$0")/.."
 
+# A dependency whose assembly needs inlining. Type checks cannot show that the development profile builds it.
+cargo build --package gemm-f16 --target aarch64-unknown-linux-gnu
+
 # Rust's name of the target, Debian's, and the processor.
 on() {
     cargo test --package hcddl-kernels --lib --target "$1" \
