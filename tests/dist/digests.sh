@@ -16,7 +16,7 @@ trap 'rm -rf "$work"' EXIT
 # The oldest supported processors, of a Pi 3 and a Pi 2, so that a newer instruction fails.
 hcddl() {
     case $1 in
-        x86_64) "$dist"/hcddl-*-linux-x86_64 "${@:2}" ;;
+        x86_64) env "$dist"/hcddl-*-linux-x86_64 "${@:2}" ;;
         aarch64) qemu-aarch64 -cpu cortex-a53 "$dist"/hcddl-*-linux-aarch64 "${@:2}" ;;
         armv7) qemu-arm -cpu cortex-a7 -L /usr/arm-linux-gnueabihf "$dist"/hcddl-*-linux-armv7 "${@:2}" ;;
     esac
