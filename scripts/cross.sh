@@ -19,7 +19,7 @@ add_target "$target"
 
 # Source packages lack .cargo/config.toml, which explains this.
 export AWS_LC_SYS_NO_JITTER_ENTROPY=1
-# Loops are vectorised at link time, at the last crate's level. Crates that are optimised for size stay so.
+# Loops are vectorised at link time, at the last crate's level.
 cargo-zigbuild rustc --profile dist --package hcddl --bin hcddl --target "$target$glibc" --target-dir "$build" -- \
     -C opt-level=3 -C "link-arg=-Wl,-z,max-page-size=$page"
 cp "$build/$target/dist/hcddl" "$out.part"
