@@ -22,8 +22,8 @@ class Item:
     parent: Item | None = None
     # The contents of a module: each name with its visibility, and a definition or the path of an import.
     names: list[tuple[str, bool, Item | list[str]]] = field(default_factory=list)
-    # The public fields, variants, methods and constants of a type or trait.
-    members: list[Node] = field(default_factory=list)
+    # The public methods and constants of a type or trait, each with the module that it is written in.
+    members: list[tuple[Node, Item]] = field(default_factory=list)
 
 
 def text(node: Node | None, child: str | None = None) -> str:
@@ -71,7 +71,8 @@ class Workspace:
         self.crates = {name: self.read_file(path, None) for name, path in sorted(roots.items())}
         for module, node in self.impls:
             for item in self.resolve(module, text(node, "type").split("<")[0].split("::")):
-                item.members += filter(is_documented, portable(node.child_by_field_name("body")))
+                members = portable(node.child_by_field_name("body"))
+                item.members += [(one, module) for one in members if is_documented(one)]
 
     def read_file(self, path: Path, parent: Item | None) -> Item:
         folder = path.parent if path.name in ("lib.rs", "mod.rs") else path.with_suffix("")
@@ -96,9 +97,9 @@ class Workspace:
         if kind == "mod":
             file = path.with_suffix(".rs")
             return self.read_file(file if file.exists() else path / "mod.rs", module)
-        members = portable(body) if kind in ("struct", "enum", "trait") else []
-        members = [one for one in members if text(one, "name") and (kind != "struct" or is_documented(one))]
-        return Item(kind, node, module, members=members)
+        members = portable(body) if kind == "trait" else []
+        documented = [one for one in members if text(one, "name") and "doc(hidden)" not in attributes(one)]
+        return Item(kind, node, module, members=[(one, module) for one in documented])
 
     def resolve(self, module: Item, path: list[str]) -> list[Item]:
         """What a path means in a module: a function and a module may share a name."""
