@@ -137,9 +137,9 @@ def test_a_running_study_is_told_from_a_killed_one(root, url):
     assert states(url, "long") == {"long/0": "killed"} and states(url)["long"] == "killed"
 
 
-@pytest.mark.parametrize("release", ["ee39709", "8a7e745"])
+@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0"])
 def test_runs_of_earlier_releases_are_shown(root, url, scenarios, release):
-    shutil.copytree(scenarios.parent / "tests/compat" / release, root, dirs_exist_ok=True)
+    shutil.unpack_archive(scenarios.parent / f"tests/compat/releases/{release}.tar.gz", root)
     found = states(url)
     assert len(found) > 25 and "damaged" not in found.values()
     assert len(states(url, "study/whole")) == 6

@@ -22,7 +22,10 @@ fn on_host(dir: &Path) -> PathBuf {
 
 /// An interrupted run on ports that are free now, without the pacing that made it slow enough to interrupt.
 fn interrupted(release: &str, name: &str) -> Restored {
-    let run = Restored::new(release, &format!("deployed/interrupted/{name}"));
+    unpaced(Restored::new(release, &format!("deployed/interrupted/{name}")))
+}
+
+pub fn unpaced(run: Restored) -> Restored {
     let path = run.dir.join("deployment.json");
     edit(&path, |deployment| {
         let nodes = deployment["nodes"].as_array_mut().unwrap();

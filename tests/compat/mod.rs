@@ -1,7 +1,8 @@
-//! Files that the programs of earlier releases wrote still open. `store.py` writes the folder of a release.
+//! Files that the programs of earlier releases wrote still open. `store.py` writes the archive of a release.
 
 mod checkpoints;
 mod deployed;
+mod projects;
 mod runs;
 mod studies;
 
@@ -10,11 +11,26 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The releases whose files are stored here, oldest first.
-pub const RELEASES: [&str; 2] = ["ee39709", "8a7e745"];
+pub const RELEASES: [&str; 3] = ["ee39709", "8a7e745", "0.2.0"];
+
+/// Named by the archive's digest and renamed into place, so that tests in several processes can share it.
+fn unpacked(release: &str) -> PathBuf {
+    let archive = fs::read(crate::common::file(&format!("tests/compat/releases/{release}.tar.gz"))).unwrap();
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let folder = cache.join(format!("{release}-{}", hcddl::domain::digest::of_bytes(&archive)));
+    if !folder.exists() {
+        let fresh = tempfile::tempdir_in(cache).unwrap();
+        tar::Archive::new(flate2::read::GzDecoder::new(&archive[..]))
+            .unpack(fresh.path().join("files"))
+            .unwrap();
+        assert!(fs::rename(fresh.path().join("files"), &folder).is_ok() || folder.exists());
+    }
+    folder
+}
 
 /// A stored file or directory. Tests only read it: they work in a [`Restored`] copy.
 pub fn stored(release: &str, path: &str) -> PathBuf {
-    let path = crate::common::file("tests/compat").join(release).join(path);
+    let path = unpacked(release).join(path);
     assert!(path.exists(), "`{}` is not stored", path.display());
     path
 }
@@ -55,9 +71,17 @@ impl Restored {
         Self { dir, origin: format!("{release}/{path}"), folder }
     }
 
+    /// A copy of a stored folder that holds `run` among other runs and their inputs.
+    pub fn project(release: &str, path: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        copy(&stored(release, path), folder.path());
+        Self { dir: folder.path().join("run"), origin: format!("{release}/{path}"), folder }
+    }
+
     /// Runs today's program in the folder that holds `run`.
     pub fn hcddl(&self, args: &[&str]) -> Ran {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
+        command.env("HF_HUB_CACHE", "hub").env("HF_HUB_OFFLINE", "1");
         let output = command.args(args).current_dir(self.folder.path()).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         Ran { code: output.status.code(), text }
@@ -88,7 +112,7 @@ fn copy(from: &Path, to: &Path) {
         fs::copy(from, to).unwrap();
         return;
     }
-    fs::create_dir(to).unwrap();
+    fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let name = entry.unwrap().file_name();
         copy(&from.join(&name), &to.join(&name));

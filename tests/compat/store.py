@@ -8,146 +8,19 @@ Files that are stored already are kept. The TLS keys and tokens among the files 
 """
 
 import argparse
-import json
+import gzip
 import shutil
-import signal
 import subprocess
 import sys
+import tarfile
 import tempfile
-import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
+from projects import store_projects, store_search
+from workspace import ATTEMPTS, DEPLOYED_SETTINGS, Release, StoreError, commits, interrupt_midway, stop_midway
+
 HERE = Path(__file__).resolve().parent
-# These replace the temporary folder and the program's path in text files. Nothing else is edited.
-NEUTRAL_FOLDER = b"/nonexistent/work"
-NEUTRAL_PROGRAM = b"/nonexistent/bin/hcddl"
-TEXT_SUFFIXES = {".json", ".jsonl", ".yml", ".txt", ".csv"}
 DEPLOYED_SCENARIOS = ("sync", "async_tree", "async_under_sync")
-# Paced steps leave time to stop a run between its first checkpoint and its end.
-DEPLOYED_SETTINGS = (
-    "training.rounds=30",
-    "evaluation.every=5",
-    "devices.workers=fixed(200ms)",
-    "deploy={paced: true, threads: 1, checkpoint_every: 4}",
-)
-EXIT_INTERRUPTED = 130
-ATTEMPTS = 80
-PATIENCE_S = 300
-
-
-class StoreError(Exception):
-    """The program did not write what should be stored."""
-
-
-@dataclass(frozen=True)
-class Workspace:
-    """A temporary folder in which the release's program runs."""
-
-    program: Path
-    folder: Path
-
-    def start(self, *args: str) -> "subprocess.Popen[str]":
-        return subprocess.Popen(
-            ["hcddl", *args],
-            executable=self.program,
-            cwd=self.folder,
-            env={"PATH": "/usr/bin:/bin", "HOME": str(self.folder)},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-
-    def run(self, *args: str) -> str:
-        process = self.start(*args)
-        output, _ = process.communicate()
-        if process.returncode != 0:
-            raise StoreError(f"`hcddl {' '.join(args)}` ended with {process.returncode}:\n{output}")
-        return output
-
-    def interrupt(self, args: list[str], ready: Callable[[], bool], delay_s: float = 0) -> int:
-        """Presses Ctrl-C `delay_s` after `ready` holds, and returns the exit code."""
-        process = self.start(*args)
-        try:
-            wait_until(lambda: process.poll() is not None or ready())
-            time.sleep(delay_s)
-        finally:
-            process.send_signal(signal.SIGINT)
-            process.communicate()
-        return process.returncode
-
-    def keep(self, name: str, target: Path) -> None:
-        """Moves a file or directory to `target`, without this machine's paths."""
-        source = self.folder / name
-        for path in [source, *source.rglob("*")]:
-            if path.is_file() and not path.is_symlink():
-                self.neutralise(path)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.move(source, target)
-        print(f"stored {target}", flush=True)
-
-    def neutralise(self, path: Path) -> None:
-        written = path.read_bytes()
-        neutral = written.replace(bytes(self.program), NEUTRAL_PROGRAM).replace(bytes(self.folder), NEUTRAL_FOLDER)
-        if neutral == written:
-            return
-        if path.suffix not in TEXT_SUFFIXES:
-            raise StoreError(f"the binary file {path.name} holds a path of this machine")
-        path.write_bytes(neutral)
-
-
-@dataclass(frozen=True)
-class Release:
-    """A program, the scenarios that it runs, and the folder for its files."""
-
-    program: Path
-    scenarios: list[Path]
-    deployed: list[str]
-    out: Path
-
-    @contextmanager
-    def workspace(self, *inputs: Path) -> Iterator[Workspace]:
-        with tempfile.TemporaryDirectory() as folder:
-            for path in inputs:
-                shutil.copy(path, folder)
-            yield Workspace(self.program, Path(folder).resolve())
-
-    def accepts(self, scenario: Path) -> bool:
-        with self.workspace(scenario) as space:
-            try:
-                space.run("check", scenario.name)
-            except StoreError as refusal:
-                print(f"left out {scenario.name}: {refusal}", flush=True)
-                return False
-        return True
-
-
-def wait_until(holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while not holds():
-        if time.monotonic() > deadline:
-            raise StoreError(f"the program made no progress for {PATIENCE_S} s")
-        time.sleep(0.0005)
-
-
-def commits(path: Path) -> int:
-    """The commits that a summary or progress file counts; 0 before it is written."""
-    return int(json.loads(path.read_text())["commits"]) if path.is_file() else 0
-
-
-def interrupt_midway(space: Workspace, args: list[str], total: int) -> None:
-    """Searches for a delay after which Ctrl-C leaves `run` well between its start and its end."""
-    run, delay_s = space.folder / "run", 0.005
-    for _ in range(ATTEMPTS):
-        shutil.rmtree(run, ignore_errors=True)
-        code = space.interrupt(args, (run / "repeat.json").exists, delay_s)
-        share = commits(run / "summary.json") / total
-        if code == EXIT_INTERRUPTED and 0.15 <= share <= 0.85 and (run / "checkpoint.bin").is_file():
-            return
-        delay_s *= 1.5 if share < 0.5 else 0.6
-    raise StoreError(f"could not interrupt `hcddl {' '.join(args)}` midway; give the scenario more rounds")
 
 
 def store_simulations(release: Release) -> None:
@@ -164,18 +37,6 @@ def store_simulations(release: Release) -> None:
             if not finished.exists():
                 space.keep("whole", finished)
             space.keep("run", interrupted)
-
-
-def stop_midway(space: Workspace, args: list[str]) -> None:
-    """Leaves a stopped deployment in `run`, with the host's files, pushed data included, in `run/local`."""
-    space.run(*args, "--detach")
-    root = next(space.folder.glob("run/local/runs/*")) / "nodes/global"
-    try:
-        wait_until(lambda: commits(root / "progress.json") >= 6 and (root / "checkpoint.bin").is_file())
-    finally:
-        space.run("deploy", "stop", "run")
-    if commits(root / "progress.json") > 25:
-        raise StoreError("the deployed run was stopped too late; try again on a less busy machine")
 
 
 def store_deployments(release: Release) -> None:
@@ -240,7 +101,19 @@ PARTS = {
     "tokens": store_tokens,
     "deployed": store_deployments,
     "device": store_device_table,
+    "projects": store_projects,
+    "tune": store_search,
 }
+
+
+def pack(folder: Path, archive: Path) -> None:
+    def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        return entry.replace(uid=0, gid=0, uname="", gname="", mtime=0, deep=False)
+
+    archive.parent.mkdir(parents=True, exist_ok=True)
+    with gzip.GzipFile(archive, "wb", mtime=0) as packed, tarfile.open(fileobj=packed, mode="w") as tar:
+        for path in sorted(folder.iterdir()):
+            tar.add(path, path.name, filter=anonymous)
 
 
 def main() -> None:
@@ -251,13 +124,18 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=PARTS, default=list(PARTS), help="store only these parts")
     parser.add_argument("--scenarios", nargs="+", type=Path, default=[HERE / "scenarios"], help="files or folders")
     parser.add_argument("--deploy", nargs="+", default=DEPLOYED_SCENARIOS, help="names of the scenarios to deploy")
-    parser.add_argument("--out", type=Path, help="where to write [default: tests/compat/RELEASE]")
+    parser.add_argument("--out", type=Path, help="the archive [default: tests/compat/releases/RELEASE.tar.gz]")
     args = parser.parse_args()
     scenarios = [file for path in args.scenarios for file in (sorted(path.glob("*.yml")) if path.is_dir() else [path])]
-    release = Release(args.program.resolve(), scenarios, list(args.deploy), args.out or HERE / args.release)
+    archive = args.out or HERE / f"releases/{args.release}.tar.gz"
     try:
-        for part in args.only:
-            PARTS[part](release)
+        with tempfile.TemporaryDirectory() as folder:
+            release = Release(args.program.resolve(), scenarios, list(args.deploy), Path(folder))
+            if archive.exists():
+                shutil.unpack_archive(archive, folder, filter="data")
+            for part in args.only:
+                PARTS[part](release)
+                pack(release.out, archive)
         if args.source:
             script = HERE.parent / "interface/add_release.py"
             subprocess.run([sys.executable, script, args.release, args.source, release.program], check=True)

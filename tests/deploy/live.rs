@@ -154,7 +154,7 @@ fn peers_are_averaged_and_a_host_speaks_only_for_its_own_nodes() {
     let site = Site::new("");
     let plan =
         common::inline("topology: complete(2)\nmodel: softmax\ndata: blobs\npeers: {algorithm: d_psgd}").plan;
-    let mut record = Record::read(&common::file("tests/compat/8a7e745/deployed/finished/sync")).unwrap();
+    let mut record = Record::read(&crate::compat::stored("8a7e745", "deployed/finished/sync")).unwrap();
     record.hosts = vec![record.hosts[0].clone(); 2];
     for (host, node) in record.hosts.iter_mut().zip(&plan.nodes) {
         host.nodes = vec![node.name.to_string()];

@@ -1,0 +1,96 @@
+//! Runs on tables, sites and pretrained models, privacy ledgers and searches, after a move to another folder.
+
+use super::deployed::unpaced;
+use super::{RELEASES, Restored, json, names};
+use serde_json::Value;
+use std::fs;
+
+/// The first two releases had none of these.
+const WITH_PROJECTS: &[&str] = RELEASES.split_at(2).1;
+
+fn each_project(check: impl Fn(&str, &Restored)) {
+    for release in WITH_PROJECTS {
+        for name in names(release, "projects") {
+            check(&name, &Restored::project(release, &format!("projects/{name}")));
+        }
+    }
+}
+
+fn read(project: &Restored, path: &str) -> Vec<u8> {
+    fs::read(project.folder.path().join(path)).unwrap()
+}
+
+fn summary(project: &Restored, run: &str) -> Value {
+    json(project.folder.path().join(run).join("summary.json"))
+}
+
+#[test]
+fn models_predict_and_export_as_they_did() {
+    each_project(|name, project| {
+        let (input, format) = if name == "adapters" { ("new.txt", "peft") } else { ("new.csv", "onnx") };
+        project.succeeds(&["predict", "whole/model.safetensors", input, "--out", "today.csv"]);
+        assert_eq!(read(project, "today.csv"), read(project, "predictions.csv"), "{name}");
+        project.succeeds(&["export", "whole", "--format", format, "--out", "."]);
+        for file in ["adapter_config.json", "adapter_model.safetensors"].iter().filter(|_| format == "peft") {
+            assert_eq!(read(project, file), read(project, &format!("peft/{file}")), "{file}");
+        }
+    });
+}
+
+#[test]
+fn simulations_report_replay_and_resume() {
+    each_project(|name, project| {
+        let data = if project.folder.path().join("clinics").exists() { "clinics" } else { "." };
+        project.succeeds(&["report", "whole", "half"]);
+        project.succeeds(&["replay", "whole", "--data-dir", data]);
+        project.succeeds(&["sim", "--resume", "half", "--data-dir", data]);
+        for key in ["weight_digest", "trace_digest", "metrics", "best"] {
+            assert_eq!(summary(project, "half")[key], summary(project, "whole")[key], "{key} of {name}");
+        }
+    });
+}
+
+/// Resumes a stopped deployment whose sites have moved with it. Returns its summary and that of the release's own resume.
+fn resume_deployment(release: &str, name: &str) -> [Value; 2] {
+    let project = Restored::project(release, &format!("projects/{name}"));
+    for path in ["deploy.json", "deployment.json"].map(|file| project.dir.join(file)) {
+        let text = fs::read_to_string(&path).unwrap();
+        fs::write(path, text.replace("/tmp/hcddl-project", project.folder.path().to_str().unwrap())).unwrap();
+    }
+    let project = unpaced(project);
+    project.succeeds(&["deploy", "--resume", "run"]);
+    project.succeeds(&["report", "run", "resumed"]);
+    ["run", "resumed"].map(|run| summary(&project, run))
+}
+
+#[test]
+fn deployed_sites_keep_their_schema_and_the_privacy_that_they_spent() {
+    for release in WITH_PROJECTS {
+        let [today, then] = resume_deployment(release, "sites");
+        assert_eq!(
+            (&today["weight_digest"], &today["accuracy"]),
+            (&then["weight_digest"], &then["accuracy"])
+        );
+        let [today, then] =
+            resume_deployment(release, "ledger").map(|run| run["metrics"]["epsilon"].as_f64().unwrap());
+        assert_eq!(today, then);
+    }
+}
+
+#[test]
+fn a_half_finished_search_ends_as_it_would_have() {
+    for release in WITH_PROJECTS {
+        let search = Restored::project(release, "tune");
+        let first_stage = || json(search.folder.path().join("half/tune.json"))["stages"][0].clone();
+        let before = first_stage();
+        search.succeeds(&["tune", "scenario.yml", "--budget=4000steps", "--candidates=6", "--out=half"]);
+        assert!(before["wall_time_s"].is_number() && first_stage() == before, "finished stages are kept");
+        for file in ["best.yml", "data/candidates.csv"] {
+            assert_eq!(
+                read(&search, &format!("half/{file}")),
+                read(&search, &format!("whole/{file}")),
+                "{file}"
+            );
+        }
+    }
+}
