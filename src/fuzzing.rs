@@ -4,10 +4,10 @@
 pub use hcddl_deploy::deploy::join::fuzzing::{frames as join, token};
 pub use hcddl_deploy::transport::fuzzing::{bulk, control, frame, hello};
 
-use hcddl_core::domain::{Choice, Table};
 use hcddl_deploy::deploy::agent::AgentStatus;
 use hcddl_deploy::deploy::inventory::{Format, Inventory};
 use hcddl_deploy::deploy::{Deployment, NodeProgress};
+use hcddl_domain::{Choice, Table};
 use hcddl_plan::registry::Registry;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -65,11 +65,11 @@ fn file(name: &str, bytes: &[u8]) -> PathBuf {
 
 /// The payload of an update, by every codec.
 pub fn codec(bytes: &[u8]) {
-    static CODECS: LazyLock<Vec<Arc<dyn hcddl_core::compress::Codec>>> = LazyLock::new(|| {
-        let of = |row: &hcddl_core::domain::Row<hcddl_core::compress::BuildCodec>| {
-            hcddl_core::compress::codec(&Choice::named(row.name)).expect("a codec with its defaults")
+    static CODECS: LazyLock<Vec<Arc<dyn hcddl_protocol::compress::Codec>>> = LazyLock::new(|| {
+        let of = |row: &hcddl_domain::Row<hcddl_protocol::compress::BuildCodec>| {
+            hcddl_protocol::compress::codec(&Choice::named(row.name)).expect("a codec with its defaults")
         };
-        rows(&hcddl_core::compress::table(), of)
+        rows(&hcddl_protocol::compress::table(), of)
     });
     let Some((len, rest)) = pick(bytes, 64) else { return };
     let mut out = vec![0.0; usize::from(len)];
@@ -78,7 +78,7 @@ pub fn codec(bytes: &[u8]) {
     }
 }
 
-fn rows<Build, T>(table: &Table<Build>, of: impl Fn(&hcddl_core::domain::Row<Build>) -> T) -> Vec<T> {
+fn rows<Build, T>(table: &Table<Build>, of: impl Fn(&hcddl_domain::Row<Build>) -> T) -> Vec<T> {
     table.rows().iter().map(of).collect()
 }
 
@@ -116,8 +116,8 @@ pub fn inventory(bytes: &[u8]) {
 /// YAML, as every file of ours is read.
 pub fn yaml(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
-    if let Ok(document) = hcddl_core::yaml::parse(text) {
-        let _ = hcddl_core::yaml::block::block(&document.value);
+    if let Ok(document) = hcddl_yaml::parse(text) {
+        let _ = hcddl_yaml::block::block(&document.value);
     }
 }
 
@@ -292,7 +292,7 @@ pub fn portion(bytes: &[u8]) {
 #[cfg(test)]
 mod tests {
     use super::TARGETS;
-    use hcddl_core::domain::Stream;
+    use hcddl_domain::Stream;
     use rayon::prelude::*;
     use std::panic::{AssertUnwindSafe, catch_unwind};
     use std::path::Path;

@@ -71,8 +71,9 @@ pub mod fetch;
 #[cfg(feature = "testing")]
 pub mod fuzzing;
 
-pub use hcddl_core::{attack, compress, peer, policy, topology, trace};
+pub use hcddl_cluster::trace;
 pub use hcddl_plan::{Host, Registry, measure, plan};
+pub use hcddl_protocol::{attack, compress, peer, policy, topology};
 pub use hcddl_replay::replay;
 pub use hcddl_sim::{SimulateError, simulate, simulate_text, study};
 
@@ -81,13 +82,17 @@ pub use hcddl_sim::{SimulateError, simulate, simulate_text, study};
 #[cfg(not(doc))]
 pub use deprecated::{deploy, device, domain, learn, net, node, report, scenario};
 #[cfg(doc)]
-pub use hcddl_core::{device, domain, net, node};
+pub use hcddl_cluster::{device, net};
 #[cfg(doc)]
 pub use hcddl_deploy::deploy;
+#[cfg(doc)]
+pub use hcddl_domain as domain;
 #[cfg(doc)]
 pub use hcddl_learn as learn;
 #[cfg(doc)]
 pub use hcddl_plan::scenario;
+#[cfg(doc)]
+pub use hcddl_protocol::node;
 #[cfg(doc)]
 pub use hcddl_report as report;
 
@@ -95,8 +100,6 @@ pub use hcddl_report as report;
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use deprecated::{actor, factory, record, sim, transport};
-#[doc(hidden)]
-pub use hcddl_core::{error, inject, stats, yaml};
 #[doc(hidden)]
 pub use hcddl_files as files;
 #[doc(hidden)]
@@ -106,3 +109,5 @@ pub use hcddl_sim::{explore, run};
 #[doc(hidden)]
 #[cfg(feature = "testing")]
 pub use hcddl_storm as storm;
+#[doc(hidden)]
+pub use {hcddl_cluster::inject, hcddl_domain::error, hcddl_stats as stats, hcddl_yaml as yaml};

@@ -38,7 +38,7 @@ fn tune(options: &TuneOptions) -> Result<TuneResult, app::Error> {
 }
 
 fn read(dir: &Path, name: &str) -> Value {
-    hcddl_core::yaml::flow(&fs::read_to_string(dir.join(name)).unwrap())
+    hcddl_yaml::flow(&fs::read_to_string(dir.join(name)).unwrap())
 }
 
 fn stages(dir: &Path) -> Vec<Value> {

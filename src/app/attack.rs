@@ -4,7 +4,7 @@ use crate::app::replay::is_deployed;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Overrides, Usage};
 use anyhow::Context as _;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_learn::invert::{Effort, Inversion, Seen};
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
 use hcddl_plan::plan::{Plan, Role};

@@ -5,8 +5,8 @@ pub mod partition;
 
 use crate::app::Usage;
 use crate::fetch::{Fetch, verify};
-use hcddl_core::domain::Choice;
-use hcddl_core::domain::table::nearest;
+use hcddl_domain::Choice;
+use hcddl_domain::table::nearest;
 use hcddl_learn::data::{DataContext, File, Source, source};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::data_files::fetch_dir;
@@ -66,7 +66,7 @@ pub struct Listed {
 }
 
 pub fn listed(
-    row: &hcddl_core::domain::Row<hcddl_learn::data::BuildData>,
+    row: &hcddl_domain::Row<hcddl_learn::data::BuildData>,
     registry: &Registry,
     directory: Option<&Path>,
 ) -> Listed {

@@ -2,11 +2,11 @@
 
 use crate::app::{Context, Usage};
 use anyhow::Context as _;
-use hcddl_core::domain::operation::Kind;
-use hcddl_core::yaml::block;
+use hcddl_domain::operation::Kind;
 use hcddl_files::atomic;
 use hcddl_learn::calibrate::{self, Found, check};
 use hcddl_learn::kernels::Isa;
+use hcddl_yaml::block;
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! The errors of calls.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_runtime::record::RecordError;
 use hcddl_runtime::record::checkpoint::CheckpointError;
 use hcddl_sim::study::StudyError;

@@ -3,7 +3,7 @@
 use crate::app::error::check_threads;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Error, Event, Overrides, Scenario, Usage};
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;

@@ -139,7 +139,7 @@ fn hips(dir: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
         std::fs::read(&path).with_context(|| format!("cannot read `{}`: is the run over?", path.display()))
     };
     let summary: Value = serde_json::from_slice(&read(file::SUMMARY)?)?;
-    let plan = hcddl_core::domain::text::decode(read(file::PLAN)?).map_err(Usage)?;
+    let plan = hcddl_domain::text::decode(read(file::PLAN)?).map_err(Usage)?;
     let (_, plan) = hcddl_plan::scenario::Source::read(file::PLAN, &plan)?;
     let optimizer = &plan["training"]["optimizer"];
     let began = std::fs::metadata(dir.join(file::PLAN)).and_then(|file| file.modified())?;

@@ -3,7 +3,7 @@
 
 use crate::app::Context;
 use crate::app::session::Session;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_learn::data::{DataContext, lidar};
 use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::plan::{LocalWork, Plan};
@@ -39,7 +39,7 @@ pub fn graph(plan: &Plan) -> Graph {
     let n = plan.nodes.len();
     let circle = |i: usize| {
         let angle = 2.0 * PI * i as f64 / n.max(1) as f64;
-        [0.5 + 0.5 * hcddl_core::domain::math::sin(angle), 0.5 - 0.5 * hcddl_core::domain::math::cos(angle)]
+        [0.5 + 0.5 * hcddl_domain::math::sin(angle), 0.5 - 0.5 * hcddl_domain::math::cos(angle)]
     };
     // A ring is drawn in its own order.
     let around = || plan.nodes.iter().map(|node| circle(node.place as usize)).collect();

@@ -1,6 +1,6 @@
 //! The scenario of a call.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_plan::scenario::load::{self, Base};
 use std::path::{Path, PathBuf};
 

@@ -77,7 +77,7 @@ pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
 pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
-pub use hcddl_core::error::UserError;
+pub use hcddl_domain::error::UserError;
 pub use hcddl_report::export::predictions::Predictions;
 pub use hcddl_view::{ViewOptions, Viewer};
 pub use init::{Example, InitOptions, init};
@@ -98,8 +98,8 @@ pub use check::{Checked, check};
 #[doc(hidden)]
 pub use explore::{Search, SearchOptions, explore};
 
-use hcddl_core::node::Reason;
 use hcddl_learn::kernels::Isa;
+use hcddl_protocol::node::Reason;
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

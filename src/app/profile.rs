@@ -4,9 +4,8 @@ use crate::app::deploy::StartOptions;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Overrides, Usage};
 use anyhow::Context as _;
-use hcddl_core::domain::Time;
-use hcddl_core::yaml::block;
 use hcddl_deploy::deploy::trace::observed::Observed;
+use hcddl_domain::Time;
 use hcddl_files::atomic;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
 use hcddl_plan::plan::{Plan, Role};
@@ -14,6 +13,7 @@ use hcddl_replay::profile::certificate::{Certificate, Course, Figures, Watch, ca
 use hcddl_replay::profile::{Profile, Rounds, Sample};
 use hcddl_runtime::record::rundir::{file, file_name};
 use hcddl_runtime::record::utc;
+use hcddl_yaml::block;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -4,9 +4,9 @@ use crate::app::error::check_threads;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Error, Overrides, Usage};
 use anyhow::Context as _;
-use hcddl_core::node::Reason;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::Reason;
 use hcddl_replay::replay::{Difference, Divergence, Logs, Replayed, Until, replay_cancellable, state_text};
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
@@ -187,7 +187,7 @@ pub(super) fn is_deployed(dir: &Path) -> bool {
 pub(super) fn parse_event(option: &str, text: &str, plan: &Plan) -> Result<Until, Usage> {
     let parsed = text.rsplit_once(':').and_then(|(name, inputs)| {
         let node = plan.nodes.iter().position(|node| node.name == name)?;
-        Some(Until { node: hcddl_core::domain::NodeId(node as u32), inputs: inputs.parse().ok()? })
+        Some(Until { node: hcddl_domain::NodeId(node as u32), inputs: inputs.parse().ok()? })
     });
     parsed.ok_or_else(|| {
         Usage(format!(
@@ -211,7 +211,7 @@ fn note_torn_logs(result: &mut Replay, dir: &Path, plan: &Plan, logs: &Logs) {
 }
 
 fn report(result: &mut Replay, plan: &Plan, replayed: &Replayed, real: f64, took: f64) {
-    let name = |node: hcddl_core::domain::NodeId| &plan.nodes[node.index()].name;
+    let name = |node: hcddl_domain::NodeId| &plan.nodes[node.index()].name;
     let Replayed { events, commits, .. } = replayed;
     result.note("replayed", format!("{events} inputs; {commits} commits have the digests of the run"));
     if let Some(digest) = replayed.digest {

@@ -6,8 +6,8 @@ mod sites;
 pub use recorded::{of_run, of_study};
 
 use crate::app::{Context, Overrides, Scenario};
-use hcddl_core::domain::OptionError;
-use hcddl_core::error::UserError;
+use hcddl_domain::OptionError;
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_learn::environment::Body;
 use hcddl_learn::split::Holdings;
@@ -127,7 +127,7 @@ impl Session<'_> {
         let defaults: ScenarioFile = serde_json::from_value(bare)?;
         let mut value = serde_json::to_value(&file)?;
         leave_out_defaults(&mut value, &serde_json::to_value(&defaults)?, &|path| self.has(path));
-        Ok(hcddl_core::yaml::block::block(&value))
+        Ok(hcddl_yaml::block::block(&value))
     }
 
     /// Whether the scenario or the command line sets a key.
@@ -146,7 +146,7 @@ impl Session<'_> {
     }
 
     /// The dataset with the preprocessing that a pretrained model brings.
-    pub fn dataset(&self) -> Result<hcddl_core::domain::Choice, UserError> {
+    pub fn dataset(&self) -> Result<hcddl_domain::Choice, UserError> {
         self.plan
             .learning
             .dataset()

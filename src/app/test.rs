@@ -2,8 +2,8 @@
 
 use crate::app::{Context, Overrides, Scenario, Usage, session};
 use anyhow::Context as _;
-use hcddl_core::domain::Seeds;
 use hcddl_deploy::deploy::remote::quote;
+use hcddl_domain::Seeds;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions};
 use hcddl_report::junit::{self, CaseResult};
 use hcddl_report::verdict;

@@ -33,7 +33,7 @@ thread_local! {
 /// does what Ctrl-C does.
 ///
 /// # Errors
-/// What the program would print as its error: a [`hcddl_core::error::UserError`] for a mistake with a place.
+/// What the program would print as its error: a [`hcddl_domain::error::UserError`] for a mistake with a place.
 pub fn command(
     arguments: impl IntoIterator<Item = OsString>,
     input: Option<String>,

@@ -6,7 +6,7 @@ use crate::cli::deploy::{ReachArgs, programs};
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use clap::Args;
-use hcddl_core::domain::text::in_line;
+use hcddl_domain::text::in_line;
 use hcddl_plan::registry::Registry;
 use std::path::PathBuf;
 

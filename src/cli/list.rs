@@ -2,9 +2,9 @@
 
 use super::{Ending, Usage, output};
 use clap::Args;
-use hcddl_core::domain::option_names;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::domain::{Row, Table};
+use hcddl_domain::option_names;
+use hcddl_domain::table::nearest;
+use hcddl_domain::{Row, Table};
 use hcddl_learn::environment::ENVIRONMENT_OPTIONS;
 use hcddl_learn::split::{DATA_OPTIONS, PARTITION_OPTIONS};
 use hcddl_plan::registry::Registry;
@@ -114,7 +114,7 @@ fn as_json(tables: &[&Table<()>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::{NoOptions, Pluggable, options};
+    use hcddl_domain::{NoOptions, Pluggable, options};
 
     struct Policies;
     struct Models;

@@ -219,14 +219,14 @@ pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Regist
             if let Some(hint) = key_for(&error) {
                 output::note("note", &hint);
             }
-            return u8::try_from(error.exit_code()).unwrap_or(hcddl_core::error::EXIT_USER);
+            return u8::try_from(error.exit_code()).unwrap_or(hcddl_domain::error::EXIT_USER);
         }
     };
     log::to_stderr(cli.verbose, cli.command.node());
     let is_node = cli.command.node().is_some();
     match perform_with_downloads(cli, &arguments, registry) {
-        Ok(Ending::Done) => hcddl_core::error::EXIT_OK,
-        Ok(Ending::Failed) => hcddl_core::error::EXIT_FAILED,
+        Ok(Ending::Done) => hcddl_domain::error::EXIT_OK,
+        Ok(Ending::Failed) => hcddl_domain::error::EXIT_FAILED,
         Ok(Ending::Interrupted) => interrupt::EXIT_INTERRUPTED,
         Err(error) => {
             output::note("error", &format!("{error:#}"));
@@ -318,9 +318,9 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
 
 fn exit_code(error: &app::Error) -> u8 {
     match error.kind() {
-        app::ErrorKind::InvalidFile | app::ErrorKind::InvalidRequest => hcddl_core::error::EXIT_USER,
+        app::ErrorKind::InvalidFile | app::ErrorKind::InvalidRequest => hcddl_domain::error::EXIT_USER,
         app::ErrorKind::Cancelled => interrupt::EXIT_INTERRUPTED,
-        app::ErrorKind::Failed => hcddl_core::error::EXIT_FAILED,
+        app::ErrorKind::Failed => hcddl_domain::error::EXIT_FAILED,
     }
 }
 

@@ -4,7 +4,7 @@ use crate::app::{self, Event, Observer, Scenario, SimulateOptions};
 use crate::cli::terminal::{Terminal, context};
 use crate::cli::{Ending, ScenarioArgs, Usage, output};
 use clap::{Args, ValueEnum};
-use hcddl_core::domain::units::Duration;
+use hcddl_domain::units::Duration;
 use hcddl_plan::measure::outcome::{Clock, RunnerKind, SimOptions};
 use hcddl_plan::registry::Registry;
 use std::path::PathBuf;

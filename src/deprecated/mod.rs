@@ -13,7 +13,7 @@ pub mod report;
 pub mod scenario;
 pub mod sim;
 
-use hcddl_core::domain::{Build, Choice, OptionError, Table};
+use hcddl_domain::{Build, Choice, OptionError, Table};
 use hcddl_plan::Registry;
 
 fn build<T>(table: &Table<Build<T>>, choice: &Choice) -> Result<T, OptionError> {
@@ -25,8 +25,8 @@ fn build<T>(table: &Table<Build<T>>, choice: &Choice) -> Result<T, OptionError> 
 pub mod actor {}
 
 pub mod device {
-    pub use hcddl_core::device::*;
-    use hcddl_core::domain::{Choice, OptionError};
+    pub use hcddl_cluster::device::*;
+    use hcddl_domain::{Choice, OptionError};
 
     #[deprecated(since = "0.2.0", note = "use `Pick::<Profile>::build`")]
     pub fn device(choice: &Choice) -> Result<Profile, OptionError> {
@@ -35,11 +35,11 @@ pub mod device {
 }
 
 pub mod domain {
-    pub use hcddl_core::domain::*;
+    pub use hcddl_domain::*;
 
     pub mod table {
-        pub use hcddl_core::domain::table::*;
-        pub use hcddl_core::domain::{Choice, OptionError};
+        pub use hcddl_domain::table::*;
+        pub use hcddl_domain::{Choice, OptionError};
     }
 }
 
@@ -52,7 +52,7 @@ pub mod record {
 
     #[deprecated(since = "0.2.0", note = "use `hcddl::yaml::block`")]
     pub mod yaml {
-        pub use hcddl_core::yaml::block::block;
+        pub use hcddl_yaml::block::block;
     }
 }
 
@@ -66,10 +66,10 @@ pub mod transport {
 }
 
 pub mod node {
-    pub use hcddl_core::node::*;
+    pub use hcddl_protocol::node::*;
 
     pub mod uplink {
-        pub use hcddl_core::node::uplink::*;
+        pub use hcddl_protocol::node::uplink::*;
 
         #[deprecated(since = "0.2.0", note = "use `UplinkState`")]
         pub type Uplink = UplinkState;

@@ -1,11 +1,11 @@
 //! `hcddl::net` with its deprecated names.
 
-pub use hcddl_core::net::*;
+pub use hcddl_cluster::net::*;
 
 pub mod latency {
-    use hcddl_core::domain::{Choice, OptionError, Pick};
-    use hcddl_core::net;
-    pub use hcddl_core::net::latency::*;
+    use hcddl_cluster::net;
+    pub use hcddl_cluster::net::latency::*;
+    use hcddl_domain::{Choice, OptionError, Pick};
     use std::sync::Arc;
 
     #[deprecated(since = "0.2.0", note = "use `Pick::<dyn Distribution>::build`")]
@@ -20,8 +20,8 @@ pub mod latency {
 }
 
 pub mod profile {
-    use hcddl_core::domain::{Choice, OptionError};
-    pub use hcddl_core::net::profile::*;
+    pub use hcddl_cluster::net::profile::*;
+    use hcddl_domain::{Choice, OptionError};
 
     #[deprecated(since = "0.2.0", note = "use `Pick::<LinkProfile>::build`")]
     pub fn link_profile(choice: &Choice) -> Result<LinkProfile, OptionError> {

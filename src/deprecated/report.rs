@@ -6,7 +6,7 @@ pub use hcddl_runtime::record::pace;
 
 #[deprecated(since = "0.2.0", note = "use `Reason::to_string`")]
 #[must_use]
-pub fn reason(reason: &hcddl_core::node::Reason) -> String {
+pub fn reason(reason: &hcddl_protocol::node::Reason) -> String {
     reason.to_string()
 }
 

@@ -1,8 +1,8 @@
 //! `hcddl::scenario` with its deprecated names.
 
-pub use hcddl_core::yaml;
 pub use hcddl_plan::plan::schedule;
 pub use hcddl_plan::scenario::*;
+pub use hcddl_yaml as yaml;
 
 pub mod compat {
     pub use hcddl_plan::scenario::compat::*;
@@ -15,7 +15,7 @@ pub mod compat {
 }
 
 pub mod file {
-    pub use hcddl_core::domain::Pick;
+    pub use hcddl_domain::Pick;
     pub use hcddl_plan::scenario::file::*;
 
     #[deprecated(since = "0.2.0", note = "use `hcddl::domain::Pick<dyn LocalOptimizer>`")]

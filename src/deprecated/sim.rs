@@ -41,7 +41,7 @@ pub mod lead {
     use super::guide::{Guide, Kept, Recorded};
     use super::outcome::{Observer, SimOptions};
     use super::{Ended, Imposed, Parts, RunResult, SimError, Start, run_imposed};
-    use hcddl_core::domain::NodeId;
+    use hcddl_domain::NodeId;
     use hcddl_learn::Learner;
     use hcddl_plan::Registry;
     use hcddl_plan::plan::Plan;

@@ -199,7 +199,7 @@ fn hash(mut from: impl Read) -> std::io::Result<(String, u64)> {
         sha.update(&buffer[..read]);
         length += read as u64;
     }
-    Ok((hcddl_core::domain::text::hex(&sha.finalize()), length))
+    Ok((hcddl_domain::text::hex(&sha.finalize()), length))
 }
 
 #[cfg(test)]

@@ -87,7 +87,7 @@ fn units_run_as_the_ssh_user_who_fetches_the_results() {
 
     render(&lab, "compose", "other", "1");
     let compose = fs::read_to_string(lab.work.path().join("other/compose/h2.yml")).unwrap();
-    let service = &hcddl_core::yaml::parse(&compose).unwrap().value["services"]["worker1"];
+    let service = &hcddl_yaml::parse(&compose).unwrap().value["services"]["worker1"];
     let record = hcddl::deploy::controller::Record::read(&lab.work.path().join("other")).unwrap();
     assert_eq!(service["volumes"][0], format!("{}:/run-dir", record.hosts[1].run_dir(&record.run)));
     assert_eq!(service["command"][3], "worker1");

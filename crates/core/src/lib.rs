@@ -1,4 +1,4 @@
-//! The crates without I/O under one name, for the crates that need all of them. It has no code of its own.
+//! Deprecated: use `hcddl`, or the crates that this one re-exports. It is kept for programs that name it.
 
 pub use hcddl_cluster::{device, inject, net, trace};
 pub use hcddl_domain as domain;

@@ -2,11 +2,11 @@
 
 use crate::measure::outcome::{Staleness, Summary, TimeSplit};
 use crate::plan::*;
-use hcddl_core::device::Profile;
-use hcddl_core::domain::{Choice, HostId, NodeId, Seeds, Span, Stream};
-use hcddl_core::net::{Distribution, PortId};
-use hcddl_core::node::Reason;
-use hcddl_core::node::work::UpdateKind;
+use hcddl_cluster::device::Profile;
+use hcddl_cluster::net::{Distribution, PortId};
+use hcddl_domain::{Choice, HostId, NodeId, Seeds, Span, Stream};
+use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::work::UpdateKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ pub fn ring(peers: u32) -> Plan {
 
 fn node(name: &str, role: Role, parent: Option<u32>, depth: u16) -> NodePlan {
     NodePlan {
-        name: hcddl_core::domain::NodeName::new(name).expect("a name"),
+        name: hcddl_domain::NodeName::new(name).expect("a name"),
         place: 0,
         role,
         host: HostId(0),

@@ -5,9 +5,9 @@
 use crate::measure::outcome::RunnerKind;
 use crate::plan::{Plan, Role};
 use crate::registry::Registry;
-use hcddl_core::domain::{NodeId, OptionError};
-use hcddl_core::policy::local::Vectors;
+use hcddl_domain::{NodeId, OptionError};
 use hcddl_learn::Learner;
+use hcddl_protocol::policy::local::Vectors;
 
 /// What a simulated node costs without tensors, with its connections and events (`cargo bench --bench table -- 131,072`), and what its
 /// actor adds.

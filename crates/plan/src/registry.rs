@@ -1,25 +1,25 @@
 //! Every table in one place. A user's crate adds rows to its own [`Registry`].
 
-use hcddl_core::attack::BuildAttack;
-use hcddl_core::compress::BuildCodec;
-use hcddl_core::device::BuildDevice;
-use hcddl_core::device::slowdown::BuildSlowdown;
-use hcddl_core::domain::{AnyTable, Choice, NodeId, OptionError, Table, Tables};
-use hcddl_core::net::contention::BuildContention;
-use hcddl_core::net::latency::BuildLatency;
-use hcddl_core::net::profile::BuildLinkProfile;
-use hcddl_core::node::Node;
-use hcddl_core::node::split::BuildSplit;
-use hcddl_core::node::uplink::BuildPush;
-use hcddl_core::peer::BuildPeer;
-use hcddl_core::policy::fold::BuildFold;
-use hcddl_core::policy::optimizer::BuildOptimizer;
-use hcddl_core::policy::select::BuildSelector;
-use hcddl_core::policy::{BuildPolicy, Local, LocalMethod};
-use hcddl_core::topology::BuildTopology;
-use hcddl_core::trace::{BuildAvailability, BuildBandwidth, BuildLoss};
+use hcddl_cluster::device::BuildDevice;
+use hcddl_cluster::device::slowdown::BuildSlowdown;
+use hcddl_cluster::net::contention::BuildContention;
+use hcddl_cluster::net::latency::BuildLatency;
+use hcddl_cluster::net::profile::BuildLinkProfile;
+use hcddl_cluster::trace::{BuildAvailability, BuildBandwidth, BuildLoss};
+use hcddl_domain::{AnyTable, Choice, NodeId, OptionError, Table, Tables};
 use hcddl_learn::optimizer::BuildLocalOptimizer;
 use hcddl_learn::schedule::BuildSchedule;
+use hcddl_protocol::attack::BuildAttack;
+use hcddl_protocol::compress::BuildCodec;
+use hcddl_protocol::node::Node;
+use hcddl_protocol::node::split::BuildSplit;
+use hcddl_protocol::node::uplink::BuildPush;
+use hcddl_protocol::peer::BuildPeer;
+use hcddl_protocol::policy::fold::BuildFold;
+use hcddl_protocol::policy::optimizer::BuildOptimizer;
+use hcddl_protocol::policy::select::BuildSelector;
+use hcddl_protocol::policy::{BuildPolicy, Local, LocalMethod};
+use hcddl_protocol::topology::BuildTopology;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
@@ -165,26 +165,26 @@ impl Registry {
 impl Default for Registry {
     fn default() -> Self {
         Self {
-            policies: hcddl_core::policy::table(),
-            folds: hcddl_core::policy::fold::table(),
-            attacks: hcddl_core::attack::table(),
-            optimizers: hcddl_core::policy::optimizer::table(),
-            selectors: hcddl_core::policy::select::table(),
+            policies: hcddl_protocol::policy::table(),
+            folds: hcddl_protocol::policy::fold::table(),
+            attacks: hcddl_protocol::attack::table(),
+            optimizers: hcddl_protocol::policy::optimizer::table(),
+            selectors: hcddl_protocol::policy::select::table(),
             local_optimizers: hcddl_learn::optimizer::table(),
             schedules: hcddl_learn::schedule::table(),
-            peers: hcddl_core::peer::table(),
-            codecs: hcddl_core::compress::table(),
-            latencies: hcddl_core::net::latency::table(),
-            link_profiles: hcddl_core::net::profile::table(),
-            contentions: hcddl_core::net::contention::table(),
-            pushes: hcddl_core::node::uplink::push_table(),
-            splits: hcddl_core::node::split::table(),
-            devices: hcddl_core::device::table(),
-            heterogeneity: hcddl_core::device::slowdown::table(),
-            bandwidths: hcddl_core::trace::bandwidth::table(),
-            availabilities: hcddl_core::trace::availability::table(),
-            losses: hcddl_core::trace::loss::table(),
-            topologies: hcddl_core::topology::table(),
+            peers: hcddl_protocol::peer::table(),
+            codecs: hcddl_protocol::compress::table(),
+            latencies: hcddl_cluster::net::latency::table(),
+            link_profiles: hcddl_cluster::net::profile::table(),
+            contentions: hcddl_cluster::net::contention::table(),
+            pushes: hcddl_protocol::node::uplink::push_table(),
+            splits: hcddl_protocol::node::split::table(),
+            devices: hcddl_cluster::device::table(),
+            heterogeneity: hcddl_cluster::device::slowdown::table(),
+            bandwidths: hcddl_cluster::trace::bandwidth::table(),
+            availabilities: hcddl_cluster::trace::availability::table(),
+            losses: hcddl_cluster::trace::loss::table(),
+            topologies: hcddl_protocol::topology::table(),
             metrics: crate::measure::metrics::table(),
             around: None,
             host: None,

@@ -1,6 +1,6 @@
 //! The version and commit of this program, and the refusal of files from a newer release.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::path::Path;
 use std::sync::OnceLock;
 

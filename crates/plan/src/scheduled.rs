@@ -1,7 +1,7 @@
 //! A server's optimiser whose steps follow a schedule.
 
-use hcddl_core::policy::optimizer::ServerOptimizer;
 use hcddl_learn::schedule::RateSchedule;
+use hcddl_protocol::policy::optimizer::ServerOptimizer;
 use std::sync::Arc;
 
 /// Every optimiser moves the model by its learning rate times something that does not depend on it, so a factor on the
@@ -45,7 +45,7 @@ impl ServerOptimizer for Scheduled {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::{Choice, OptionError};
+    use hcddl_domain::{Choice, OptionError};
 
     /// Gradients of 1 and a rate of .1 that falls to .05 and 0; the velocity of momentum is not scaled.
     #[test]
@@ -56,7 +56,7 @@ mod tests {
         let walk = |name: &str| {
             let mut choice = Choice::named(name);
             choice.options.insert("lr".to_owned(), 0.1.into());
-            let optimizer = (hcddl_core::policy::optimizer::table().get(name)?.build)(&choice, &())?;
+            let optimizer = (hcddl_protocol::policy::optimizer::table().get(name)?.build)(&choice, &())?;
             let scheduled = Scheduled { optimizer, schedule: schedule.clone() };
             let (mut model, mut slots) = ([1.0], vec![vec![0.0]; scheduled.slots()]);
             Ok((1..=3)

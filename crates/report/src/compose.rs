@@ -3,7 +3,7 @@
 use super::carbon::Carbon;
 use super::page::Report;
 use super::read::Source;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 /// A run or study, and its validity card.
 #[derive(Debug)]

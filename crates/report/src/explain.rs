@@ -1,11 +1,8 @@
 //! A plan in words: `hcddl check`.
 
-use hcddl_core::attack::Lie;
-use hcddl_core::domain::units::Rate;
-use hcddl_core::domain::{Choice, NodeId};
-use hcddl_core::net::{Congestion, Resolution};
-use hcddl_core::node::split::Split;
-use hcddl_core::node::work::UpdateKind;
+use hcddl_cluster::net::{Congestion, Resolution};
+use hcddl_domain::units::Rate;
+use hcddl_domain::{Choice, NodeId};
 use hcddl_learn::Learner;
 use hcddl_learn::privacy::Privacy;
 use hcddl_plan::plan::{
@@ -13,6 +10,9 @@ use hcddl_plan::plan::{
     Traffic,
 };
 use hcddl_plan::scenario::draw::choice;
+use hcddl_protocol::attack::Lie;
+use hcddl_protocol::node::split::Split;
+use hcddl_protocol::node::work::UpdateKind;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -367,7 +367,7 @@ mod tests {
     fn peers_in_words() {
         let mut ring = fixture::ring(4);
         ring.timing_only = true;
-        ring.stop.time = Some(hcddl_core::domain::Span::from_millis(90_000));
+        ring.stop.time = Some(hcddl_domain::Span::from_millis(90_000));
         insta::assert_snapshot!(as_text("ring", &plan(&ring, None)), @r#"
         `ring` is a valid scenario
 

@@ -1,7 +1,7 @@
 //! The memory that a plan will need, in words.
 
 use super::terminal::bytes;
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use hcddl_learn::Learner;
 use hcddl_plan::footprint::Footprint;
 use hcddl_plan::plan::Plan;

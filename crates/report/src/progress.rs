@@ -1,10 +1,10 @@
 //! The progress bar on stderr.
 
-use hcddl_core::domain::{NodeId, Params, Time, Version};
-use hcddl_core::node::{Effect, Event};
+use hcddl_domain::{NodeId, Params, Time, Version};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan, StopPlan};
+use hcddl_protocol::node::{Effect, Event};
 use hcddl_runtime::record::pace::Pace;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeMap;
@@ -219,7 +219,7 @@ impl Observer for Both<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Span;
+    use hcddl_domain::Span;
 
     #[test]
     fn says_what_there_is_to_say() {

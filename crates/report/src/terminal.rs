@@ -2,7 +2,7 @@
 
 use crate::scores::{self, Grid, METRICS};
 use comfy_table::{CellAlignment, Table, presets};
-use hcddl_core::domain::text::in_cell;
+use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::evaluation::EvaluationSummary;
 use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
 use std::collections::BTreeMap;
@@ -138,7 +138,7 @@ fn staleness(staleness: &Staleness) -> String {
 /// Seconds of virtual or real time, in the unit that suits them.
 #[must_use]
 pub fn seconds(seconds: f64) -> String {
-    hcddl_core::domain::Span::from_seconds(seconds).to_string()
+    hcddl_domain::Span::from_seconds(seconds).to_string()
 }
 
 /// Bytes with a decimal prefix: `1.25 MB`.

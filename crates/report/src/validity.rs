@@ -1,8 +1,8 @@
 //! The validity card: what was modelled, from what, and where the models are known to be weak.
 
 use super::page::{Block, Section};
-use hcddl_core::device::Profile;
-use hcddl_core::net::Resolution;
+use hcddl_cluster::device::Profile;
+use hcddl_cluster::net::Resolution;
 use hcddl_plan::plan::{Contention, LinkPlan, Plan};
 use serde_json::Value;
 

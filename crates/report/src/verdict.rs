@@ -1,8 +1,8 @@
 //! Whether a run did what its scenario expects: `hcddl test`.
 
-use hcddl_core::node::Reason;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Expect;
+use hcddl_protocol::node::Reason;
 
 /// What a run failed to do, a sentence each; empty when it passed. Without any expectation a run passes
 /// unless it stalled.

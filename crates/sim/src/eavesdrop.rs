@@ -2,12 +2,12 @@
 //! the server itself, would have read. Only the run's first words about a training job come from the worker itself: from which
 //! batch it began, to compare with the truth.
 
-use hcddl_core::domain::{Data, Message, NodeId, Time};
-use hcddl_core::node::kinds::UPDATE;
-use hcddl_core::node::work::{Outcome, Train, Work};
-use hcddl_core::node::{Effect, Event};
+use hcddl_domain::{Data, Message, NodeId, Time};
 use hcddl_learn::invert::Seen;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
+use hcddl_protocol::node::kinds::UPDATE;
+use hcddl_protocol::node::work::{Outcome, Train, Work};
+use hcddl_protocol::node::{Effect, Event};
 use hcddl_runtime::run::execute::Tools;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

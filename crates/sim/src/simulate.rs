@@ -2,7 +2,7 @@
 //! own. The command line does the same and writes a run directory beside it.
 
 use crate::sim::{self, RunResult};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_plan::measure::outcome::{Observer, SimOptions};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::{self, Written};
@@ -26,7 +26,7 @@ pub enum SimulateError {
 ///
 /// # Errors
 /// [`SimulateError`]; a run whose training cannot go on is not an error, its reason is
-/// [`Failed`](hcddl_core::node::Reason::Failed).
+/// [`Failed`](hcddl_protocol::node::Reason::Failed).
 pub fn simulate(
     file: impl AsRef<Path>,
     sets: &[&str],

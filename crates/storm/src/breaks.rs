@@ -3,8 +3,8 @@
 use super::edge::{Content, side_of};
 use super::weather::Fault;
 use super::world::{Event, World};
-use hcddl_core::domain::{NodeId, Span};
 use hcddl_deploy::deploy::node_file;
+use hcddl_domain::{NodeId, Span};
 
 impl World<'_> {
     /// What happens to a process that is stopped waits until it goes on.

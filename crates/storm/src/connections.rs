@@ -3,13 +3,13 @@
 
 use super::edge::{Content, End, Outgoing, side_of};
 use super::world::{Event, HANDSHAKE, Pair, World};
-use hcddl_core::domain::{Lane, NodeId, Span, Time};
-use hcddl_core::node::bond::{Change, Standing};
 use hcddl_deploy::deploy::node::world::Happening;
 use hcddl_deploy::transport::hello::{Answer, Hello, Purpose};
 use hcddl_deploy::transport::links::{Credit, Input};
 use hcddl_deploy::transport::rules::{Act, Moment, Told};
 use hcddl_deploy::transport::wire::WIRE_VERSION;
+use hcddl_domain::{Lane, NodeId, Span, Time};
+use hcddl_protocol::node::bond::{Change, Standing};
 
 /// Name of every run in the storm.
 const RUN: &str = "storm";

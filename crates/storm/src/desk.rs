@@ -1,10 +1,10 @@
 //! What a stage in the storm sees of the world: it notes what the stage wants, and the storm does it.
 
-use hcddl_core::domain::{Message, NodeId, Span, Time};
 use hcddl_deploy::deploy::deployment::NodeProgress;
 use hcddl_deploy::deploy::node::checkpoint::Saved;
 use hcddl_deploy::deploy::node::world::{Asked, World};
 use hcddl_deploy::transport::links::{Stamp, Traffic};
+use hcddl_domain::{Message, NodeId, Span, Time};
 use hcddl_runtime::record::order::{Entry, OrderLog};
 use hcddl_runtime::run::carrier::Direct;
 use hcddl_runtime::run::execute::Tools;

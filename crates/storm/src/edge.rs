@@ -2,11 +2,11 @@
 //! modelled.
 
 use super::world::Pair;
-use hcddl_core::domain::{Message, NodeId, Time};
-use hcddl_core::node::bond::Standing;
 use hcddl_deploy::transport::hello::{Answer, Hello, Purpose};
 use hcddl_deploy::transport::links::Stamp;
 use hcddl_deploy::transport::rules::{Rules, Timing};
+use hcddl_domain::{Message, NodeId, Time};
+use hcddl_protocol::node::bond::Standing;
 
 /// What a node sends.
 pub(super) type Outgoing = (Stamp, Box<Message>);

@@ -2,7 +2,7 @@
 
 use super::Report;
 use super::world::{Ready, World};
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_files::columns::Splitter;
 use hcddl_plan::plan::Role;
 use hcddl_replay::replay::{Logs, replay};

@@ -3,12 +3,12 @@
 //! several: see `examples/storm.rs`.
 
 use super::weather::{pick, shape};
-use hcddl_core::domain::Stream;
-use hcddl_core::node::Reason;
+use hcddl_domain::Stream;
 use hcddl_plan::measure::outcome::{
     CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, TimelineSpan,
 };
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::record::checkpoint;
 use hcddl_sim::sim::RunResult;
 use hcddl_sim::sim::checkpoint::Checkpoint;

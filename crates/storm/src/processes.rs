@@ -3,12 +3,12 @@
 use super::desk::{Desk, Want};
 use super::edge::End;
 use super::world::{Event, Pair, Ready, World, at_once};
-use hcddl_core::domain::{NodeId, Span};
 use hcddl_deploy::deploy::node::stage::{Stage, StageParts};
 use hcddl_deploy::deploy::node::world::Happening;
 use hcddl_deploy::deploy::node::{Place, checkpoint, next_life};
 use hcddl_deploy::deploy::node_file;
 use hcddl_deploy::transport::rules::Told;
+use hcddl_domain::{NodeId, Span};
 use hcddl_runtime::record::order::OrderLog;
 use hcddl_runtime::run::carrier::{Direct, Runner};
 

@@ -1,6 +1,6 @@
 //! What a run in the storm is made of: its scenario and its faults, drawn from a seed.
 
-use hcddl_core::domain::{Stream, Time};
+use hcddl_domain::{Stream, Time};
 use serde::{Deserialize, Serialize};
 
 /// A run in the storm.

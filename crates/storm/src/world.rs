@@ -3,11 +3,11 @@
 use super::desk::Desk;
 use super::edge::{Content, Edge, side_of};
 use super::weather::Weather;
-use hcddl_core::domain::{NodeId, Span, Stream, Time};
 use hcddl_deploy::deploy::node::checkpoint;
 use hcddl_deploy::deploy::node::stage::Stage;
 use hcddl_deploy::deploy::node::world::{Asked, Done, Happening};
 use hcddl_deploy::transport::rules::{Timing, Told};
+use hcddl_domain::{NodeId, Span, Stream, Time};
 use hcddl_learn::Learner;
 use hcddl_learn::quadratic::Quadratic;
 use hcddl_plan::plan::{Plan, Settings};

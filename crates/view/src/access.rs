@@ -67,5 +67,5 @@ pub fn is_valid_token(token: &str) -> bool {
 pub fn random_token() -> io::Result<String> {
     let mut bytes = [0; 16];
     std::fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(hcddl_core::domain::text::hex(&bytes))
+    Ok(hcddl_domain::text::hex(&bytes))
 }

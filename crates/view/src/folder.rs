@@ -1,6 +1,6 @@
 //! File access that cannot leave the served directory.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::Value;
 use std::fmt::Display;
 use std::fs::{self, File, Metadata};
@@ -126,7 +126,7 @@ impl Folder {
         }
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).map_err(|error| ReadError::file(name, error))?;
-        hcddl_core::domain::text::decode(bytes).map(Some).map_err(|error| ReadError::file(name, error))
+        hcddl_domain::text::decode(bytes).map(Some).map_err(|error| ReadError::file(name, error))
     }
 
     /// A JSON object; null if there is no file.

@@ -2,13 +2,13 @@
 
 use crate::app::Context;
 use anyhow::Context as _;
-use hcddl_core::domain::text::in_line;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::lock::Lock;
 use hcddl_deploy::deploy::agent::status::FILE as STATUS;
 use hcddl_deploy::deploy::agent::{
     Agent, AgentError, AgentStatus, Ended, LOG, autostart, kill_left, kill_supervisor, sample, socket,
 };
+use hcddl_domain::text::in_line;
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::path::Path;

@@ -2,10 +2,10 @@
 
 use crate::app::session::Session;
 use anyhow::Context as _;
-use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::bundle::{self, BundleFile, Keys};
 use hcddl_deploy::deploy::controller::{NodeParcel, Parcel, RunFile};
 use hcddl_deploy::deploy::deployment::Deployment;
+use hcddl_domain::NodeId;
 use hcddl_learn::model::pretrained::{Deployed, deployed_files};
 use std::path::PathBuf;
 

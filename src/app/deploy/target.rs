@@ -3,10 +3,10 @@
 use super::StartOptions;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Usage};
-use hcddl_core::error::UserError;
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
 use hcddl_deploy::deploy::inventory::{Host, Pool, doubtful_addresses};
 use hcddl_deploy::deploy::placement::{self, PlacementError, Seat};
+use hcddl_domain::error::UserError;
 use std::collections::BTreeMap;
 
 /// A checked scenario with a host for each node.

@@ -8,8 +8,8 @@ pub use self_test::SelfTest;
 use crate::app::deploy::programs::run_on_hosts;
 use crate::app::deploy::{Connection, Hosts, Programs};
 use crate::app::{Context, Error};
-use hcddl_core::domain::text::in_cell;
 use hcddl_deploy::deploy::remote::Output;
+use hcddl_domain::text::in_cell;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

@@ -6,7 +6,7 @@ use super::bundle::{self, Manifest, Run, Scenario};
 use super::{lines_of, paths};
 use crate::app::Context;
 use anyhow::{Context as _, anyhow, ensure};
-use hcddl_core::domain::Seeds;
+use hcddl_domain::Seeds;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::release;

@@ -6,7 +6,7 @@ pub use hcddl_sim::sim::driven::{Report, Step};
 
 use crate::app::session::Session;
 use crate::app::{Context, Error, Overrides, Scenario, SimulatedRun};
-use hcddl_core::domain::digest::of_values;
+use hcddl_domain::digest::of_values;
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::SimOptions;
 use hcddl_plan::plan::Plan;
@@ -136,7 +136,7 @@ fn create_directory(options: &FlowerOptions, session: &Session<'_>) -> anyhow::R
     scenario::prune(&mut plan, "", &scenario::keys(options));
     let dir = RunDir::create(options.out.as_deref(), &session.plan.name)?;
     dir.write(APP_FILE, &options.description)?;
-    dir.write(file::PLAN, &hcddl_core::yaml::block::block(&plan))?;
+    dir.write(file::PLAN, &hcddl_yaml::block::block(&plan))?;
     session.record(&dir, None)?;
     // The app may change the working directory.
     Ok(RunDir::open(&std::path::absolute(dir.path())?)?)

@@ -3,8 +3,8 @@
 use super::FlowerOptions;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Overrides};
-use hcddl_core::domain::NodeId;
-use hcddl_core::error::UserError;
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
 use hcddl_plan::plan::{Changing, Fault, Plan, Role};
 use hcddl_plan::scenario::Source;
 use serde_json::Value;

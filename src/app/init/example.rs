@@ -1,7 +1,7 @@
 //! The shipped scenarios and studies, which `build.rs` embeds.
 
 use crate::app::{Error, Usage};
-use hcddl_core::domain::table::nearest;
+use hcddl_domain::table::nearest;
 use std::path::{Path, PathBuf};
 
 /// The path and text of each file in `scenarios/` and `topologies/`, in order.
@@ -105,7 +105,7 @@ impl Example {
             }
         }
         // Comments show the command that runs the file.
-        text.replace(self.path, &hcddl_core::domain::text::in_line(&to.to_string_lossy()))
+        text.replace(self.path, &hcddl_domain::text::in_line(&to.to_string_lossy()))
     }
 
     fn referred_to(self, word: &str) -> Option<Self> {

@@ -2,7 +2,7 @@
 
 use super::{Session, written};
 use crate::app::{Context, Overrides};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults;

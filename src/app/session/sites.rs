@@ -2,9 +2,9 @@
 
 use super::Session;
 use crate::app::Context;
-use hcddl_core::error::UserError;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::survey::{SitesRecord, UNVERIFIED};
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_learn::sites::Federation;
 use std::path::Path;

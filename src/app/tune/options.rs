@@ -1,7 +1,7 @@
 //! What a search is asked to do.
 
 use crate::app::{Engine, Error, Scenario, Usage};
-use hcddl_core::domain::units;
+use hcddl_domain::units;
 use hcddl_report::figure::Quantity;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;

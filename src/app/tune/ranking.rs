@@ -2,7 +2,7 @@
 
 use super::Objective;
 use super::state::{BASELINE, Run, State};
-use hcddl_core::stats::quantile::mean;
+use hcddl_stats::quantile::mean;
 use std::cmp::Ordering;
 
 /// How far the logarithm of one run's cost is distrusted; n runs are distrusted by an n-th of it.

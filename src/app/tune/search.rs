@@ -9,7 +9,7 @@ use super::state::{BASELINE, Candidate, Phase, Run, Stage, State};
 use super::task::Task;
 use super::{Budget, Objective, TuneOptions, verdict};
 use crate::app::Usage;
-use hcddl_core::domain::{Stream, math};
+use hcddl_domain::{Stream, math};
 use hcddl_sim::study::trial::Trial;
 use serde_json::json;
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@ use super::search::Search;
 use super::state::{BASELINE, Phase, Run, Stage, State, Store};
 use super::task::Task;
 use crate::app::{self, CancelToken, Context, Ending, ErrorKind, Event, StudyOptions, Usage};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_sim::study::dir::{StudyDir, read_json};
 use hcddl_sim::study::outcome::Finished;
 use hcddl_sim::study::trial::EPSILONS;

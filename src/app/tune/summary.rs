@@ -4,10 +4,10 @@ use super::search::Search;
 use super::state::{BASELINE, Run, Stage, State, Store};
 use super::verdict::{Findings, reached, typical};
 use super::{Budget, Gain, Objective, TuneOptions, TuneVerdict, stage};
-use hcddl_core::yaml::block::block;
 use hcddl_report::figure::Quantity;
 use hcddl_sim::study::file::label;
 use hcddl_sim::study::trial::EPSILONS;
+use hcddl_yaml::block::block;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 

@@ -2,15 +2,15 @@
 
 use super::TuneOptions;
 use crate::app::{Context, Overrides, session};
-use hcddl_core::domain::digest::of_bytes;
-use hcddl_core::domain::{Choice, OptionError};
-use hcddl_core::error::UserError;
-use hcddl_core::policy::Composition;
+use hcddl_domain::digest::of_bytes;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{Choice, OptionError};
 use hcddl_plan::measure::evaluation::clients;
 use hcddl_plan::plan::{LocalWork, NodePlan, Plan, TierPlan};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Source, Written};
+use hcddl_protocol::policy::Composition;
 use hcddl_runtime::record::provenance::{Fingerprints, fingerprints};
 use serde_json::{Map, Value, json};
 use std::cell::OnceCell;
@@ -177,7 +177,7 @@ fn obstacle(plan: &Plan) -> Option<(&'static str, &'static str, &'static str)> {
 
 fn resolve(scenario: &Value, registry: &Registry) -> Result<(Written, Plan), UserError> {
     // Through text, because defaults and warnings depend on which keys have a place.
-    let (source, value) = Source::read("scenario", &hcddl_core::yaml::block::block(scenario))?;
+    let (source, value) = Source::read("scenario", &hcddl_yaml::block::block(scenario))?;
     let mut written = Base::inline(source, value, Path::new(""), "scenario").with(|_, _| Ok(()))?;
     written.keep_custom_names(registry);
     let plan = scenario::resolve(&written, registry)?;

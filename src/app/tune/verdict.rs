@@ -3,9 +3,9 @@
 use super::Objective;
 use super::ranking::{Score, sorted};
 use super::state::{BASELINE, Phase, Run, Stage, State};
-use hcddl_core::domain::math;
-use hcddl_core::stats::quantile::{deviation, mean};
-use hcddl_core::stats::special::student_quantile;
+use hcddl_domain::math;
+use hcddl_stats::quantile::{deviation, mean};
+use hcddl_stats::special::student_quantile;
 use serde::Serialize;
 
 /// What a search found.

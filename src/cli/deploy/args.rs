@@ -6,8 +6,8 @@ use crate::app::deploy::{
 };
 use crate::cli::{ScenarioArgs, Usage};
 use clap::Args;
-use hcddl_core::domain::units::Duration;
 use hcddl_deploy::deploy::inventory::AnsibleConfig;
+use hcddl_domain::units::Duration;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 

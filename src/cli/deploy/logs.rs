@@ -5,7 +5,7 @@ use crate::app::deploy::logs::{self, LINE_MAX, LogOptions};
 use crate::cli::terminal::context;
 use crate::cli::{Ending, output};
 use clap::Args;
-use hcddl_core::domain::text::in_cell;
+use hcddl_domain::text::in_cell;
 use hcddl_plan::registry::Registry;
 
 #[derive(Debug, Args)]

@@ -1,10 +1,10 @@
 //! Where a deployed run stands: a line that is drawn again on a terminal, now and then a new one elsewhere.
 
-use hcddl_core::domain::text::in_cell;
-use hcddl_core::node::Reason;
 use hcddl_deploy::deploy::agent::NodeStatus;
 use hcddl_deploy::deploy::controller::{HostState, Record};
 use hcddl_deploy::deploy::deployment::NodeState;
+use hcddl_domain::text::in_cell;
+use hcddl_protocol::node::Reason;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};

@@ -3,11 +3,11 @@
 use super::Deployment;
 use super::node::evaluates;
 use crate::transport::identity::Authority;
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::split::Split;
+use hcddl_domain::NodeId;
 use hcddl_learn::portion::Portion;
 use hcddl_learn::split::Holdings;
 use hcddl_plan::plan::{NodePlan, Plan};
+use hcddl_protocol::node::split::Split;
 
 /// A file of a run directory, by its path in it.
 #[derive(Clone, Debug, PartialEq, Eq)]

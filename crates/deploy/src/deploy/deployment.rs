@@ -1,10 +1,10 @@
 //! What the processes of a deployed run are told, and what they tell.
 
 use super::versioned::{self, VersionedError};
-use hcddl_core::domain::{NodeId, NodeName};
-use hcddl_core::error::UserError;
-use hcddl_core::node::Reason;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{NodeId, NodeName};
 use hcddl_plan::plan::Settings;
+use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 

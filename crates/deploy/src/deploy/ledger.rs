@@ -3,7 +3,7 @@
 
 use super::{node_file, versioned};
 use anyhow::Context;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_plan::measure::ledger::Ledger;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::measure::privacy;

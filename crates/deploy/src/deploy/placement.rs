@@ -5,8 +5,8 @@
 
 use super::deployment::{Deployment, Placed};
 use super::inventory::Host;
-use hcddl_core::domain::OptionError;
-use hcddl_core::domain::table::nearest;
+use hcddl_domain::OptionError;
+use hcddl_domain::table::nearest;
 use hcddl_plan::plan::{Plan, Role};
 use std::collections::{BTreeMap, BTreeSet};
 

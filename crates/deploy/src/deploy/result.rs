@@ -1,12 +1,12 @@
 //! What a node of a deployed run reports at its end: `nodes/<name>/life<n>/result.json`.
 
 use crate::transport::links::Traffic;
-use hcddl_core::domain::{NodeId, Params, Span, Time, Version, digest};
-use hcddl_core::node::Reason;
+use hcddl_domain::{NodeId, Params, Span, Time, Version, digest};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteReport};
 use hcddl_plan::measure::outcome::{Best, Staleness};
 use hcddl_plan::plan::{Plan, Role};
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::probe::Probe;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! JSON files that name their format and the release that wrote them.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_plan::release;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Invariant: what is read is what was written, and nothing else is read.
 
 use super::*;
-use hcddl_core::domain::{Coded, Data, Head, Kind, Params};
+use hcddl_domain::{Coded, Data, Head, Kind, Params};
 use proptest::prelude::*;
 use std::pin::Pin;
 use std::task::{Context, Poll};

@@ -8,7 +8,7 @@ use super::edge::{EdgeEvent, EdgeSender};
 use super::gate::Repeats;
 use super::links::LinkError;
 use super::stream::Stream;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use ractor_cluster::node::{NodeConnectionMode, SessionCheckReply};
 use ractor_cluster::{
@@ -294,7 +294,7 @@ impl Control {
         let receiver = Receiver(sessions.clone());
         let (receiver, _) = Actor::spawn(Some(name.clone()), receiver, ()).await.map_err(failed)?;
         // Both ends of every connection have proved themselves by then; the cookie is ractor_cluster's own question.
-        let cookie = hcddl_core::domain::text::hex(&Sha256::digest(format!("{run}\n{secret}")));
+        let cookie = hcddl_domain::text::hex(&Sha256::digest(format!("{run}\n{secret}")));
         let switchboard = Switchboard { sessions: sessions.clone(), cookie, name };
         let (server, _) = Actor::spawn(None, switchboard, ()).await.map_err(failed)?;
         Ok(Arc::new(Self { sessions, receiver, server, run: run.to_owned() }))

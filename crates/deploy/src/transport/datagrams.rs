@@ -15,7 +15,7 @@ use super::scavenger::Scavengers;
 use super::task::Task;
 use super::wire::{self, Limits, WIRE_VERSION};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use hcddl_core::domain::{Lane, NodeId};
+use hcddl_domain::{Lane, NodeId};
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{ClientConfig, Connection, Endpoint, ServerConfig, TransportConfig, VarInt};
 use rustls::pki_types::CertificateDer;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::transport::lab::{End, identities, large, root, small, worker};
 use crate::transport::links::LinksConfig;
-use hcddl_core::domain::{Coded, Data, Head, Kind, Message};
+use hcddl_domain::{Coded, Data, Head, Kind, Message};
 
 fn piece(kind: Kind, number: u64, bytes: usize) -> Message {
     let payload = Some(Arc::new(vec![number as u8; bytes]));

@@ -8,7 +8,7 @@ use super::identity::{Identity, Tls};
 use super::wire::{self, Limits};
 use bytes::BytesMut;
 use futures_util::FutureExt;
-use hcddl_core::domain::digest::Checksum;
+use hcddl_domain::digest::Checksum;
 
 const LIMITS: Limits = Limits { bodies: 4, elements: 4096, frame_bytes: 1 << 17 };
 
@@ -33,7 +33,7 @@ pub fn hello(bytes: &[u8]) {
         let written = hcddl_files::bytes::to_bytes(&hello).expect("what was read can be written");
         // A hello of 0.1.0 gains its release when it is read.
         assert!(written == bytes || hello.release == "0.1.0");
-        let _ = hello.refusal("run", hcddl_core::domain::NodeId(0));
+        let _ = hello.refusal("run", hcddl_domain::NodeId(0));
     }
     let _ = hcddl_files::bytes::from_bytes::<Answer>(bytes, HELLO_BYTES_MAX as u64);
 }

@@ -1,8 +1,8 @@
 //! The fixed-size heads of a frame: that of the message, and one for each body. See [`super::wire`] for the layout.
 
 use super::wire::{KIND_BYTES_MAX, Limits, NAME_BYTES_MAX, WIRE_VERSION, WireError};
-use hcddl_core::domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
-use hcddl_core::domain::{Body, Coded, Data, Detail, Head, Kind, Lane, Message, Params, Version};
+use hcddl_domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
+use hcddl_domain::{Body, Coded, Data, Detail, Head, Kind, Lane, Message, Params, Version};
 use std::borrow::Cow;
 use std::sync::Arc;
 

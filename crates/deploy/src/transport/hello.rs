@@ -3,9 +3,9 @@
 use super::wire::WIRE_VERSION;
 use bytes::{Bytes, BytesMut};
 use futures_util::{SinkExt, StreamExt};
-use hcddl_core::domain::NodeId;
-pub use hcddl_core::node::bond::Standing;
+use hcddl_domain::NodeId;
 use hcddl_plan::release;
+pub use hcddl_protocol::node::bond::Standing;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;

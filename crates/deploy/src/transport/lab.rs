@@ -2,7 +2,7 @@
 
 use super::{Authority, Identity, Input, Links, LinksConfig, Neighbour, Stamp};
 use crate::transport::wire::Limits;
-use hcddl_core::domain::{Data, Head, Kind, Message, NodeId, Params, Version};
+use hcddl_domain::{Data, Head, Kind, Message, NodeId, Params, Version};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

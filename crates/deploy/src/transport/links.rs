@@ -10,7 +10,7 @@ use super::rules::Timing;
 use super::stream::Totals;
 use super::task::Task;
 use super::wire::Limits;
-use hcddl_core::domain::{Lane, Message, NodeId, Span};
+use hcddl_domain::{Lane, Message, NodeId, Span};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -209,7 +209,7 @@ impl Links {
     /// different weights refuse each other.
     pub(crate) async fn start_with_frozen(
         config: LinksConfig,
-        frozen: Option<hcddl_core::domain::digest::Digest>,
+        frozen: Option<hcddl_domain::digest::Digest>,
         inputs: UnboundedSender<Input>,
     ) -> Result<Self, LinkError> {
         let name = config.check()?.to_owned();

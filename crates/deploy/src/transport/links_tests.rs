@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::transport::lab::{End, Proxy, identities, large, root, small, worker};
-use hcddl_core::domain::{Seeds, Time, Token};
-use hcddl_core::node::reliable::Reliable;
-use hcddl_core::node::{Cx, Effect, Effects, Event, Node, NodeState};
+use hcddl_domain::{Seeds, Time, Token};
+use hcddl_protocol::node::reliable::Reliable;
+use hcddl_protocol::node::{Cx, Effect, Effects, Event, Node, NodeState};
 
 async fn pair(run: &str, tls: bool) -> (End, End) {
     let [a, b] = if tls { identities(run) } else { [None, None] };

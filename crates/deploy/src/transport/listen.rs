@@ -6,7 +6,7 @@ use super::gate::Gate;
 use super::hello::{Hello, hear};
 use super::meet::{Caller, Process};
 use super::stream::Stream;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

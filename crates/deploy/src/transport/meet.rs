@@ -9,7 +9,7 @@ use super::identity::Tls;
 use super::stream::{Duplex, Meter, Stream, Totals};
 use super::wire::{Limits, WIRE_VERSION};
 use bytes::BytesMut;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use ractor::ActorRef;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;

@@ -4,8 +4,8 @@
 //! modelled ones.
 
 use super::hello::Purpose;
-use hcddl_core::domain::{Span, Time};
-use hcddl_core::node::bond::{Bond, Change, Standing};
+use hcddl_domain::{Span, Time};
+use hcddl_protocol::node::bond::{Bond, Change, Standing};
 use std::collections::VecDeque;
 
 /// First and longest pause between two attempts to connect; the longest is shorter than a node waits at the end of a

@@ -7,7 +7,7 @@ use super::lab::{End, PATIENCE, identities, large, root, small, worker};
 use super::stream::{Stream, Totals};
 use super::wire::{Limits, WIRE_VERSION};
 use super::{Authority, LinksConfig};
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use rustls::{ClientConfig, RootCertStore};
 use std::io::Write;

@@ -1,6 +1,6 @@
 //! What the kernel tells of connections.
 
-use hcddl_core::domain::Span;
+use hcddl_domain::Span;
 use tokio::net::TcpStream;
 
 /// What this end has sent and received.

@@ -3,7 +3,7 @@
 use super::arrivals::Arrivals;
 use super::identity::Tls;
 use super::segments::{Segments, is_bbr, round_trip, segments};
-use hcddl_core::domain::{NodeId, Span};
+use hcddl_domain::{NodeId, Span};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use std::io;

@@ -9,7 +9,7 @@ use super::meet::{Meeting, Process};
 use super::stream::Meter;
 use super::task::Task;
 use super::wire;
-use hcddl_core::domain::{Lane, NodeId};
+use hcddl_domain::{Lane, NodeId};
 use ractor::ActorRef;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};

@@ -19,9 +19,9 @@
 //! Then the bodies' payloads in the same order, so that a reader knows every length before the first tensor.
 
 use super::heads::{self, CHECKSUM_AT, HEAD, Heads, Payload, at_most};
-use hcddl_core::domain::digest::Checksum;
-use hcddl_core::domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
-use hcddl_core::domain::{Data, Message};
+use hcddl_domain::digest::Checksum;
+use hcddl_domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
+use hcddl_domain::{Data, Message};
 use thiserror::Error;
 
 /// Version of the frame format, of the stream of tensors, and of the [bytes](hcddl_files::bytes) of control messages; a

@@ -1,7 +1,7 @@
 //! Invariant: bytes on the wire in `sim` are the bytes of the encoding; and no bytes can hurt a reader.
 
 use super::*;
-use hcddl_core::domain::{Body, Coded, Data, Detail, Head, Kind, Params, Version};
+use hcddl_domain::{Body, Coded, Data, Detail, Head, Kind, Params, Version};
 use proptest::prelude::*;
 use std::borrow::Cow;
 use std::sync::Arc;

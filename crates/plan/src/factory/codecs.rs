@@ -3,11 +3,11 @@
 use super::Factory;
 use crate::plan::{NodePlan, Plan, Role};
 use crate::registry::Registry;
-use hcddl_core::compress::{Codec, Pieces, fitted};
-use hcddl_core::domain::{NodeId, OptionError};
-use hcddl_core::node::Node;
-use hcddl_core::node::lossy::{Lossy, LossyConfig, LossyState};
+use hcddl_domain::{NodeId, OptionError};
 use hcddl_learn::Learner;
+use hcddl_protocol::compress::{Codec, Pieces, fitted};
+use hcddl_protocol::node::Node;
+use hcddl_protocol::node::lossy::{Lossy, LossyConfig, LossyState};
 use std::sync::Arc;
 
 /// The codecs of a plan, for models of this learner; behind them those for each part of a model that several servers hold

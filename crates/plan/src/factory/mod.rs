@@ -10,23 +10,23 @@ mod split;
 use crate::plan::{LocalWork, NodePlan, Plan, Role, TierPlan};
 use crate::registry::Registry;
 use crate::scheduled::Scheduled;
-use hcddl_core::compress::Pieces;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::{NodeId, OptionError, Params, Span, Stream};
-use hcddl_core::node::parts::Cut;
-use hcddl_core::node::peer::Memory;
-use hcddl_core::node::reliable::Reliable;
-use hcddl_core::node::secure::Secret;
-use hcddl_core::node::server::{Server, ServerConfig};
-use hcddl_core::node::uplink::UplinkConfig;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::node::worker::{Worker, WorkerConfig};
-use hcddl_core::node::{Node, NodeState};
-use hcddl_core::peer::PeerSetup;
-use hcddl_core::policy::fold::Counting;
-use hcddl_core::policy::optimizer::ServerOptimizer;
-use hcddl_core::policy::{Composition, Local};
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::{NodeId, OptionError, Params, Span, Stream};
 use hcddl_learn::Learner;
+use hcddl_protocol::compress::Pieces;
+use hcddl_protocol::node::parts::Cut;
+use hcddl_protocol::node::peer::Memory;
+use hcddl_protocol::node::reliable::Reliable;
+use hcddl_protocol::node::secure::Secret;
+use hcddl_protocol::node::server::{Server, ServerConfig};
+use hcddl_protocol::node::uplink::UplinkConfig;
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::node::worker::{Worker, WorkerConfig};
+use hcddl_protocol::node::{Node, NodeState};
+use hcddl_protocol::peer::PeerSetup;
+use hcddl_protocol::policy::fold::Counting;
+use hcddl_protocol::policy::optimizer::ServerOptimizer;
+use hcddl_protocol::policy::{Composition, Local};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -291,7 +291,7 @@ impl<'a> Factory<'a> {
                 let (codec_up, codec_down) = self.codecs(parent, false);
                 let combine = if rule.counts_samples() { "weighted" } else { "mean" };
                 let combine = (self.registry.folds.get(combine)?.build)(
-                    &hcddl_core::domain::Choice::named(combine),
+                    &hcddl_domain::Choice::named(combine),
                     self.registry,
                 )?;
                 let (own_model, sums) = (apply.is_some(), rule.adds_up());

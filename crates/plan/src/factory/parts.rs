@@ -2,12 +2,12 @@
 
 use super::{Begin, Factory};
 use crate::plan::{NodePlan, Role, TierPlan};
-use hcddl_core::domain::{NodeId, OptionError};
-use hcddl_core::node::parts::{
+use hcddl_domain::{NodeId, OptionError};
+use hcddl_protocol::node::parts::{
     ChildConfig, Cut, Divided, Holder, HolderConfig, Layered, LayeredConfig, Lead, PartsState, Slicer,
     SlicerState,
 };
-use hcddl_core::node::{Node, NodeState};
+use hcddl_protocol::node::{Node, NodeState};
 use std::ops::Range;
 
 impl Factory<'_> {

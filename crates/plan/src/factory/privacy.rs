@@ -3,9 +3,9 @@
 use super::Factory;
 use crate::measure::ledger::Cohorts;
 use crate::plan::TierPlan;
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::policy::select::{Selector, Uniform};
+use hcddl_domain::NodeId;
+use hcddl_domain::noise::NoiseSource;
+use hcddl_protocol::policy::select::{Selector, Uniform};
 
 impl Factory<'_> {
     /// The same with another source of privacy noise and sampling than the seeds.

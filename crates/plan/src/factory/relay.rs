@@ -2,9 +2,9 @@
 
 use super::{Begin, Factory};
 use crate::plan::{NodePlan, Role, Traffic};
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::relay::{Collector, Hop, Merger, RelayState, Source};
-use hcddl_core::node::{Node, NodeState};
+use hcddl_domain::NodeId;
+use hcddl_protocol::node::relay::{Collector, Hop, Merger, RelayState, Source};
+use hcddl_protocol::node::{Node, NodeState};
 
 /// What such a node begins with inside, and what is around that when it continues.
 pub(super) fn unwrapped(mut begin: Begin) -> (Begin, Vec<RelayState>) {

@@ -2,10 +2,10 @@
 
 use super::Factory;
 use crate::plan::{NodePlan, Role, Secure};
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::Node;
-use hcddl_core::node::secure::{Blind, Child, Grid, SecureConfig, SecureState};
-use hcddl_core::policy::fold::Counting;
+use hcddl_domain::NodeId;
+use hcddl_protocol::node::Node;
+use hcddl_protocol::node::secure::{Blind, Child, Grid, SecureConfig, SecureState};
+use hcddl_protocol::policy::fold::Counting;
 
 impl Factory<'_> {
     /// The node with secure aggregation around it, if its tier has that.

@@ -2,10 +2,10 @@
 
 use super::{Begin, Factory, RESTART_EPOCHS};
 use crate::plan::NodePlan;
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::split::{self, Split, SplitState};
-use hcddl_core::node::{Node, NodeState};
-use hcddl_core::policy::fold::Weighted;
+use hcddl_domain::NodeId;
+use hcddl_protocol::node::split::{self, Split, SplitState};
+use hcddl_protocol::node::{Node, NodeState};
+use hcddl_protocol::policy::fold::Weighted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

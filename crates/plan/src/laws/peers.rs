@@ -6,12 +6,12 @@ mod world;
 
 use crate::plan::Plan;
 use crate::registry::Registry;
-use hcddl_core::domain::work::{LossTerms, OptState, Train, Trained, UpdateKind};
-use hcddl_core::domain::{Choice, Message, NodeId, Params, Seeds, Stream, Time};
-use hcddl_core::node::peer::PeerState;
-use hcddl_core::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason, Work};
-use hcddl_core::peer::{PeerAlgorithm, PeerSetup, table};
-use hcddl_core::policy::{fold, optimizer};
+use hcddl_domain::work::{LossTerms, OptState, Train, Trained, UpdateKind};
+use hcddl_domain::{Choice, Message, NodeId, Params, Seeds, Stream, Time};
+use hcddl_protocol::node::peer::PeerState;
+use hcddl_protocol::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason, Work};
+use hcddl_protocol::peer::{PeerAlgorithm, PeerSetup, table};
+use hcddl_protocol::policy::{fold, optimizer};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use world::World;
@@ -105,7 +105,7 @@ fn what_was_not_agreed_ends_the_run_with_a_name() {
             let has_tensor = |message: &&mut Message| message.params().is_some_and(|p| !p.is_empty());
             let mut fronts = world.ways.values_mut().filter_map(VecDeque::front_mut);
             let Some(message) = fronts.find(has_tensor) else { continue };
-            let data = hcddl_core::domain::Data::Dense(Params::new(vec![1.0; 77]));
+            let data = hcddl_domain::Data::Dense(Params::new(vec![1.0; 77]));
             let (sent, told) = match seed % 2 {
                 0 => (Message::with(message.kind.clone(), message.head, "model", data), "77 values"),
                 _ => (Message::control(message.kind.clone(), message.head), " 0 values"),
@@ -136,7 +136,7 @@ fn every_algorithm_ends_and_moves_the_mean_by_the_mean_gradient() {
 }
 
 /// What a row's options may name.
-fn tables() -> impl hcddl_core::domain::Tables {
+fn tables() -> impl hcddl_domain::Tables {
     (optimizer::table(), fold::table())
 }
 

@@ -4,18 +4,18 @@
 
 mod world;
 
-use hcddl_core::domain::{
+use hcddl_domain::{
     Choice, Coded, Data, Head, JobId, Lane, Message, NodeId, Params, Pick, Progress, Row, Seeds, Stream,
     Time, Token, Version,
 };
-use hcddl_core::node::kinds::{ASSIGN, CANCEL, UPDATE};
-use hcddl_core::node::reliable::Reliable;
-use hcddl_core::node::server::Traffic;
-use hcddl_core::node::server::{Server, ServerConfig, ServerState};
-use hcddl_core::node::work::{Outcome, Work};
-use hcddl_core::node::{Cx, Effect, Effects, Event, Node, NodeState};
-use hcddl_core::policy::fold::Counting;
-use hcddl_core::policy::{BuildPolicy, Composition, Policy, table, trials};
+use hcddl_protocol::node::kinds::{ASSIGN, CANCEL, UPDATE};
+use hcddl_protocol::node::reliable::Reliable;
+use hcddl_protocol::node::server::Traffic;
+use hcddl_protocol::node::server::{Server, ServerConfig, ServerState};
+use hcddl_protocol::node::work::{Outcome, Work};
+use hcddl_protocol::node::{Cx, Effect, Effects, Event, Node, NodeState};
+use hcddl_protocol::policy::fold::Counting;
+use hcddl_protocol::policy::{BuildPolicy, Composition, Policy, table, trials};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use world::{WORKERS, World};
@@ -24,7 +24,7 @@ use world::{WORKERS, World};
 fn choices() -> Vec<Choice> {
     let table = table();
     let tried = trials().concat().into_iter().map(|text| {
-        let pick = Pick::<dyn Policy>::from(hcddl_core::yaml::parse(text).unwrap().value);
+        let pick = Pick::<dyn Policy>::from(hcddl_yaml::parse(text).unwrap().value);
         pick.resolve(&table).unwrap_or_else(|error| panic!("{text}: {error}")).1
     });
     table.rows().iter().map(|row| Choice::named(row.name)).chain(tried).collect()
@@ -62,10 +62,10 @@ fn training_goes_on_and_every_update_is_accounted_for() {
 /// Whoever chooses, rounds go on while workers come and go, with as many of them as are wanted.
 #[test]
 fn every_selector_keeps_rounds_going() {
-    let selectors = hcddl_core::policy::select::table();
+    let selectors = hcddl_protocol::policy::select::table();
     for row in selectors.rows() {
         for policy in ["{name: sync, clients: 2}", "{name: fedavg, clients: 3, backup: 1, timeout: 1s}"] {
-            let pick = Pick::<dyn Policy>::from(hcddl_core::yaml::parse(policy).unwrap().value);
+            let pick = Pick::<dyn Policy>::from(hcddl_yaml::parse(policy).unwrap().value);
             let choice = pick.resolve(&table()).unwrap().1;
             for seed in 0..10 {
                 let mut composition = build(&choice);

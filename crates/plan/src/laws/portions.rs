@@ -2,8 +2,8 @@
 
 use crate::registry::Registry;
 use crate::scenario;
-use hcddl_core::domain::work::{Train, UpdateKind};
-use hcddl_core::domain::{NodeId, Params};
+use hcddl_domain::work::{Train, UpdateKind};
+use hcddl_domain::{NodeId, Params};
 use hcddl_learn::engine::Engine;
 use hcddl_learn::portion::Portion;
 use hcddl_learn::{Learner, Split};

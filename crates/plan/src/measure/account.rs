@@ -6,11 +6,11 @@ use super::joules::{Joules, Machine};
 use super::ledger::Ledger;
 use super::presence::Presence;
 use crate::plan::{Plan, Role};
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::{HostId, NodeId, Span, Strange, Time};
-use hcddl_core::node::work::Trained;
-use hcddl_core::node::{Commit, Metric};
-use hcddl_core::policy::Why;
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{HostId, NodeId, Span, Strange, Time};
+use hcddl_protocol::node::work::Trained;
+use hcddl_protocol::node::{Commit, Metric};
+use hcddl_protocol::policy::Why;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

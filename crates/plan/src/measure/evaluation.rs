@@ -2,8 +2,8 @@
 
 use super::metrics::Values;
 use crate::plan::Plan;
-use hcddl_core::domain::text::in_cell;
-use hcddl_core::domain::{NodeId, Version};
+use hcddl_domain::text::in_cell;
+use hcddl_domain::{NodeId, Version};
 use hcddl_learn::tally::{CLASSES_MAX, Statistics, Tally, Task};
 use hcddl_learn::{EvalPart, Learner};
 use serde::{Deserialize, Serialize};

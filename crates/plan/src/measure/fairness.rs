@@ -1,7 +1,7 @@
 //! How alike clients fare: what a model is worth to each, and how much each took part.
 
 use super::metrics::Values;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 
 /// In front of what is measured on a client's own samples.
 pub const CLIENT: &str = "client_";
@@ -68,7 +68,7 @@ mod tests {
         let losses = [2.0, 1.0, 0.0, 1.0].into_iter().enumerate().map(|(i, a)| (name("loss", i), a));
         let mut values: Values = accuracies.chain(losses).collect();
         let before = Values::from([(name("time_to_target_s", 2), 1.0)]);
-        summarise(&mut values, &before, Time::ZERO + hcddl_core::domain::Span::from_millis(3000), Some(0.9));
+        summarise(&mut values, &before, Time::ZERO + hcddl_domain::Span::from_millis(3000), Some(0.9));
         let close = |name: &str, expected: f64| {
             assert!((values[name] - expected).abs() < 1e-12, "{name}: {}", values[name]);
         };

@@ -2,14 +2,14 @@
 //! nodes would do little else.
 //!
 //! A host takes `idle` watts all the time, `load - idle` more while any of its nodes computes, and some joules for each
-//! byte ([`hcddl_core::device::energy`]). So hosts of one kind can be added up: how long they have computed until `now` is
+//! byte ([`hcddl_cluster::device::energy`]). So hosts of one kind can be added up: how long they have computed until `now` is
 //! a sum over times that have ended, and for those that go on the number of them times `now` less the sum of their
 //! beginnings. All of that is kept in whole nanoseconds, so it does not depend on the order of events and is the same after
 //! a restart.
 
 use crate::plan::Plan;
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::{HostId, NodeId, Span, Time};
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{HostId, NodeId, Span, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

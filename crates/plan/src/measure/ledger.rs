@@ -3,9 +3,9 @@
 //! An aggregate is entered where it gets its source of noise. Client-level epsilons come from here and never from the plan.
 
 use crate::plan::Plan;
-use hcddl_core::domain::NodeId;
-use hcddl_core::policy::fold::ClientPrivacy;
-use hcddl_core::stats::privacy::{epsilon, gaussian_epsilon, tree_sensitivity_squared};
+use hcddl_domain::NodeId;
+use hcddl_protocol::policy::fold::ClientPrivacy;
+use hcddl_stats::privacy::{epsilon, gaussian_epsilon, tree_sensitivity_squared};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

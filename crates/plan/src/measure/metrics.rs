@@ -4,7 +4,7 @@
 use super::account::Account;
 use super::fairness::jain;
 use crate::plan::Plan;
-use hcddl_core::domain::{NoOptions, NodeId, Params, Pluggable, Row, Table, Time, options};
+use hcddl_domain::{NoOptions, NodeId, Params, Pluggable, Row, Table, Time, options};
 use hcddl_learn::Learner;
 use std::collections::BTreeMap;
 

@@ -3,8 +3,8 @@
 use super::evaluation::EvaluationSummary;
 use super::snapshot::{NextFrame, Snapshot};
 use crate::plan::{Fault, Plan};
-use hcddl_core::domain::{NodeId, Params, Span, Time, Version};
-use hcddl_core::node::{Contribution, Effect, Event, Reason};
+use hcddl_domain::{NodeId, Params, Span, Time, Version};
+use hcddl_protocol::node::{Contribution, Effect, Event, Reason};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Which of the root's children could have been chosen for a commit: how well clients hide among each other depends on it.
 
 use crate::plan::Plan;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

@@ -5,10 +5,10 @@ use super::ledger::{Ledger, Spent};
 use super::metrics::{MetricView, Values};
 use super::outcome::{PrivacyTerms, Summary};
 use crate::plan::{NodePlan, Plan};
-use hcddl_core::domain::NodeId;
-use hcddl_core::stats::privacy::Accountant;
+use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_learn::privacy::Privacy;
+use hcddl_stats::privacy::Accountant;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 

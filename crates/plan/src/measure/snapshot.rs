@@ -2,7 +2,7 @@
 
 use super::account::Account;
 use crate::plan::Plan;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use serde::{Deserialize, Serialize};
 
 /// What a node is doing. The value is its letter in a stored frame.

@@ -1,6 +1,6 @@
 //! How a plan is deployed on real devices.
 
-use hcddl_core::domain::{NodeId, Span};
+use hcddl_domain::{NodeId, Span};
 use serde::{Deserialize, Serialize};
 
 /// How a run is deployed.

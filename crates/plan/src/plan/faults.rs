@@ -1,7 +1,7 @@
 //! What goes wrong in a run, and when.
 
-use hcddl_core::domain::{NodeId, Span, Time};
-use hcddl_core::trace::Bursts;
+use hcddl_cluster::trace::Bursts;
+use hcddl_domain::{NodeId, Span, Time};
 use serde::Serialize;
 
 /// What goes wrong.

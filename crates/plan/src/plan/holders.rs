@@ -1,8 +1,8 @@
 //! Several servers for the root's model: who they are, and who holds what.
 
 use super::{NodePlan, Plan, Role};
-use hcddl_core::domain::{NodeId, Version};
-use hcddl_core::node::parts::{Cut, Wanted};
+use hcddl_domain::{NodeId, Version};
+use hcddl_protocol::node::parts::{Cut, Wanted};
 
 impl Plan {
     /// The servers that hold the root's model together, the root first; just the root where it holds all of it, nobody among

@@ -10,23 +10,23 @@ mod traces;
 
 pub use deploy::{Autostart, DeployPlan, NoiseMode, Settings};
 pub use faults::{Fault, FaultEvent, FaultsPlan, MessageRule};
-pub use hcddl_core::net::Contention;
-pub use hcddl_core::node::server::Traffic;
-pub use hcddl_core::node::uplink::{Push, UplinkPlan};
+pub use hcddl_cluster::net::Contention;
 pub use hcddl_learn::local::LocalRule;
 pub use hcddl_learn::plan::{LearningPlan, LocalWork, OwnWork};
+pub use hcddl_protocol::node::server::Traffic;
+pub use hcddl_protocol::node::uplink::{Push, UplinkPlan};
 pub use schedule::Schedule;
 pub use traces::{Changing, Held, TracePlan};
 
-use hcddl_core::attack::Lie;
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::domain::{Choice, HostId, NodeId, NodeName, Seeds, Span};
-use hcddl_core::inject::{Direction, Hop, Injection};
-use hcddl_core::net::{Distribution, PortId};
-use hcddl_core::node::secure::Scheme;
-use hcddl_core::peer::Mixing;
-use hcddl_core::policy::fold::ClientPrivacy;
-use hcddl_core::topology::Place;
+use hcddl_cluster::inject::{Direction, Hop, Injection};
+use hcddl_cluster::net::{Distribution, PortId};
+use hcddl_domain::work::UpdateKind;
+use hcddl_domain::{Choice, HostId, NodeId, NodeName, Seeds, Span};
+use hcddl_protocol::attack::Lie;
+use hcddl_protocol::node::secure::Scheme;
+use hcddl_protocol::peer::Mixing;
+use hcddl_protocol::policy::fold::ClientPrivacy;
+use hcddl_protocol::topology::Place;
 use serde::Serialize;
 use std::sync::Arc;
 
@@ -163,7 +163,7 @@ pub struct HostPlan {
     /// Its name.
     pub name: String,
     /// Row of the device table with its options.
-    pub device: Arc<hcddl_core::device::Profile>,
+    pub device: Arc<hcddl_cluster::device::Profile>,
     /// The constraint that everything it sends passes.
     pub up: PortId,
     /// The constraint that everything it receives passes; equal to `up` on a shared medium: the cell of WiFi, which it

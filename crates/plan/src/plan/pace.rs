@@ -1,8 +1,8 @@
 //! How slow the lines of a node may be.
 
 use super::{NodePlan, Plan};
-use hcddl_core::domain::NodeId;
-use hcddl_core::net::transfer::rate_cap;
+use hcddl_cluster::net::transfer::rate_cap;
+use hcddl_domain::NodeId;
 
 impl NodePlan {
     /// How many others it talks to.

@@ -2,8 +2,8 @@
 //! schedule says exactly which order of events is meant; `hcddl explore` writes them, `hcddl sim` repeats them.
 
 use super::{Plan, StopPlan};
-use hcddl_core::domain::units::Duration;
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::units::Duration;
+use hcddl_domain::{NodeId, Span, Time};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 

@@ -1,8 +1,8 @@
 //! What changes over time.
 
-use hcddl_core::domain::{NodeId, Span, Stream, Time};
-use hcddl_core::net::PortId;
-use hcddl_core::trace::{Availability, Bandwidth};
+use hcddl_cluster::net::PortId;
+use hcddl_cluster::trace::{Availability, Bandwidth};
+use hcddl_domain::{NodeId, Span, Stream, Time};
 use std::sync::Arc;
 
 /// A port's rate, or whether a node is there, over time.

@@ -4,7 +4,7 @@
 use super::file::TraceRecordFile;
 use super::table::{Lines, Problem, rate_unit, unit_of, with_unit};
 use super::traces::{LATENCIES, ROUND_TRIPS, TIMES};
-use hcddl_core::domain::units::{Duration, Rate};
+use hcddl_domain::units::{Duration, Rate};
 
 /// What a column holds.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -127,7 +127,7 @@ fn record(columns: &[Column<'_>], fields: &[&str]) -> Result<TraceRecordFile, St
         let unitless = if column.quantity == Quantity::Time { "s" } else { "" };
         let unit = if column.unit.is_empty() { unitless } else { column.unit };
         let text = with_unit(field, unit);
-        let wrong = |error: hcddl_core::domain::OptionError| format!("`{}`: {error}", column.name);
+        let wrong = |error: hcddl_domain::OptionError| format!("`{}`: {error}", column.name);
         let duration = || text.parse::<Duration>().map_err(wrong);
         // Through its canonical text, so that it has the same bits as in a stored list of records.
         let rate = || text.parse::<Rate>().and_then(|rate| rate.to_string().parse()).map(Some).map_err(wrong);

@@ -1,6 +1,6 @@
 //! Where the data of a scenario lie: beside it, where all data lie, or where another system had them.
 
-use hcddl_core::domain::Pick;
+use hcddl_domain::Pick;
 use hcddl_learn::data::DataSet;
 use serde_json::Value;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! The format version of the table that `hcddl profile --device` writes.
 
 use crate::release;
-use hcddl_core::device::Efficiency;
-use hcddl_core::error::UserError;
+use hcddl_cluster::device::Efficiency;
+use hcddl_domain::error::UserError;
 use serde_json::{Value, json};
 use std::path::Path;
 

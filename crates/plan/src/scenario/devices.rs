@@ -1,7 +1,7 @@
 //! Lists of devices in CSV or JSON, as FedScale has them.
 
 use super::table::{Lines, Problem, rate_unit, unit_of, with_unit};
-use hcddl_core::domain::units::{Duration, Rate};
+use hcddl_domain::units::{Duration, Rate};
 use serde_json::{Map, Value};
 
 /// What a column is.

@@ -5,8 +5,8 @@
 
 use super::shape;
 use crate::plan::{Neighbour, NodePlan, Plan, Role};
-use hcddl_core::domain::units::Rate;
-use hcddl_core::domain::{Choice, NodeId};
+use hcddl_domain::units::Rate;
+use hcddl_domain::{Choice, NodeId};
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Write;
 

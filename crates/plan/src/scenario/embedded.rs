@@ -5,7 +5,7 @@ use super::columns;
 use super::file::{TraceFile, TraceRecordFile};
 use super::table::Problem;
 use super::traces;
-use hcddl_core::domain::digest::Digest;
+use hcddl_domain::digest::Digest;
 use serde::Serialize;
 use std::fmt;
 use twox_hash::XxHash3_128;

@@ -5,7 +5,7 @@ use super::matrix::{self, Of, Told};
 use super::platform::Platform;
 use super::table::Lines;
 use super::{Source, assignment, columns, device_table, devices, embedded, graphs, robots, traces};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Map, Value};
 use std::path::Path;
 

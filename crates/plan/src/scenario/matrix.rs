@@ -3,8 +3,8 @@
 mod layout;
 
 use super::table::{Lines, Problem, is_value, rate_unit, unit_of, with_unit};
-use hcddl_core::domain::OptionError;
-use hcddl_core::domain::units::{Duration, Rate};
+use hcddl_domain::OptionError;
+use hcddl_domain::units::{Duration, Rate};
 use layout::is_blank;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -268,7 +268,7 @@ fn pairs(
     let shown = |(sum, count): (f64, u32)| {
         let mean = sum / f64::from(count);
         match told.of {
-            Of::Latency => Duration(hcddl_core::domain::Span((mean + 0.5) as u64)).to_string(),
+            Of::Latency => Duration(hcddl_domain::Span((mean + 0.5) as u64)).to_string(),
             Of::Rate => Rate(mean).to_string(),
         }
     };

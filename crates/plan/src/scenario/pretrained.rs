@@ -2,8 +2,8 @@
 
 use super::Written;
 use super::data_files::sites_dir;
-use hcddl_core::domain::Choice;
-use hcddl_core::error::UserError;
+use hcddl_domain::Choice;
+use hcddl_domain::error::UserError;
 use hcddl_learn::model::{self, pretrained};
 use serde_json::Value;
 use std::path::Path;

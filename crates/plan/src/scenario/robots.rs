@@ -3,8 +3,8 @@
 
 use super::Source;
 use super::data_files::data_dir;
-use hcddl_core::domain::Choice;
-use hcddl_core::error::UserError;
+use hcddl_domain::Choice;
+use hcddl_domain::error::UserError;
 use hcddl_learn::data::{DataContext, lidar};
 use serde_json::{Value, json};
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! What a graph of peers is like: its degrees, how far news travel, how fast peers can agree, and a map of their places.
 
 use crate::plan::{NodePlan, Plan};
-use hcddl_core::topology::{Place, spectrum};
+use hcddl_protocol::topology::{Place, spectrum};
 use std::fmt::Write;
 
 /// Characters of a map.

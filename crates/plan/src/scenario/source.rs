@@ -3,9 +3,9 @@
 mod wording;
 
 use super::aliases::{self, Spellings};
-use hcddl_core::domain::OptionError;
-use hcddl_core::error::UserError;
-use hcddl_core::yaml::{self, YamlError};
+use hcddl_domain::OptionError;
+use hcddl_domain::error::UserError;
+use hcddl_yaml::{self as yaml, YamlError};
 use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Deserializer, Error as _, IntoDeserializer, Unexpected, Visitor};
 use serde::forward_to_deserialize_any;

@@ -1,6 +1,6 @@
 //! Tables in text files: lines of fields, with or without a heading, parted by commas, semicolons or tabs.
 
-use hcddl_core::domain::text::{said_separator, separator};
+use hcddl_domain::text::{said_separator, separator};
 use hcddl_files::columns::Splitter;
 
 /// A line, from 1, and what is wrong with it.

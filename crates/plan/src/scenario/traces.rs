@@ -2,7 +2,7 @@
 //! first line, and units by what follows the last underscore of a name.
 
 use super::table::{Lines, Problem, unit_of, with_unit};
-use hcddl_core::domain::units::Duration;
+use hcddl_domain::units::Duration;
 use serde_json::Value;
 
 /// What a column holds.

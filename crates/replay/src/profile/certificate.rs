@@ -2,9 +2,9 @@
 //! predicted by a simulation of the same scenario with the profile.
 
 use super::Rounds;
-use hcddl_core::domain::{NodeId, Time};
 use hcddl_deploy::deploy::trace::merge::union;
 use hcddl_deploy::deploy::trace::observed::Observed;
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, SpanKind, TimelineSpan};
 use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};

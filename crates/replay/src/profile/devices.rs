@@ -7,9 +7,9 @@
 
 use super::Interval;
 use super::distribution::{Fitted, fit, median, nanos};
-use hcddl_core::device::JobCost;
-use hcddl_core::domain::{NodeId, math};
+use hcddl_cluster::device::JobCost;
 use hcddl_deploy::deploy::trace::observed::Job;
+use hcddl_domain::{NodeId, math};
 use hcddl_plan::plan::{Plan, Role};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -159,7 +159,7 @@ fn jitter(took: &[f64]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Time;
+    use hcddl_domain::Time;
     use hcddl_plan::fixture;
 
     fn job(node: u32, label: &str, took: u64, count: u64) -> Job {

@@ -8,7 +8,7 @@
 //! greatest distance from the samples (Kolmogorov, Smirnov) exceeds the 5 % point by more than two per cent, or when its
 //! mean is wrong by more than two per cent.
 
-use hcddl_core::domain::math;
+use hcddl_domain::math;
 use serde_json::{Value, json};
 
 /// A distribution, its mean in nanoseconds, and what kind it is.
@@ -154,7 +154,7 @@ pub(super) fn median(mut values: Vec<f64>) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Stream;
+    use hcddl_domain::Stream;
 
     fn drawn(n: u64, of: impl Fn(&mut Stream) -> f64) -> Vec<f64> {
         (0..n).map(|i| of(&mut Stream::new(7, "test", 0, i))).collect()

@@ -9,8 +9,8 @@
 
 use super::distribution::median;
 use super::links::{LARGE, Link, NO_LIMIT, link};
-use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::trace::observed::Sent;
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,8 +7,8 @@
 use super::Interval;
 use super::distribution::{fit, median, nanos};
 use super::lines::{Line, Lines, Traffic};
-use hcddl_core::domain::{NodeId, Time};
 use hcddl_deploy::deploy::trace::observed::{Observed, Ping, Sent};
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::plan::Plan;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

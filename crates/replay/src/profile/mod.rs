@@ -8,8 +8,8 @@ mod lines;
 mod links;
 mod pause;
 
-use hcddl_core::domain::Time;
 use hcddl_deploy::deploy::trace::observed::Observed;
+use hcddl_domain::Time;
 use hcddl_plan::plan::Plan;
 pub use pause::Interval;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 //! nothing of how often it happens, so it is left out, and the user is told. What happened twice stays.
 
 use super::distribution::median;
-use hcddl_core::domain::{Span, Time};
+use hcddl_domain::{Span, Time};
 
 /// A pause delays so many times as much as anything else in the run, and by so many nanoseconds at least.
 const APART: f64 = 4.0;
@@ -57,8 +57,8 @@ pub(super) fn find(groups: impl Iterator<Item = Vec<Interval>>) -> Option<Interv
 #[cfg(test)]
 mod tests {
     use crate::profile::{Profile, Rounds, Sample};
-    use hcddl_core::domain::{NodeId, Time};
     use hcddl_deploy::deploy::trace::observed::{Job, Observed, Ping};
+    use hcddl_domain::{NodeId, Time};
     use hcddl_plan::fixture;
 
     /// Two workers answer in 10 ms and train for 20 in each of 50 seconds, and take 400 ms more in some.

@@ -2,7 +2,7 @@
 //! order follows, or until some event, and from there on with other settings.
 
 use super::{Logs, ReplayError, Until, replay};
-use hcddl_core::domain::{NodeId, Version};
+use hcddl_domain::{NodeId, Version};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{Observer, SimOptions};
 use hcddl_plan::plan::{NodePlan, Plan, Role};

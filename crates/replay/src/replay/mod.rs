@@ -12,9 +12,9 @@ mod show;
 
 pub use show::state_text;
 
-use hcddl_core::domain::{Digest, NodeId, Time, Version};
-use hcddl_core::node::NodeState;
+use hcddl_domain::{Digest, NodeId, Time, Version};
 use hcddl_plan::plan::{NoiseMode, Plan};
+use hcddl_protocol::node::NodeState;
 use hcddl_runtime::record::RecordError;
 use hcddl_runtime::record::order::{self, Entry};
 use hcddl_runtime::run::RunError;

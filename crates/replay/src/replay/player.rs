@@ -1,14 +1,14 @@
 //! The player: takes each node through its log.
 
 use super::{Cut, Difference, Divergence, Logs, ReplayError, Replayed, Until};
-use hcddl_core::domain::digest::of_values;
-use hcddl_core::domain::{Digest, JobId, Message, NodeId, Params, Span, Time, Token, Version};
-use hcddl_core::node::work::{Outcome, Train, Work};
-use hcddl_core::node::{Commit, Event, NodeState, Reason};
+use hcddl_domain::digest::of_values;
+use hcddl_domain::{Digest, JobId, Message, NodeId, Params, Span, Time, Token, Version};
 use hcddl_learn::Learner;
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::work::{Outcome, Train, Work};
+use hcddl_protocol::node::{Commit, Event, NodeState, Reason};
 use hcddl_runtime::record::order::{Entry, What};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Carrier, Core, Direct, Runner};

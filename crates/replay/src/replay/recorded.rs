@@ -4,7 +4,7 @@
 //! first is taken to be half the difference of the fastest messages there and back, as network time does it (Mills,
 //! RFC 5905: the sample of the least delay). That holds as far as both directions of a link are alike.
 
-use hcddl_core::domain::{JobId, Lane, NodeId, Span, Time};
+use hcddl_domain::{JobId, Lane, NodeId, Span, Time};
 use hcddl_runtime::run::rules::recorded::Recorded;
 use std::collections::BTreeMap;
 

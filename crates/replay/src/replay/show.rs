@@ -1,6 +1,6 @@
 //! A node's state for people.
 
-use hcddl_core::node::NodeState;
+use hcddl_protocol::node::NodeState;
 use serde_json::Value;
 
 /// Values of a list that are shown before the rest is only counted.

@@ -5,7 +5,7 @@ use super::super::figure::Quantity;
 use super::super::read::Run;
 use super::super::read::timeline::{Kind, TimeSpan, Timeline};
 use super::why::{Part, Who};
-use hcddl_core::stats::quantile::mean;
+use hcddl_stats::quantile::mean;
 
 /// Differences below this share of the whole are left alone.
 const MATTERS: f64 = 0.05;

@@ -8,11 +8,11 @@ use super::read::commits::Commit;
 use super::read::{Run, Study};
 use super::study::{Versus, beats_across};
 use comfy_table::{CellAlignment, Table, presets};
-use hcddl_core::error::UserError;
-use hcddl_core::stats::paired::mean_over_pairs;
-use hcddl_core::stats::quantile::mean;
-use hcddl_core::stats::{Interval, Resampling};
+use hcddl_domain::error::UserError;
 use hcddl_plan::scenario::source::Source;
+use hcddl_stats::paired::mean_over_pairs;
+use hcddl_stats::quantile::mean;
+use hcddl_stats::{Interval, Resampling};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

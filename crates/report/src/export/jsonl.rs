@@ -4,7 +4,7 @@
 //! order of virtual time, and last `summary`.
 
 use super::super::read::Run;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Map, Value, json};
 
 /// The lines of a run.

@@ -2,7 +2,7 @@
 //! 2022), so that notebooks made for those go on working.
 
 use super::super::read::csv::Csv;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_files::npy;
 use std::io::{Cursor, Write};
 use zip::write::SimpleFileOptions;

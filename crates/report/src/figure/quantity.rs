@@ -1,6 +1,6 @@
 //! What an axis shows: its unit, its ticks, numbers as text.
 
-use hcddl_core::domain::math;
+use hcddl_domain::math;
 
 /// What a number measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

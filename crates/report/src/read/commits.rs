@@ -1,7 +1,7 @@
 //! commits.csv. A long run has millions of commits of few nodes, so rows are small and share the names.
 
 use super::csv::{Csv, Extent};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::collections::HashMap;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! CSV files with a header; every mistake has its line.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_runtime::record::cell::unescape;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Seek};

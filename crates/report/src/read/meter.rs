@@ -10,7 +10,7 @@
 //! Times are seconds since 1970 or since the run's begin; which of the two, their size says.
 
 use super::csv::Csv;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::collections::BTreeMap;
 use std::path::Path;
 

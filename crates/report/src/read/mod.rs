@@ -13,7 +13,7 @@ pub mod unfinished;
 pub use run::Run;
 pub use study::Study;
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_runtime::record::provenance::Provenance;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::dir::read_json;

@@ -5,7 +5,7 @@ use super::csv::Csv;
 use super::meter::Meter;
 use super::peers::{Graph, Maps};
 use super::timeline::Timeline;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_learn::invert::Inversion;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_runtime::record::rundir::file;

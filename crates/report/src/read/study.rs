@@ -1,12 +1,12 @@
 //! The directory of a study.
 
 use super::csv::Csv;
-use hcddl_core::error::UserError;
-use hcddl_core::stats::crossed::Design;
-use hcddl_core::stats::kaplan_meier::Outcome;
+use hcddl_domain::error::UserError;
 use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::dir::{StudyDir, file, read_json};
+use hcddl_stats::crossed::Design;
+use hcddl_stats::kaplan_meier::Outcome;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

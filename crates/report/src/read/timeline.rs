@@ -1,6 +1,6 @@
 //! timeline.json, read again: who computed, sent and was down when.
 
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::super::figure::{Key, Moving, Paths, style};
 use super::super::page::Section;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 /// Steps between two faint pictures of a body.
 const EVERY: usize = 4;

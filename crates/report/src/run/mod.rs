@@ -32,7 +32,7 @@ use super::carbon::Carbon;
 use super::page::{Block, Part, Section};
 use super::read::Run;
 use super::sheet::Sheet;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 /// A run and what its sections share.
 pub(super) struct Cx<'a> {

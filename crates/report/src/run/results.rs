@@ -4,7 +4,7 @@ use super::super::figure::{Axis, Mark, Panel, Plot, Quantity};
 use super::super::page::{Block, Section};
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
     let mut section = Section::new("Results");

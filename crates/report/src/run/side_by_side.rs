@@ -3,7 +3,7 @@
 use super::super::figure::{Axis, Key, Mark, Panel, Plot, Quantity};
 use super::super::page::{Part, Section};
 use super::super::read::Run;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 /// Runs that lines can tell apart.
 const RUNS: usize = 8;

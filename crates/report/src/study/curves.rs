@@ -5,7 +5,7 @@ use super::super::page::Section;
 use super::super::read::study::Point;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::stats::quantile::{quantile, sorted};
+use hcddl_stats::quantile::{quantile, sorted};
 
 /// What a curve is drawn against.
 struct Against {

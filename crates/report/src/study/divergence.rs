@@ -5,7 +5,7 @@ use super::super::page::Section;
 use super::super::read::study::Point;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::stats::quantile::{deviation, mean, quantile, sorted};
+use hcddl_stats::quantile::{deviation, mean, quantile, sorted};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {

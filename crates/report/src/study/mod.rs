@@ -27,7 +27,7 @@ use super::page::{Part, Section};
 use super::read::Study;
 use super::read::study::{Point, short_names};
 use super::sheet::Sheet;
-use hcddl_core::stats::{Interval, Resampling};
+use hcddl_stats::{Interval, Resampling};
 
 /// A study and what its sections share.
 pub(super) struct Cx<'a> {

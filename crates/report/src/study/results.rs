@@ -4,7 +4,7 @@ use super::super::figure::Quantity;
 use super::super::page::{Block, Section};
 use super::super::sheet::Sheet;
 use super::{Cx, with_interval};
-use hcddl_core::stats::quantile::{Spread, mean};
+use hcddl_stats::quantile::{Spread, mean};
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Section {
     let mut section = Section::new("Results");
@@ -108,7 +108,7 @@ fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, &str)]) {
             cx.study.design(&runs).mean_interval(&cx.study.values(&runs, column), &cx.how)
         };
         let intervals: Vec<_> = settings.iter().map(interval).collect();
-        let end = |which: fn(hcddl_core::stats::Interval) -> f64| {
+        let end = |which: fn(hcddl_stats::Interval) -> f64| {
             intervals.iter().map(move |i| i.map_or(f64::NAN, which))
         };
         sheet = sheet.float(&format!("{column}_mean_low"), end(|i| i.low));

@@ -5,7 +5,7 @@ use super::super::figure::{Axis, Key, Quantity, Row, RowMark, Rows};
 use super::super::page::Section;
 use super::super::sheet::Sheet;
 use super::{Cx, SETTINGS, with_interval};
-use hcddl_core::stats::quantile::mean;
+use hcddl_stats::quantile::mean;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Column, what it means, colour.
@@ -138,7 +138,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
         };
         let (all, idle_too) = of("energy_j");
         let (marginal, above_idle) = of("energy_marginal_j");
-        let ends = |interval: Option<hcddl_core::stats::Interval>| interval.map(|i| (i.low, i.high));
+        let ends = |interval: Option<hcddl_stats::Interval>| interval.map(|i| (i.low, i.high));
         rows.push(Row {
             label: cx.label(setting),
             marks: vec![

@@ -4,7 +4,7 @@ use super::super::figure::{Axis, Mark, Panel, Plot, Quantity, Row, RowMark, Rows
 use super::super::page::Section;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::stats::quantile::{quantile, sorted};
+use hcddl_stats::quantile::{quantile, sorted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Nodes that a figure has room for.

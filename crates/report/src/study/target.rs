@@ -6,10 +6,10 @@ use super::super::page::Section;
 use super::super::read::Study;
 use super::super::sheet::Sheet;
 use super::{Cx, SETTINGS, with_interval};
-use hcddl_core::stats::kaplan_meier::{Curve, Outcome, crossed_band, crossed_quantile};
-use hcddl_core::stats::paired::{self, Paired, cheaper, larger};
-use hcddl_core::stats::quantile::sorted;
-use hcddl_core::stats::{Interval, Resampling};
+use hcddl_stats::kaplan_meier::{Curve, Outcome, crossed_band, crossed_quantile};
+use hcddl_stats::paired::{self, Paired, cheaper, larger};
+use hcddl_stats::quantile::sorted;
+use hcddl_stats::{Interval, Resampling};
 
 /// Settings that are compared with each other in a figure.
 const COMPARED: usize = 12;

@@ -4,8 +4,8 @@ use super::super::figure::{Axis, Key, Quantity, Row, RowMark, Rows};
 use super::super::page::Section;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_core::stats::sobol::{Decomposition, Index, decompose};
-use hcddl_core::stats::{Interval, Resampling};
+use hcddl_stats::sobol::{Decomposition, Index, decompose};
+use hcddl_stats::{Interval, Resampling};
 
 const SEEDS: [&str; 3] = ["data", "init", "interleaving"];
 

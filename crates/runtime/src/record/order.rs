@@ -16,9 +16,9 @@
 //! has sent is in its log.
 
 use super::RecordError;
-use hcddl_core::domain::{Digest, JobId, NodeId, Time, Token, Version};
-use hcddl_core::node::Reason;
+use hcddl_domain::{Digest, JobId, NodeId, Time, Token, Version};
 use hcddl_plan::release;
+use hcddl_protocol::node::Reason;
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ pub enum What {
         /// The checkpoint that it continues from, by its number.
         checkpoint: Option<u64>,
     },
-    /// [`Event::Start`](hcddl_core::node::Event::Start).
+    /// [`Event::Start`](hcddl_protocol::node::Event::Start).
     Start,
     /// The `ordinal`th message that `from` sent to this node in this life of it.
     Received {

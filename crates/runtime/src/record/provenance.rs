@@ -1,8 +1,8 @@
 //! provenance.json: the format of a run directory, and everything besides the scenario that decided a run or a study.
 
 use super::rundir::file;
-use hcddl_core::domain::digest::of_bytes;
-use hcddl_core::error::UserError;
+use hcddl_domain::digest::of_bytes;
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
@@ -98,7 +98,7 @@ impl Provenance {
             UserError::in_file(&path.display().to_string(), message, next)
         };
         let text = match fs::read(&path) {
-            Ok(bytes) => hcddl_core::domain::text::decode(bytes).map_err(fail)?,
+            Ok(bytes) => hcddl_domain::text::decode(bytes).map_err(fail)?,
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
                 return Ok(None);
             }

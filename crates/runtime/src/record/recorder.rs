@@ -6,7 +6,7 @@ use super::table::{CommitsFile, MetricsFile};
 use super::timeline::{SPANS_MAX, Timeline, TimelineState};
 use super::{RecordError, RunDir, rundir::file};
 use crate::record::pace::Pace;
-use hcddl_core::domain::{NodeId, Params, Time, Version};
+use hcddl_domain::{NodeId, Params, Time, Version};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};

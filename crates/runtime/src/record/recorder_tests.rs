@@ -1,8 +1,8 @@
 use super::*;
-use hcddl_core::domain::{NodeId, Time, Version};
-use hcddl_core::node::Contribution;
+use hcddl_domain::{NodeId, Time, Version};
 use hcddl_plan::fixture;
 use hcddl_plan::measure::outcome::SpanKind;
+use hcddl_protocol::node::Contribution;
 use serde_json::Value;
 use std::fs;
 

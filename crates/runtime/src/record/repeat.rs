@@ -1,6 +1,6 @@
 //! repeat.json: which program, machine, seeds and command made a run, and the digests to compare with.
 
-use hcddl_core::domain::digest::of_bytes;
+use hcddl_domain::digest::of_bytes;
 use hcddl_plan::measure::outcome::Summary;
 use serde::Serialize;
 

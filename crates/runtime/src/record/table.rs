@@ -4,7 +4,7 @@
 
 use super::RecordError;
 use super::sink::Sink;
-use hcddl_core::domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Time};
 use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::evaluation::CONFUSION_MATRIX;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow};

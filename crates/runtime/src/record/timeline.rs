@@ -10,7 +10,7 @@
 
 use super::RecordError;
 use super::sink::Sink;
-use hcddl_core::domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{SpanKind, TimelineSpan};
 use hcddl_plan::plan::{Plan, Role};
 use serde::{Deserialize, Serialize};

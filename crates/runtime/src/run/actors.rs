@@ -3,8 +3,8 @@
 
 use crate::run::RunError;
 use crate::run::carrier::Runner;
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::{Cx, Effects, Event, Node, NodeState};
+use hcddl_domain::NodeId;
+use hcddl_protocol::node::{Cx, Effects, Event, Node, NodeState};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 

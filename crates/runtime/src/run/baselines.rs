@@ -3,11 +3,11 @@
 use super::pool::Pool;
 use super::probe::mean;
 use super::scoring::Evaluator;
-use hcddl_core::domain::{NodeId, Params};
-use hcddl_core::node::work::{Train, Trained, UpdateKind};
+use hcddl_domain::{NodeId, Params};
 use hcddl_learn::{GoOn, Learner, Split};
 use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, clients};
 use hcddl_plan::plan::{LocalWork, Plan, Push};
+use hcddl_protocol::node::work::{Train, Trained, UpdateKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

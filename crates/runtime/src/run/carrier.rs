@@ -4,15 +4,15 @@
 
 use super::RunError;
 use super::execute::Tools;
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::{JobId, Message, NodeId, Span, Time, Token};
-use hcddl_core::node::kinds::UPDATE;
-use hcddl_core::node::work::{Outcome, Train, Trained, Work};
-use hcddl_core::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
+use hcddl_protocol::node::kinds::UPDATE;
+use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
+use hcddl_protocol::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::vec::Drain;

@@ -5,16 +5,16 @@ mod first_epoch;
 
 use super::rules::{Beginning, Chain, ChainState, Took};
 use first_epoch::FirstEpoch;
-use hcddl_core::compress::Codec;
-use hcddl_core::device::efficiency::LARGE_STEP;
-use hcddl_core::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
-use hcddl_core::domain::{Data, HostId, JobId, NodeId, Span, Time};
-use hcddl_core::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
-use hcddl_core::node::work::Work;
+use hcddl_cluster::device::efficiency::LARGE_STEP;
+use hcddl_cluster::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
+use hcddl_cluster::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
+use hcddl_domain::{Data, HostId, JobId, NodeId, Span, Time};
 use hcddl_learn::{HalfSizes, Learner};
 use hcddl_plan::plan::{Contention, NodePlan, Plan, Role};
+use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::work::Work;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub struct Compute<'a> {
     /// Operations and bytes for each element, by codec.
     codecs: Vec<(f64, f64)>,
     /// Cores and memory as constraints, when jobs of some host can get in each other's way.
-    cores: Option<Box<dyn hcddl_core::net::Fabric>>,
+    cores: Option<Box<dyn hcddl_cluster::net::Fabric>>,
     crowded: Vec<bool>,
     first_epoch: Option<FirstEpoch>,
     pub state: ComputeState,
@@ -109,7 +109,7 @@ impl<'a> Compute<'a> {
         let cores_of = plan.hosts.iter().map(|h| f64::from(h.device.cores.max(1)) * CORE_RATE);
         let capacities: Vec<f64> = cores_of.chain(plan.hosts.iter().map(|_| CORE_RATE)).collect();
         let fair = Contention::FairShare { unfairness: 0.0 };
-        let cores = crowded.contains(&true).then(|| hcddl_core::net::build(&fair, &capacities, 0));
+        let cores = crowded.contains(&true).then(|| hcddl_cluster::net::build(&fair, &capacities, 0));
         let cost = learner.cost();
         let of_node = |id| learner.batch_of(id).min(learner.shard_len(id).max(1));
         let mut batches: Vec<usize> = (0..plan.nodes.len()).map(|i| of_node(NodeId(i as u32))).collect();

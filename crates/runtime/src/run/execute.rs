@@ -1,22 +1,22 @@
 //! Doing the work: the real computation behind a job. A pure function of the job and the run's learner and
 //! codecs, so it may run on any thread at any time.
 
-use hcddl_core::attack::Lie;
-use hcddl_core::compress::Codec;
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::noise::NoiseSource;
-use hcddl_core::domain::work::{
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::work::{
     Activations, Around, HalfMade, HalfStep, Honest, Passed, SliceMade, SliceStep, SliceWay, UpdateKind,
 };
-use hcddl_core::domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream};
-use hcddl_core::node::parts::Cut;
-use hcddl_core::node::work::{Outcome, Train, Trained, Work};
-use hcddl_core::policy::{LocalMethod, fold, local};
+use hcddl_domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream};
 use hcddl_learn::group::{Groups, Member};
 use hcddl_learn::{GoOn, Learner, Made};
 use hcddl_plan::factory::codecs;
 use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_plan::registry::{Host, Registry};
+use hcddl_protocol::attack::Lie;
+use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::parts::Cut;
+use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
+use hcddl_protocol::policy::{LocalMethod, fold, local};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -384,8 +384,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_decoded_has_no_values() {
-        for row in hcddl_core::compress::table().rows() {
-            let codec = hcddl_core::compress::codec(&hcddl_core::domain::Choice::named(row.name)).unwrap();
+        for row in hcddl_protocol::compress::table().rows() {
+            let codec = hcddl_protocol::compress::codec(&hcddl_domain::Choice::named(row.name)).unwrap();
             let coded = |len, bytes: &[u8]| {
                 let payload = Some(Arc::new(bytes.to_vec()));
                 Data::Coded(Coded { codec: row.name.into(), len, bytes: bytes.len() as u64, payload })

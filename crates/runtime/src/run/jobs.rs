@@ -1,7 +1,7 @@
 //! The jobs under way, found by their key or by the name that their node gave them.
 
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::{JobId, NodeId};
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{JobId, NodeId};
 use smallvec::SmallVec;
 
 /// A job that has begun and whose end its node has not seen.

@@ -12,7 +12,7 @@ pub mod probe;
 pub mod rules;
 pub mod scoring;
 
-use hcddl_core::domain::{NodeId, OptionError};
+use hcddl_domain::{NodeId, OptionError};
 
 /// Why nodes could not be carried to the end of a run.
 #[derive(Debug, thiserror::Error)]

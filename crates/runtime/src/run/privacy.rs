@@ -1,10 +1,10 @@
 //! Gives jobs their privacy noise and keeps the servers' ledgers, alike in simulations, deployments and replays.
 
 use super::carrier::{Core, Runner};
-use hcddl_core::domain::{NodeId, digest};
-use hcddl_core::node::Fold;
+use hcddl_domain::{NodeId, digest};
 use hcddl_plan::measure::ledger::{Cohorts, Counts, Ledger, Release};
 use hcddl_plan::plan::Role;
+use hcddl_protocol::node::Fold;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

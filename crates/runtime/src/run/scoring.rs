@@ -1,6 +1,6 @@
 //! Evaluation jobs. Like training jobs they are pure functions, so a simulation and a device give the same bits.
 
-use hcddl_core::domain::{NodeId, Params};
+use hcddl_domain::{NodeId, Params};
 use hcddl_learn::tally::{Statistics, Tally};
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, Scorer, SiteReport};

@@ -3,13 +3,13 @@
 use super::judge::Judge;
 use super::laws::{Breach, World};
 use crate::sim::run_directed;
-use hcddl_core::domain::{Span, Time};
-use hcddl_core::node::Reason;
+use hcddl_domain::{Span, Time};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::plan::schedule::{Decision, Schedule};
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::{Decided, Director, ScheduleDirector};
 use hcddl_runtime::run::rules::{Beginning, Sending};

@@ -1,8 +1,8 @@
 //! What delays are physically possible: from the least to a high quantile of what the scenario's own distributions
 //! give, or to a factor of their mean.
 
-use hcddl_core::device::{JobCost, Profile};
-use hcddl_core::domain::{OptionError, Span, Stream};
+use hcddl_cluster::device::{JobCost, Profile};
+use hcddl_domain::{OptionError, Span, Stream};
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::run::rules::Beginning;
 use serde::Serialize;
@@ -194,10 +194,10 @@ mod tests {
 
     #[test]
     fn a_range_goes_from_the_least_to_the_quantile_or_the_factor() {
-        let uniform = hcddl_core::net::latency::Uniform { min: Span(1_000_000), max: Span(3_000_000) };
+        let uniform = hcddl_cluster::net::latency::Uniform { min: Span(1_000_000), max: Span(3_000_000) };
         let of = |reach| {
             let mut stream = Stream::new(1, "test", 0, 0);
-            range(reach, None, || hcddl_core::net::Distribution::sample(&uniform, &mut stream))
+            range(reach, None, || hcddl_cluster::net::Distribution::sample(&uniform, &mut stream))
         };
         let quantile = of(Reach::Quantile(0.9));
         assert!(quantile.min.0 < 1_001_000 && quantile.max.0.abs_diff(2_800_000) < 20_000, "{quantile:?}");

@@ -1,10 +1,10 @@
 //! The judge: watches one run, hands what it sees to the laws, and stops the run at the first one that is broken.
 
 use super::laws::{At, Breach, LAWS, Law, Mail, World};
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::node::kinds::ACK;
-use hcddl_core::node::{Effect, Event, Reason};
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
+use hcddl_protocol::node::kinds::ACK;
+use hcddl_protocol::node::{Effect, Event, Reason};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

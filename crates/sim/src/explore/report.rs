@@ -3,7 +3,7 @@
 use super::search::{Exploration, ExploreOptions, Finding, Tried};
 use super::strategy::Strategy;
 use comfy_table::{CellAlignment, Table, presets};
-use hcddl_core::domain::Span;
+use hcddl_domain::Span;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::plan::schedule::{self, Schedule};
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ use super::bounds::{Bounds, Reach};
 use super::laws::Breach;
 use super::shrink::shrink;
 use super::strategy::{Only, Strategy};
-use hcddl_core::domain::{NodeId, Span, Stream, Time};
+use hcddl_domain::{NodeId, Span, Stream, Time};
 use hcddl_plan::plan::schedule::Schedule;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::ScheduleDirector;

@@ -1,10 +1,10 @@
 //! How a search chooses delays. A strategy is a director whose choices follow from one number, within the bounds.
 
 use super::bounds::Bounds;
-use hcddl_core::domain::{NodeId, Span, Stream, Streams, Time, Version, rng};
-use hcddl_core::node::kinds::{ASSIGN, UPDATE};
-use hcddl_core::node::work::Work;
+use hcddl_domain::{NodeId, Span, Stream, Streams, Time, Version, rng};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::kinds::{ASSIGN, UPDATE};
+use hcddl_protocol::node::work::Work;
 use hcddl_runtime::run::rules::director::{Decided, Director};
 use hcddl_runtime::run::rules::{Beginning, Sending};
 use serde::{Deserialize, Serialize};

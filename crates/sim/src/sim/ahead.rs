@@ -4,10 +4,10 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::cache::{prefetch, prefetch_behind};
-use hcddl_core::net::Wanted;
-use hcddl_core::node::{Effect, Work};
+use hcddl_cluster::net::Wanted;
+use hcddl_domain::NodeId;
+use hcddl_domain::cache::{prefetch, prefetch_behind};
+use hcddl_protocol::node::{Effect, Work};
 use hcddl_runtime::run::carrier::Runner;
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.

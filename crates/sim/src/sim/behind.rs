@@ -3,9 +3,9 @@
 
 use super::heap::{Heap, Pending};
 use super::network::{Arrival, Flow, ModelledNetwork, Packet};
-use hcddl_core::domain::{NodeId, Span, Time};
-use hcddl_core::net::FlowId;
-use hcddl_core::net::transfer::wire_bytes;
+use hcddl_cluster::net::FlowId;
+use hcddl_cluster::net::transfer::wire_bytes;
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_runtime::run::rules::pair;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;

@@ -5,9 +5,9 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_core::domain::{NodeId, Span};
-use hcddl_core::node::Event;
-use hcddl_core::node::bond::{Bond, Change};
+use hcddl_domain::{NodeId, Span};
+use hcddl_protocol::node::Event;
+use hcddl_protocol::node::bond::{Bond, Change};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
 use serde::{Deserialize, Serialize};

@@ -4,11 +4,11 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::network::Cut;
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::node::Reason;
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::outcome::{SpanKind, TimelineSpan};
 use hcddl_plan::plan::Fault;
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
 
@@ -28,7 +28,7 @@ impl<R: Runner> Conductor<'_, R> {
                 self.end_without_root(*node, index);
             }
             Fault::Leave(node) => {
-                self.lose(*node, hcddl_core::domain::Span::ZERO).await?;
+                self.lose(*node, hcddl_domain::Span::ZERO).await?;
                 self.end_without_root(*node, index);
             }
             Fault::Restart(node) => {
@@ -46,11 +46,7 @@ impl<R: Runner> Conductor<'_, R> {
     }
 
     /// A node stops; its memory, jobs and timers are gone.
-    pub(super) async fn lose(
-        &mut self,
-        node: NodeId,
-        detection: hcddl_core::domain::Span,
-    ) -> Result<(), RunError> {
+    pub(super) async fn lose(&mut self, node: NodeId, detection: hcddl_domain::Span) -> Result<(), RunError> {
         if !self.down.insert(node) {
             return Ok(());
         }

@@ -1,8 +1,8 @@
 //! The event heap: the one place where the order of events is decided.
 
-use hcddl_core::domain::cache::prefetch;
-use hcddl_core::domain::{JobId, Message, NodeId, Queue, Span, Time, Token};
-use hcddl_core::node::Reason;
+use hcddl_domain::cache::prefetch;
+use hcddl_domain::{JobId, Message, NodeId, Queue, Span, Time, Token};
+use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 
 /// Something that will happen at a known moment.

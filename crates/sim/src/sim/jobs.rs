@@ -1,7 +1,7 @@
 //! Jobs of a simulation: modelled durations, and results that come from the pool.
 
-use hcddl_core::domain::{JobId, NodeId, Span, Time};
-use hcddl_core::node::work::Outcome;
+use hcddl_domain::{JobId, NodeId, Span, Time};
+use hcddl_protocol::node::work::Outcome;
 use hcddl_runtime::run::jobs::Begun;
 use hcddl_runtime::run::pool::Handle;
 use std::borrow::Cow;

@@ -4,7 +4,7 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::network::NetworkState;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_runtime::run::carrier::Runner;
 use std::collections::BTreeSet;
 

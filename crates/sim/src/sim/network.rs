@@ -7,13 +7,13 @@ mod cuts;
 use super::behind::Queue;
 use super::heap::{Heap, Pending};
 use super::traces::Stopped;
-use hcddl_core::domain::{Kind, Lane, Message, NodeId, Span, Stream, Time};
-use hcddl_core::inject::InjectState;
-use hcddl_core::net::tcp::SEGMENT_BYTES;
-use hcddl_core::net::transfer::{rate_cap, wire_bytes};
-use hcddl_core::net::{
+use hcddl_cluster::inject::InjectState;
+use hcddl_cluster::net::tcp::SEGMENT_BYTES;
+use hcddl_cluster::net::transfer::{rate_cap, wire_bytes};
+use hcddl_cluster::net::{
     Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, PortLoads, Ports, Way,
 };
+use hcddl_domain::{Kind, Lane, Message, NodeId, Span, Stream, Time};
 use hcddl_plan::plan::{Changing, Contention, HostPlan, LinkPlan, NodePlan, Plan};
 use hcddl_runtime::run::rules::{Chain, ChainState, Sending, pair};
 use serde::{Deserialize, Serialize};
@@ -187,7 +187,7 @@ impl<'a> ModelledNetwork<'a> {
             (vec![Default::default(); plan.nodes.len()], Arena::with_capacity(plan.nodes.len()));
         Self {
             plan,
-            fabric: hcddl_core::net::build(&plan.network.contention, &capacities, plan.seeds.interleaving),
+            fabric: hcddl_cluster::net::build(&plan.network.contention, &capacities, plan.seeds.interleaving),
             bare: plan.network.contention == Contention::None && constant,
             rates: capacities,
             caps: plan.network.links.iter().map(cap).collect(),
@@ -340,7 +340,7 @@ impl<'a> ModelledNetwork<'a> {
         let weight = match self.plan.network.contention {
             Contention::FairShare { unfairness } if unfairness > 0.0 => {
                 let mut stream = Stream::new(self.plan.seeds.interleaving, "share", edge_key, number);
-                hcddl_core::domain::math::exp(unfairness * stream.normal())
+                hcddl_domain::math::exp(unfairness * stream.normal())
             }
             _ => 1.0,
         };
@@ -425,7 +425,7 @@ impl<'a> ModelledNetwork<'a> {
 
     /// Updates that are on the fabric or held back.
     pub fn updates_in_transit(&self) -> u64 {
-        let update = |m: &Message| u64::from(m.kind == hcddl_core::node::kinds::UPDATE);
+        let update = |m: &Message| u64::from(m.kind == hcddl_protocol::node::kinds::UPDATE);
         let paused = self.state.paused.values().map(|(flow, _)| flow);
         self.state.flows.values().chain(paused).map(|f| update(&f.packet.message)).sum::<u64>()
             + self.state.held.iter().map(|packet| update(&packet.message)).sum::<u64>()

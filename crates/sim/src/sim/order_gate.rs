@@ -7,9 +7,9 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_core::domain::digest::of_values;
-use hcddl_core::domain::{Digest, JobId, NodeId, Version};
-use hcddl_core::node::{Commit, Event, Reason};
+use hcddl_domain::digest::of_values;
+use hcddl_domain::{Digest, JobId, NodeId, Version};
+use hcddl_protocol::node::{Commit, Event, Reason};
 use hcddl_runtime::record::order::What;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;

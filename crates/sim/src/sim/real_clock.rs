@@ -2,9 +2,9 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_core::domain::Time;
-use hcddl_core::node::Reason;
+use hcddl_domain::Time;
 use hcddl_plan::measure::outcome::Clock;
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::record::live::INTERVAL;
 use hcddl_runtime::run::carrier::Runner;
 use std::sync::atomic::Ordering;

@@ -5,7 +5,7 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_core::domain::{NodeId, Span, Stream, Time};
+use hcddl_domain::{NodeId, Span, Stream, Time};
 use hcddl_plan::factory::Delivery;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;

@@ -1,7 +1,7 @@
 //! Shows the simulation to an observer: by the wall clock for a live view, and by virtual time for playback.
 
 use super::conductor::Conductor;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::Fault;
 use hcddl_runtime::record::live::INTERVAL;

@@ -2,9 +2,9 @@
 
 use super::conductor::Conductor;
 use super::order_gate::OrderGate;
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::Reason;
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::carrier::Runner;
 
 impl<R: Runner> Conductor<'_, R> {

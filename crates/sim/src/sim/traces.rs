@@ -5,12 +5,12 @@
 use super::conductor::Conductor;
 use super::heap::{Heap, Pending};
 use super::network::{Arrival, ModelledNetwork, Packet, Route};
-use hcddl_core::domain::{Span, Time};
-use hcddl_core::net::PortId;
-use hcddl_core::net::transfer::wire_bytes;
-use hcddl_core::node::Reason;
+use hcddl_cluster::net::PortId;
+use hcddl_cluster::net::transfer::wire_bytes;
+use hcddl_domain::{Span, Time};
 use hcddl_plan::factory::Begin;
 use hcddl_plan::plan::{Fault, Held, Plan};
+use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
 use serde::{Deserialize, Serialize};

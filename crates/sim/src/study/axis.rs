@@ -2,8 +2,8 @@
 
 use super::file::{StudyFile, label, set_path};
 use super::tables::RUNS;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
 use hcddl_plan::scenario::Source;
 use hcddl_plan::scenario::aliases::stored_path;
 use serde_json::Value;

@@ -8,8 +8,8 @@ use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
 use super::trial::Trial;
-use hcddl_core::domain::{NodeId, Seeds};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{NodeId, Seeds};
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
@@ -281,7 +281,7 @@ impl<'a> Study<'a> {
     #[must_use]
     pub fn learner_key(&self, cell: &Cell<'_>) -> (u32, u64) {
         let (class, Seeds { data, init, .. }) = (self.classes[cell.combination as usize], cell.seeds);
-        let both = || hcddl_core::domain::Stream::new(data, "learner", init, 0).word();
+        let both = || hcddl_domain::Stream::new(data, "learner", init, 0).word();
         (class, if self.seeded.contains(&class) { both() } else { data })
     }
 

@@ -1,7 +1,7 @@
 //! Levels of an axis that resolve to the same plan, so that a study would compare a run with itself.
 
 use super::axis::Axis;
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::embedded::Hasher;

@@ -1,9 +1,9 @@
 //! The mirror of a study's YAML: what was written, nothing decided.
 
-use hcddl_core::error::UserError;
-use hcddl_core::yaml;
+use hcddl_domain::error::UserError;
 use hcddl_plan::scenario::Source;
 use hcddl_plan::scenario::load::{self, Base};
+use hcddl_yaml as yaml;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::path::Path;
@@ -177,7 +177,7 @@ fn base(path: &Path, source: &Source, file: &StudyFile) -> Result<(Base, String)
         Value::Object(_) => {
             let name = path.file_stem().map_or("study".into(), |stem| stem.to_string_lossy());
             let base = Base::inline(source.below("scenario"), file.scenario.clone(), folder, &name);
-            Ok((base, hcddl_core::yaml::block::block(&file.scenario)))
+            Ok((base, hcddl_yaml::block::block(&file.scenario)))
         }
         other => {
             let message = format!("expected a scenario, found `{other}`");

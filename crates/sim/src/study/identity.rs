@@ -1,8 +1,8 @@
 //! What the runs of a study are a function of: scenarios without what differs between machines or changes no run, and with the
 //! contents of the files that they name in the place of their paths.
 
-use hcddl_core::domain::Pick;
-use hcddl_core::domain::digest::of_bytes;
+use hcddl_domain::Pick;
+use hcddl_domain::digest::of_bytes;
 use hcddl_plan::plan::Expect;
 use hcddl_plan::scenario::defaults::Revision;
 use hcddl_plan::scenario::file::{DeployFile, NetworkFile, ScenarioFile, SeedsFile};

@@ -2,7 +2,7 @@
 
 use super::design::{Cell, Study};
 use super::memory::Budget;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::scenario::Written;

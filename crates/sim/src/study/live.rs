@@ -1,7 +1,7 @@
 //! Shows a study's runs in progress below `live/`. Finished runs are in the journal, so their folders are removed.
 
 use super::design::Study;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use hcddl_plan::measure::outcome::EvaluationRow;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};

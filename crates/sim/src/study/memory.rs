@@ -1,6 +1,6 @@
 //! Keeps the parallel runs of a study within the memory of this process.
 
-use hcddl_core::domain::OptionError;
+use hcddl_domain::OptionError;
 use hcddl_learn::Learner;
 use hcddl_plan::footprint::{Footprint, ensure_simulation};
 use hcddl_plan::plan::Plan;

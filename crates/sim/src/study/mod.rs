@@ -39,7 +39,7 @@ use std::path::PathBuf;
 pub enum StudyError {
     /// A mistake in the study's file or its scenario.
     #[error(transparent)]
-    User(#[from] hcddl_core::error::UserError),
+    User(#[from] hcddl_domain::error::UserError),
     /// A directory that does not fit, and the next step.
     #[error("`{dir}` {problem}")]
     Dir {

@@ -1,8 +1,8 @@
 //! What remains of a run: a line of finished.jsonl, from which every table is written.
 
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::node::Reason;
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{Summary, numbers};
+use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

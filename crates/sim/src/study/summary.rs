@@ -4,7 +4,7 @@ use super::StudyError;
 use super::dir::StudyDir;
 use super::outcome::{Finished, Status};
 use comfy_table::{CellAlignment, Table, presets};
-use hcddl_core::domain::Span;
+use hcddl_domain::Span;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What tells how well a run has learned: the first of them that any run has is shown.

@@ -2,7 +2,7 @@
 
 use super::live::LiveRun;
 use super::outcome::{Counted, Point};
-use hcddl_core::domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};

@@ -2,12 +2,12 @@
 
 use super::host::Machine;
 use super::world::{Event, LEASE, World};
-use hcddl_core::domain::Span;
 use hcddl_deploy::deploy::agent::restart::Backoff;
 use hcddl_deploy::deploy::agent::{Ended, Order};
 use hcddl_deploy::deploy::controller::course::{Course, End, Redial, Update, heard};
 use hcddl_deploy::deploy::controller::fetch::Fetching;
 use hcddl_deploy::deploy::controller::{Closing, Hold, HoldError};
+use hcddl_domain::Span;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;

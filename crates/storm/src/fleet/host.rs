@@ -1,12 +1,12 @@
 //! A host of the fleet: its supervisor decides as a real one does, its processes are stand-ins.
 
 use super::world::{Event, LEASE, World};
-use hcddl_core::domain::{Span, Stream, Time};
 use hcddl_deploy::deploy::agent::watching::{Deed, Told, Watch};
 use hcddl_deploy::deploy::agent::{AgentStatus, NodeStatus, Order};
 use hcddl_deploy::deploy::controller::HostRecord;
 use hcddl_deploy::deploy::node::next_life;
 use hcddl_deploy::deploy::node_file;
+use hcddl_domain::{Span, Stream, Time};
 use std::collections::VecDeque;
 use std::io::Write;
 use std::path::PathBuf;

@@ -10,7 +10,7 @@ mod controller;
 mod host;
 mod world;
 
-use hcddl_core::domain::{Stream, Time};
+use hcddl_domain::{Stream, Time};
 use std::path::Path;
 
 /// A run of stand-ins, and what happens to those who run it.

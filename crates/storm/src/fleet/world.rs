@@ -3,10 +3,10 @@
 use super::controller::{Controller, Kind, Step};
 use super::host::Machine;
 use super::{Trouble, Unrest};
-use hcddl_core::domain::{Span, Stream, Time};
 use hcddl_deploy::deploy::agent::watching::Told;
 use hcddl_deploy::deploy::controller::{HostRecord, Record};
 use hcddl_deploy::deploy::inventory::Host;
+use hcddl_domain::{Span, Stream, Time};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

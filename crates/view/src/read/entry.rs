@@ -2,7 +2,7 @@
 
 use super::curves;
 use crate::folder::{Folder, ReadError, Result};
-use hcddl_core::node::Reason;
+use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::fs::TryLockError;
@@ -166,7 +166,7 @@ impl Entry {
 /// The text and value of a scenario. It is never resolved, because that reads the files that it names.
 pub fn yaml(folder: &Folder, name: &str) -> Result<(String, Value)> {
     let text = folder.text(name)?.ok_or_else(|| ReadError::file(name, "the file is missing"))?;
-    match hcddl_core::yaml::parse(&text) {
+    match hcddl_yaml::parse(&text) {
         Ok(document) => Ok((text, document.value)),
         Err(error) => Err(ReadError::file(&format!("{name}:{}", error.line), error.message)),
     }

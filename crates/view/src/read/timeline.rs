@@ -2,7 +2,7 @@
 
 use super::entry;
 use crate::folder::{Folder, ReadError, Result};
-use hcddl_core::domain::units::Duration;
+use hcddl_domain::units::Duration;
 use hcddl_files::columns;
 use hcddl_report::read::timeline::{Kind, Timeline, TimelineNode};
 use serde_json::{Value, json};

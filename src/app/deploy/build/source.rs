@@ -4,7 +4,7 @@ use super::SCRIPT;
 use crate::app::Usage;
 use crate::app::deploy::programs::python;
 use anyhow::Context as _;
-use hcddl_core::domain::text::in_line;
+use hcddl_domain::text::in_line;
 use hcddl_plan::release;
 use std::fs;
 use std::os::unix::fs::MetadataExt;

@@ -3,10 +3,10 @@
 use crate::app::deploy::reach::Reach;
 use crate::app::deploy::target;
 use crate::app::{Context, Usage};
-use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::controller::roster::quorum;
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
 use hcddl_deploy::deploy::inventory::Host;
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
 use std::collections::BTreeSet;
 use std::sync::Arc;

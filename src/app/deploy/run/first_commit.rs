@@ -2,10 +2,10 @@
 
 use super::Run;
 use crate::app::{Context, Event};
-use hcddl_core::domain::text::in_cell;
 use hcddl_deploy::deploy::controller::first_commit::Snapshot;
 use hcddl_deploy::deploy::controller::{HostState, Record};
 use hcddl_deploy::deploy::{Deployment, node_file};
+use hcddl_domain::text::in_cell;
 use hcddl_plan::plan::Plan;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -3,11 +3,11 @@
 use super::{Run, absent, succeeded};
 use crate::app::deploy::{Deployed, Status, known, results};
 use crate::app::{Ending, Event};
-use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::agent::Ended;
 use hcddl_deploy::deploy::controller::{End, Following, HostState, Mode, Record};
 use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_deploy::deploy::remote::RemoteError;
+use hcddl_domain::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 

@@ -106,7 +106,7 @@ impl Run<'_> {
         let path = self.installer.install(to).await?;
         self.installer.finish();
         let host = HostRecord { host: host.clone(), base, program: path, nodes: before.nodes.clone() };
-        let listens = |node| controller::roster::listens(self.plan, hcddl_core::domain::NodeId(node as u32));
+        let listens = |node| controller::roster::listens(self.plan, hcddl_domain::NodeId(node as u32));
         reseat(&mut parcel.deployment, &host, &address, listens);
         parcel.common.retain(|(path, _)| path != Deployment::FILE);
         parcel.common.push((Deployment::FILE.to_owned(), parcel.deployment.to_json().into_bytes()));

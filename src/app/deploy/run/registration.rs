@@ -3,9 +3,9 @@
 use crate::app::deploy::JoinOptions;
 use crate::app::deploy::reach::Reach;
 use crate::app::{Context, Usage};
-use hcddl_core::domain::NodeId;
 use hcddl_deploy::deploy::controller::roster::{Shortage, listens, quorum};
 use hcddl_deploy::deploy::inventory::Host;
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

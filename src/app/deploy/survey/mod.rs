@@ -26,7 +26,7 @@ pub(super) struct Survey<'a> {
     /// The path of hcddl on each host; `None` for a host that cannot run it.
     programs: &'a [Option<String>],
     /// With the preprocessing of a pretrained model.
-    dataset: hcddl_core::domain::Choice,
+    dataset: hcddl_domain::Choice,
     /// By host.
     findings: Vec<Findings>,
     /// By host: what fails a check but does not stop a run.

@@ -1,8 +1,8 @@
 //! `deploy.data: local`: the sites summarise their data, agree on a schema, and load their data under it.
 
 use super::Survey;
-use hcddl_core::domain::OptionError;
 use hcddl_deploy::deploy::survey::{DataDir, SitesRecord, Task};
+use hcddl_domain::OptionError;
 use hcddl_learn::sites::{Description, Federation, SiteReader, SiteRecord, SiteSummary, assign, name_of};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;

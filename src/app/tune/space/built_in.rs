@@ -4,7 +4,7 @@ use super::tier::{Tier, scale_rate};
 use super::{Dimension, Edit, Level, Space, topology};
 use crate::app::Usage;
 use crate::app::tune::task::{Changes, Task};
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use serde_json::{Value, json};
 
 /// What `--only` can name, in the order in which the edits must apply.

@@ -2,8 +2,8 @@
 
 use super::{Dimension, Edit, Level, Space};
 use crate::app::tune::task::Task;
-use hcddl_core::domain::Stream;
-use hcddl_core::error::UserError;
+use hcddl_domain::Stream;
+use hcddl_domain::error::UserError;
 use hcddl_plan::scenario::aliases::stored_path;
 use hcddl_plan::scenario::{Source, load};
 use hcddl_sim::study::axis::{self, Axis};

@@ -7,7 +7,7 @@ mod topology;
 
 use super::TuneOptions;
 use super::task::{Changes, Task};
-use hcddl_core::domain::Stream;
+use hcddl_domain::Stream;
 use hcddl_plan::scenario::aliases::stored_path;
 use tier::Tier;
 

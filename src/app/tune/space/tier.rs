@@ -1,7 +1,7 @@
 //! The settings of a tier that depend on its policy.
 
 use crate::app::tune::task::{Task, tier, with_option};
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use hcddl_plan::plan::Plan;
 use serde_json::{Value, json};
 
@@ -101,7 +101,7 @@ impl Tier {
 
 /// A component with its learning rate multiplied, if it has one. Its example holds the default.
 pub fn scale_rate(mut choice: Choice, example: &str, factor: f64) -> Option<Value> {
-    let default = || hcddl_core::yaml::parse(example).ok()?.value.get("lr").cloned();
+    let default = || hcddl_yaml::parse(example).ok()?.value.get("lr").cloned();
     let rate = choice.options.shift_remove("lr").or_else(default)?.as_f64()?;
     let rounded: f64 = format!("{:.3e}", rate * factor).parse().ok()?;
     Some(with_option(&choice, "lr", json!(rounded)))

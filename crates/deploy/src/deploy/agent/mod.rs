@@ -21,7 +21,7 @@ pub use socket::Order;
 pub use status::{AgentStatus, Ended, NodeStatus};
 
 use super::deployment::Deployment;
-use hcddl_core::domain::{Span, Time};
+use hcddl_domain::{Span, Time};
 use lock::Lock;
 use nodes::Nodes;
 use publisher::{Publisher, write};

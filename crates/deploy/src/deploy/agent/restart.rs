@@ -1,8 +1,8 @@
 //! Which processes are restarted, how soon and how often. Supervisors apply this to nodes, controllers to supervisors.
 
 use super::{AgentStatus, Ended, NodeStatus};
-use hcddl_core::domain::{Span, Time};
-use hcddl_core::node::Reason;
+use hcddl_domain::{Span, Time};
+use hcddl_protocol::node::Reason;
 
 /// Part of the reason of a node that gave up waiting for its parent.
 pub(crate) const ORPHANED: &str = "has been lost for an hour";

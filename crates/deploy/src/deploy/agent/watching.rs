@@ -5,7 +5,7 @@
 use super::restart::{Backoff, Exit};
 use super::socket::Order;
 use super::status::{Ended, NodeStatus};
-use hcddl_core::domain::{Span, Time};
+use hcddl_domain::{Span, Time};
 
 /// Time between asking a node to end and killing it.
 const GRACE: Span = Span::from_millis(5000);

@@ -5,7 +5,7 @@
 use super::record::{HostRecord, Record};
 use crate::deploy::agent::restart::{Backoff, has_timed_out};
 use crate::deploy::agent::{AgentStatus, Ended, FULL, NodeStatus};
-use hcddl_core::domain::{Span, Time};
+use hcddl_domain::{Span, Time};
 
 /// Time that the other nodes have to end after the root.
 const AFTER_ROOT: Span = Span::from_millis(15_000);

@@ -4,7 +4,7 @@ use super::HostState;
 use crate::deploy::agent::NodeStatus;
 use crate::deploy::deployment::socket;
 use crate::deploy::{Deployment, NodeProgress, NodeState};
-use hcddl_core::domain::text::in_line;
+use hcddl_domain::text::in_line;
 use hcddl_plan::plan::{Plan, Role};
 use std::collections::{BTreeMap, BTreeSet};
 

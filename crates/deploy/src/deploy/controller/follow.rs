@@ -9,7 +9,7 @@ use crate::deploy::agent::restart::Backoff;
 use crate::deploy::live::Mirror;
 use crate::deploy::remote::Remote;
 use futures_util::StreamExt;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! One controller at a time writes into a run directory, which is locked as long as its process lives; `.controller` in
 //! it says who that is.
 
-use hcddl_core::domain::planted::Planted;
+use hcddl_domain::planted::Planted;
 use hcddl_runtime::record::utc;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};

@@ -133,7 +133,7 @@ impl Parcel {
 pub fn random_hex(bytes: usize) -> io::Result<String> {
     let mut random = vec![0; bytes];
     std::fs::File::open("/dev/urandom")?.read_exact(&mut random)?;
-    Ok(hcddl_core::domain::text::hex(&random))
+    Ok(hcddl_domain::text::hex(&random))
 }
 
 #[cfg(test)]
@@ -146,7 +146,7 @@ mod tests {
     /// Two nodes on `a`, one on `b`; each has a key, two have the same samples.
     fn parcel() -> Parcel {
         let node = |name: &str, host: &str| Placed {
-            name: hcddl_core::domain::NodeName::new(name).expect("a name"),
+            name: hcddl_domain::NodeName::new(name).expect("a name"),
             host: host.to_owned(),
             address: "10.0.0.1".to_owned(),
             bind: "10.0.0.1".to_owned(),

@@ -5,7 +5,7 @@ use super::parcel::{LAST, Parcel};
 use crate::deploy::node::rehearsal::{PREFIX, Report};
 use crate::deploy::remote::{Process, Remote, RemoteError, quote};
 use futures_util::StreamExt;
-use hcddl_core::domain::text::in_line;
+use hcddl_domain::text::in_line;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWriteExt};
 use tokio::time::timeout;

@@ -3,7 +3,7 @@
 use super::HostRecord;
 use crate::deploy::inventory::Host;
 use crate::deploy::{ledger, node_file, versioned};
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_files::atomic;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_runtime::record::order::{self, What};

@@ -5,7 +5,7 @@
 use crate::deploy::node_file;
 use crate::deploy::result::{NodeResult, PEER_REPORTS};
 use crate::deploy::trace;
-use hcddl_core::domain::name::is_name;
+use hcddl_domain::name::is_name;
 use hcddl_runtime::record::rundir::file;
 use std::collections::BTreeSet;
 use std::fs::{self, File};

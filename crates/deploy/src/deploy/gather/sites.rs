@@ -2,7 +2,7 @@
 
 use super::read_bounded;
 use crate::deploy::result::{PEER_REPORTS, PeerReport};
-use hcddl_core::domain::{NodeId, Version};
+use hcddl_domain::{NodeId, Version};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReports};
 use hcddl_plan::measure::metrics::Values;

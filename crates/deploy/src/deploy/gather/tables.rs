@@ -5,7 +5,7 @@ use crate::deploy::trace::observed::Observed;
 use crate::deploy::trace::{clocks, merge as traces};
 use crate::deploy::undone;
 use anyhow::Context;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::plan::Plan;
@@ -172,7 +172,7 @@ fn with_field(csv: &mut Splitter, line: &str, column: usize, value: &str) -> Str
 mod tests {
     use super::*;
     use crate::deploy::trace::observed::{Job, Sent};
-    use hcddl_core::domain::NodeId;
+    use hcddl_domain::NodeId;
 
     #[test]
     fn columns_of_incarnations_are_matched_by_name() {

@@ -1,7 +1,7 @@
 //! What Ansible falls back on where an inventory is silent: its environment variables, then `ansible.cfg`.
 
 use super::raw::{Place, Var, Vars};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 

@@ -5,7 +5,7 @@ use super::config::{AnsibleConfig, expand_home};
 use super::raw::{EXPORT_STEP, Place, shortened};
 use super::resolve::Variables;
 use super::{Host, ssh_args, template, words};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::sync::Arc;
 
 /// Reads the settings of one host.

@@ -2,7 +2,7 @@
 
 use super::raw::{Place, Raw, Var, refuse_templates};
 use super::words;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::Value;
 
 enum Section {

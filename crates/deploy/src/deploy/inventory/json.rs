@@ -2,7 +2,7 @@
 
 use super::raw::{Place, Raw, Var, Vars};
 use super::yaml::text;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::Value;
 
 /// Reads an inventory.

@@ -22,9 +22,9 @@ mod yaml;
 pub use address::is_host_name;
 #[doc(hidden)]
 pub use config::AnsibleConfig;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::domain::text;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
+use hcddl_domain::text;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;

@@ -1,7 +1,7 @@
 //! An inventory as it is written, whatever its format.
 
 use super::range;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,7 +3,7 @@
 use super::address::is_inventory_name;
 use super::raw::{Group, Raw, Var};
 use super::vars_dirs::Layers;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Hosts and groups that may be met on the way from every group to what is below it.

@@ -3,7 +3,7 @@
 use super::raw::{self, Raw};
 use super::resolve::Variables;
 use super::{Format, ini, json, read_text, vars_dirs, yaml};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::path::{Path, PathBuf};
 
 /// Endings that Ansible skips in an inventory directory.

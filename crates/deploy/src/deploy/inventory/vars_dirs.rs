@@ -2,7 +2,7 @@
 
 use super::raw::{Raw, Vars};
 use super::yaml;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 

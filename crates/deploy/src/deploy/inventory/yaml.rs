@@ -1,8 +1,8 @@
 //! Ansible's YAML inventories: groups with `hosts`, `children` and `vars`.
 
 use super::raw::{Place, Raw, Var, Vars, list_step, refuse_templates};
-use hcddl_core::error::UserError;
-use hcddl_core::yaml::{self, Document};
+use hcddl_domain::error::UserError;
+use hcddl_yaml::{self as yaml, Document};
 use serde_json::Value;
 
 /// Groups below groups deeper than this are refused; the reader of YAML stops a little later.

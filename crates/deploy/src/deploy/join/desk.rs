@@ -6,7 +6,7 @@ use super::relay;
 use super::token::Token;
 use crate::transport::Identity;
 use crate::transport::door::{Connection, Credential, Door};
-use hcddl_core::domain::name::is_name;
+use hcddl_domain::name::is_name;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};

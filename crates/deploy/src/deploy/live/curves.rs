@@ -2,7 +2,7 @@
 //! updates, bytes and joules.
 
 use crate::deploy::gather::{is_column, peers};
-use hcddl_core::domain::{Time, Version};
+use hcddl_domain::{Time, Version};
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::EvaluationRow;
 use hcddl_plan::plan::Plan;

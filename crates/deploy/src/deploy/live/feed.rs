@@ -3,7 +3,7 @@
 
 use crate::deploy::agent::{AgentStatus, LOG, sample};
 use crate::deploy::node_file;
-use hcddl_core::domain::text::in_cell;
+use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::snapshot::Activity;
 use hcddl_runtime::record::live::{CsvTail, Tail};
 use hcddl_runtime::record::rundir::file;

@@ -2,9 +2,9 @@
 
 use super::feed::{LINE_CHARS_MAX, Usage};
 use crate::deploy::controller::HostState;
-use hcddl_core::device;
-use hcddl_core::domain::Span;
-use hcddl_core::domain::text::in_cell;
+use hcddl_cluster::device;
+use hcddl_domain::Span;
+use hcddl_domain::text::in_cell;
 use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};

@@ -2,7 +2,7 @@
 
 use crate::deploy::NodeState;
 use crate::deploy::agent::NodeStatus;
-use hcddl_core::domain::text::in_cell;
+use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::snapshot::Activity;
 
 /// A node can crash and restart between two reports. It is shown as lost for this long, so that a viewer sees it.

@@ -8,7 +8,7 @@ use crate::deploy::agent::NodeStatus;
 use crate::deploy::controller::{HostRecord, HostState, Record};
 use crate::deploy::node::evaluates;
 use crate::deploy::{NodeProgress, NodeState};
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::measure::snapshot::Activity;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::live::{Frame, INTERVAL, Incident, Live, State, evaluations, unix_s};

@@ -13,9 +13,7 @@ use crate::deploy::live::feed::Usage;
 use crate::deploy::result::NodeResult;
 use crate::deploy::trace::{Row, Writer};
 use crate::transport::links::Traffic;
-use hcddl_core::domain::{Message, NodeId, Params, Span, Time, Version};
-use hcddl_core::node::work::Trained;
-use hcddl_core::node::{Commit, Reason};
+use hcddl_domain::{Message, NodeId, Params, Span, Time, Version};
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::evaluation::SiteReports;
@@ -23,6 +21,8 @@ use hcddl_plan::measure::outcome::{CommitRow, Observer, Progress};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::work::Trained;
+use hcddl_protocol::node::{Commit, Reason};
 use hcddl_runtime::record::pace::Pace;
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::{Recorder, RecorderOptions, RunDir};
@@ -100,7 +100,7 @@ impl<'a> Books<'a> {
     }
 
     /// Goes on from a checkpoint; returns the node's state.
-    pub fn resume(&mut self, saved: Saved, account: &mut Account) -> hcddl_core::node::NodeState {
+    pub fn resume(&mut self, saved: Saved, account: &mut Account) -> hcddl_protocol::node::NodeState {
         tracing::warn!("continues from checkpoint {} (version {})", saved.number, saved.version.0);
         *account = saved.account.reopened(self.plan);
         // What it was doing then is begun anew.
@@ -167,7 +167,7 @@ impl<'a> Books<'a> {
         &self,
         number: u64,
         now: Time,
-        state: hcddl_core::node::NodeState,
+        state: hcddl_protocol::node::NodeState,
         account: &Account,
     ) -> Saved {
         let (account, probe) = (account.clone(), self.probe.state.clone());

@@ -1,9 +1,9 @@
 //! Checkpoints of the root server: its state after a commit, written beside the run and replaced as a whole.
 
 use super::Place;
-use hcddl_core::domain::{Params, Span, Time, Version};
-use hcddl_core::node::NodeState;
+use hcddl_domain::{Params, Span, Time, Version};
 use hcddl_plan::measure::account::Account;
+use hcddl_protocol::node::NodeState;
 use hcddl_runtime::record::checkpoint::{CheckpointError, Content};
 use hcddl_runtime::run::probe::ProbeState;
 use serde::{Deserialize, Serialize};

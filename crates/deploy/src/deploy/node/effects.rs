@@ -4,9 +4,9 @@ use super::ending::End;
 use super::stage::Stage;
 use super::world::{Asked, World};
 use crate::transport::links::Stamp;
-use hcddl_core::domain::{JobId, Message, NodeId, Span, Time, Token, digest};
-use hcddl_core::node::work::{Train, Work};
-use hcddl_core::node::{Commit, Event, Reason};
+use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token, digest};
+use hcddl_protocol::node::work::{Train, Work};
+use hcddl_protocol::node::{Commit, Event, Reason};
 use hcddl_runtime::record::order::{Entry, What};
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
 

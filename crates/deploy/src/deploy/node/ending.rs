@@ -6,9 +6,9 @@ use super::world::World;
 use crate::deploy::agent::restart::UNWRITTEN;
 use crate::deploy::trace::Row;
 use crate::transport::links::Input;
-use hcddl_core::domain::{NodeId, Span, Time};
-use hcddl_core::node::Reason;
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 

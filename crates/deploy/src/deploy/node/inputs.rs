@@ -3,8 +3,8 @@
 use super::Place;
 use crate::deploy::{node_file, survey};
 use anyhow::Context;
-use hcddl_core::domain::digest::Digest;
-use hcddl_core::error::UserError;
+use hcddl_domain::digest::Digest;
+use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;

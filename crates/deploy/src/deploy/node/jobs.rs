@@ -2,8 +2,8 @@
 
 use super::world::Done;
 use crate::deploy::trace::size_of;
-use hcddl_core::domain::{JobId, NodeId, Time};
-use hcddl_core::node::work::Work;
+use hcddl_domain::{JobId, NodeId, Time};
+use hcddl_protocol::node::work::Work;
 use hcddl_runtime::run::jobs::{self, Begun};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

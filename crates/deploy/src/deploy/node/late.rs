@@ -5,7 +5,7 @@
 //! `replace` count from the mean latency that the scenario gives this link.
 
 use crate::transport::links::Input;
-use hcddl_core::domain::{Lane, Message, NodeId, Span, Time};
+use hcddl_domain::{Lane, Message, NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::run::rules::Chain;
 use std::collections::BTreeMap;

@@ -2,11 +2,11 @@
 //! kind of message that is not bounded by the model.
 
 use crate::transport::wire::Limits;
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
-use hcddl_core::node::secure;
+use hcddl_domain::NodeId;
+use hcddl_domain::message::{BODY_HEAD_BYTES, HEAD_BYTES};
 use hcddl_learn::Learner;
 use hcddl_plan::plan::{Plan, Role};
+use hcddl_protocol::node::secure;
 
 /// Values of the longest tensor that a frame can hold.
 const ELEMENTS_MAX: usize = u32::MAX as usize / 4;

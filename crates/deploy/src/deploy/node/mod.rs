@@ -35,11 +35,11 @@ use crate::transport::wire::Limits;
 use anyhow::Context;
 #[doc(hidden)]
 pub use checkpoint::read_bytes as read_checkpoint;
-use hcddl_core::domain::{NodeId, NodeName};
-use hcddl_core::node::Reason;
+use hcddl_domain::{NodeId, NodeName};
 use hcddl_files::atomic;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::Reason;
 use learner::learner;
 use process::Process;
 use stage::StageParts;
@@ -254,7 +254,7 @@ fn links_config(
         tracing::warn!("`deploy.tls` is off: anybody on the network can read and change what is sent");
         None
     };
-    let span = |span: hcddl_core::domain::Span| Duration::from_nanos(span.0);
+    let span = |span: hcddl_domain::Span| Duration::from_nanos(span.0);
     Ok(LinksConfig {
         run: deployment.run.clone(),
         me,

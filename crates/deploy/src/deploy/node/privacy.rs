@@ -3,7 +3,7 @@
 use super::{Place, read_count};
 use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
-use hcddl_core::node::Work;
+use hcddl_protocol::node::Work;
 use hcddl_runtime::record::order::{self, What};
 use hcddl_runtime::run::carrier::{Core, Runner};
 

@@ -8,7 +8,7 @@ use super::world::{Asked, Done, Happening, World};
 use crate::deploy::deployment::NodeProgress;
 use crate::deploy::node_file;
 use crate::transport::links::{Input, Links, Stamp, Traffic};
-use hcddl_core::domain::{Message, NodeId, Span, Time};
+use hcddl_domain::{Message, NodeId, Span, Time};
 use hcddl_runtime::record::order::{Entry, OrderLog};
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::execute::Tools;

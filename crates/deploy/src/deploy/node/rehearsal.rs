@@ -8,7 +8,7 @@ use crate::deploy::Deployment;
 use crate::deploy::agent::sample;
 use crate::transport::dial;
 use anyhow::Context;
-use hcddl_core::domain::NodeId;
+use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;

@@ -1,6 +1,6 @@
 //! A node's timers in real time.
 
-use hcddl_core::domain::{Time, Token};
+use hcddl_domain::{Time, Token};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Timers that have been set and have not run down. Setting one again replaces it.

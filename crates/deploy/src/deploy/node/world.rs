@@ -4,8 +4,8 @@
 use super::checkpoint::Saved;
 use crate::deploy::deployment::NodeProgress;
 use crate::transport::links::{Input, Stamp, Traffic};
-use hcddl_core::domain::{JobId, Message, NodeId, Span};
-use hcddl_core::node::work::{Outcome, Work};
+use hcddl_domain::{JobId, Message, NodeId, Span};
+use hcddl_protocol::node::work::{Outcome, Work};
 use hcddl_runtime::record::order::Entry;
 use hcddl_runtime::run::carrier::Runner;
 use hcddl_runtime::run::execute::Tools;

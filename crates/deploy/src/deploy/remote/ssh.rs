@@ -170,7 +170,7 @@ async fn start(session: &Arc<Session>, script: &str) -> Result<Process, String> 
             let mut said = String::new();
             let _ = tokio::time::timeout(Duration::from_secs(1), stderr.take(1024).read_to_string(&mut said))
                 .await;
-            Err(hcddl_core::domain::text::in_line(
+            Err(hcddl_domain::text::in_line(
                 &format!("{error} {said}").split_whitespace().collect::<Vec<_>>().join(" "),
             ))
         }

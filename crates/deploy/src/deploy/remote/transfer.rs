@@ -3,7 +3,7 @@
 use super::{Remote, RemoteError, Request, quote};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use hcddl_core::domain::text::hex;
+use hcddl_domain::text::hex;
 use sha2::{Digest, Sha256};
 use std::fs::File;
 use std::io::{self, Write};

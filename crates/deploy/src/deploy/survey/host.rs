@@ -2,8 +2,8 @@
 
 use super::{DataDir, Replica, Request, Task, UNVERIFIED, refusal};
 use anyhow::Context as _;
-use hcddl_core::domain::digest::of_bytes;
-use hcddl_core::domain::{Choice, OptionError};
+use hcddl_domain::digest::of_bytes;
+use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::DataContext;
 use hcddl_learn::data::documents::TEXT_MODEL;
 use hcddl_learn::sites::{Description, Site, SiteReader, assign, at_site, name_of};

@@ -8,7 +8,7 @@ pub use host::{answer, same_data};
 pub use record::SitesRecord;
 
 use super::remote::{Remote, RemoteError, quote};
-use hcddl_core::domain::{Choice, OptionError};
+use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::sites::SiteSchema;
 use hcddl_plan::plan::Plan;
 use serde::de::DeserializeOwned;

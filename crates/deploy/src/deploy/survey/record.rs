@@ -3,8 +3,8 @@
 use super::DataDir;
 use crate::deploy::versioned::{self, VersionedError};
 use anyhow::Context as _;
-use hcddl_core::domain::NodeId;
-use hcddl_core::error::UserError;
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
 use hcddl_learn::DataSource;
 use hcddl_learn::data::DataSet;
 use hcddl_learn::sites::{Federation, SiteReader};

@@ -3,11 +3,11 @@
 
 use super::observed::{Job, Observed};
 use anyhow::Context;
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::node::kinds::ASSIGN;
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::account::tier;
 use hcddl_plan::measure::outcome::{SpanKind, TimelineSpan};
 use hcddl_plan::plan::{Plan, Role};
+use hcddl_protocol::node::kinds::ASSIGN;
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::timeline::{SPANS_MAX, Timeline};
 use std::collections::BTreeMap;

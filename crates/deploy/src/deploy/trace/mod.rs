@@ -19,9 +19,9 @@ pub mod merge;
 pub mod observed;
 
 use anyhow::Context;
-use hcddl_core::domain::{NodeId, Span, Time};
-use hcddl_core::node::work::Work;
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_files::columns::Splitter;
+use hcddl_protocol::node::work::Work;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{BufWriter, Read, Write};

@@ -4,7 +4,7 @@
 use super::clocks::{Bounds, Clock, Life, clocks};
 use super::{ROWS_MAX, Row, lives, read};
 use crate::deploy::node_file;
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::order::{self, What};
 use std::collections::BTreeMap;

@@ -121,7 +121,7 @@ impl World {
                 let trained = Trained::new(Params::new(tensor), job.steps, job.steps);
                 Outcome::Trained(Trained { opt, loss: 0.0, ..trained })
             }
-            Work::Fold(fold) => Outcome::Folded(Box::new(hcddl_core::policy::fold::run(*fold, &[]))),
+            Work::Fold(fold) => Outcome::Folded(Box::new(hcddl_protocol::policy::fold::run(*fold, &[]))),
             other => panic!("peers have no codec: {other:?}"),
         }
     }

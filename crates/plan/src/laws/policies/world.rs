@@ -41,9 +41,9 @@ impl World {
 
     pub(super) fn with(composition: Composition, choice: &Choice, seed: u64) -> Self {
         let vectors = composition.local.method.as_ref().map(|method| method.vectors()).unwrap_or_default();
-        let folds = hcddl_core::policy::fold::table();
+        let folds = hcddl_protocol::policy::fold::table();
         let rule = (folds.get(&composition.fold.name).unwrap().build)(&composition.fold, &folds).unwrap();
-        let optimizers = hcddl_core::policy::optimizer::table();
+        let optimizers = hcddl_protocol::policy::optimizer::table();
         let apply = (optimizers.get("sgd").unwrap().build)(&Choice::named("sgd"), &()).unwrap();
         let config = ServerConfig {
             children: (1..=WORKERS).map(NodeId).collect(),
@@ -211,7 +211,7 @@ impl World {
         } else if i < workers.len() + self.jobs.len() {
             let (job, work) = self.jobs.remove(i - workers.len());
             let Work::Fold(fold) = work else { panic!("{}: a server only folds here", self.line) };
-            let outcome = Outcome::Folded(Box::new(hcddl_core::policy::fold::run(*fold, &[])));
+            let outcome = Outcome::Folded(Box::new(hcddl_protocol::policy::fold::run(*fold, &[])));
             self.give(Event::Done { job, outcome });
         } else {
             let token = timers[i - workers.len() - self.jobs.len()];

@@ -4,7 +4,7 @@ use super::{Account, NodeTime, tier};
 use crate::measure::outcome::{Staleness, TimeSplit};
 use crate::measure::snapshot::Activity;
 use crate::plan::{HostPlan, Plan, Role};
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::{NodeId, Span, Time};
 use std::collections::BTreeMap;
 
 impl Account {
@@ -144,7 +144,7 @@ impl Account {
         for (host, (busy, bytes)) in plan.hosts.iter().zip(used) {
             let device = &host.device;
             let (idle, load, per_byte) = (device.idle_watts, device.load_watts, device.joules_per_byte);
-            tell(host, hcddl_core::device::energy(idle, load, busy, total, bytes, per_byte));
+            tell(host, hcddl_cluster::device::energy(idle, load, busy, total, bytes, per_byte));
         }
     }
 }

@@ -12,7 +12,7 @@ mod translate;
 pub(super) use translate::{Spellings, translate};
 
 use crate::registry::Registry;
-use hcddl_core::domain::{Row, Table, option_names};
+use hcddl_domain::{Row, Table, option_names};
 use serde_json::Value;
 use std::sync::LazyLock;
 use table::{COMPONENTS, KEYS, KINDS, Key, Names, ROOT, Shape};

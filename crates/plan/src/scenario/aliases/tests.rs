@@ -1,6 +1,6 @@
 use super::*;
 use crate::scenario::{Written, parse, resolve, schema};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::json;
 
 fn read(text: &str, sets: &[&str]) -> Result<Written, UserError> {
@@ -130,8 +130,7 @@ fn the_table_agrees_with_the_schema() {
 
 #[test]
 fn bits_and_bytes_are_never_confused() {
-    let bytes =
-        |unit: &str| format!("8{unit}").parse::<hcddl_core::domain::units::Rate>().ok().map(|rate| rate.0);
+    let bytes = |unit: &str| format!("8{unit}").parse::<hcddl_domain::units::Rate>().ok().map(|rate| rate.0);
     assert_eq!(["Mbps", "Mb/s", " Mbit/s"].map(bytes), [Some(1e6); 3]);
     assert_eq!(["MBps", "MB/s"].map(bytes), [Some(8e6); 2]);
     assert_eq!(["MBPS", "mb/s"].map(bytes), [None; 2]);

@@ -5,10 +5,10 @@ use super::{ComponentAliases, built_in, built_in_row, components_of, is_built_in
 use crate::registry::Registry;
 use crate::scenario::Written;
 use crate::scenario::source::{Source, joined, replace_prefix};
-use hcddl_core::domain::table::nearest;
-use hcddl_core::domain::units::Rate;
-use hcddl_core::domain::{Choice, OptionError, Row, Table, option_names};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
+use hcddl_domain::units::Rate;
+use hcddl_domain::{Choice, OptionError, Row, Table, option_names};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;

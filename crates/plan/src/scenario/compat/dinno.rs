@@ -5,7 +5,7 @@
 //! MNIST experiments name a `data_split_type`, those of the floor plan have a section `data`.
 
 use super::{Reading, System};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Value, json};
 
 pub(super) const SYSTEM: System = System {

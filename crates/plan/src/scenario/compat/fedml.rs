@@ -7,7 +7,7 @@
 mod security;
 
 use super::{Reading, System};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

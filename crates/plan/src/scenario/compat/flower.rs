@@ -2,7 +2,7 @@
 //! are in the app's Python, which nobody reads here: they are those of Flower's quickstart with PyTorch.
 
 use super::{Reading, System};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 

@@ -12,8 +12,8 @@
 //! number of updates was a multiple of 5.
 
 use super::{Reading, System};
-use hcddl_core::domain::table::nearest;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
 use serde_json::{Value, json};
 
 pub(super) const SYSTEM: System = System {

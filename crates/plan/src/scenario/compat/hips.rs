@@ -8,7 +8,7 @@
 pub(super) mod geomx;
 
 use super::{Reading, System};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

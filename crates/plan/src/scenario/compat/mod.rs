@@ -18,7 +18,7 @@ pub use notation::read;
 pub use reading::{Became, Given, Reading, Setting};
 
 use super::Source;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::Value;
 
 /// A system whose configurations are read.

@@ -6,7 +6,7 @@
 //! average gradients and step alike, as PyTorch's DistributedDataParallel does. One machine trains alone.
 
 use super::{Reading, System};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Value, json};
 
 pub(super) const SYSTEM: System = System {

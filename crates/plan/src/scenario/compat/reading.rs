@@ -2,8 +2,8 @@
 
 use super::{Import, Meant};
 use crate::scenario::Source;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! A scenario that was imported as YAML with comments: what became of every setting, and where each key comes from.
 
 use super::{Became, Import, Meant, Setting};
-use hcddl_core::yaml::{self, block::block};
+use hcddl_yaml::{self as yaml, block::block};
 use std::collections::BTreeMap;
 
 impl Import {

@@ -2,7 +2,7 @@
 
 use super::Revision;
 use crate::plan::{Plan, TierPlan};
-use hcddl_core::domain::work::UpdateKind;
+use hcddl_domain::work::UpdateKind;
 
 struct Correction {
     /// The last revision with the wrong result.
@@ -129,7 +129,7 @@ const CORRECTIONS: &[Correction] = &[
 ];
 
 fn is_defended(tier: &TierPlan) -> bool {
-    let table = hcddl_core::policy::fold::table();
+    let table = hcddl_protocol::policy::fold::table();
     let rule = table.resolve(&tier.fold).and_then(|(row, choice)| (row.build)(&choice, &table));
     tier.max_norm.is_some() || rule.is_ok_and(|rule| rule.is_robust())
 }

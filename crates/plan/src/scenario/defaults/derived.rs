@@ -3,7 +3,7 @@
 use crate::plan::{LocalWork, Plan, Push, Role, TierPlan};
 use crate::registry::Registry;
 use crate::scenario::Written;
-use hcddl_core::domain::Choice;
+use hcddl_domain::Choice;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -6,9 +6,9 @@ use crate::plan::{NodePlan, NoiseMode, Plan, Role, TierPlan, UplinkPlan};
 use crate::registry::Registry;
 use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
 use crate::scenario::{Written, resolve};
-use hcddl_core::domain::Pick;
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::error::UserError;
+use hcddl_domain::Pick;
+use hcddl_domain::error::UserError;
+use hcddl_domain::work::UpdateKind;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ fn devices_at_peak_speed(written: &mut Written, _: &Plan, registry: &Registry) {
     let ScenarioFile { devices, hosts, .. } = &mut written.file;
     let of_roles = [&mut devices.default].into_iter().chain(&mut devices.workers).chain(&mut devices.servers);
     let of_hosts = hosts.values_mut().filter_map(|host| host.device.as_mut());
-    let built_in = hcddl_core::device::table();
+    let built_in = hcddl_cluster::device::table();
     for pick in of_roles.chain(devices.nodes.values_mut()).chain(of_hosts) {
         let Ok((_, mut device)) = pick.resolve(registry) else { continue };
         if built_in.get(&device.name).is_ok() {

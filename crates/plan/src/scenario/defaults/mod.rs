@@ -16,7 +16,7 @@ use super::{Written, resolve};
 use crate::plan::Plan;
 use crate::registry::Registry;
 use collect::Setting;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

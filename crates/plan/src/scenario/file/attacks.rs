@@ -1,7 +1,7 @@
 //! The section `attacks`.
 
-use hcddl_core::attack::Attack;
-use hcddl_core::domain::Pick;
+use hcddl_domain::Pick;
+use hcddl_protocol::attack::Attack;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -3,9 +3,9 @@
 
 use crate::plan::{Autostart, NoiseMode, Settings};
 use crate::scenario::Source;
-use hcddl_core::domain::Span;
-use hcddl_core::domain::units::Duration;
-use hcddl_core::error::UserError;
+use hcddl_domain::Span;
+use hcddl_domain::error::UserError;
+use hcddl_domain::units::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

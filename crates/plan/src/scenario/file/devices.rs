@@ -1,9 +1,9 @@
 //! The sections `devices` and `hosts`.
 
 use super::DeviceListFile;
-use hcddl_core::device::Profile;
-use hcddl_core::device::slowdown::Slowdown;
-use hcddl_core::domain::Pick;
+use hcddl_cluster::device::Profile;
+use hcddl_cluster::device::slowdown::Slowdown;
+use hcddl_domain::Pick;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

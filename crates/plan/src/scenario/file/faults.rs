@@ -1,8 +1,8 @@
 //! The section `faults`.
 
-use hcddl_core::domain::units::Duration;
-use hcddl_core::domain::{Pick, Span};
-use hcddl_core::trace::Loss;
+use hcddl_cluster::trace::Loss;
+use hcddl_domain::units::Duration;
+use hcddl_domain::{Pick, Span};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,10 @@
 //! The section `injections`.
 
-use hcddl_core::domain::Pick;
-use hcddl_core::domain::units::Duration;
-use hcddl_core::inject::Amount;
-use hcddl_core::inject::Direction;
-use hcddl_core::net::Distribution;
+use hcddl_cluster::inject::Amount;
+use hcddl_cluster::inject::Direction;
+use hcddl_cluster::net::Distribution;
+use hcddl_domain::Pick;
+use hcddl_domain::units::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

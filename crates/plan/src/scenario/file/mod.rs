@@ -27,13 +27,13 @@ pub use traces::{LineFile, TraceFile, TracePlaceFile, TraceRecordFile};
 pub use training::{EvaluationFile, LocalFile, OwnWorkFile, TrainingFile};
 
 use crate::plan::Expect;
-use hcddl_core::domain::Pick;
-use hcddl_core::topology::Topology;
+use hcddl_domain::Pick;
 use hcddl_learn::Learner;
 use hcddl_learn::data::DataSet;
 use hcddl_learn::environment::Environment;
 use hcddl_learn::model::Network;
 use hcddl_learn::partition::Partitioner;
+use hcddl_protocol::topology::Topology;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;

@@ -1,11 +1,11 @@
 //! The section `network`.
 
 use super::{MatrixFile, PlatformFile};
-use hcddl_core::domain::Pick;
-use hcddl_core::domain::Span;
-use hcddl_core::domain::units::{Duration, Rate};
-use hcddl_core::net::profile::LinkProfile;
-use hcddl_core::net::{Contention, Distribution};
+use hcddl_cluster::net::profile::LinkProfile;
+use hcddl_cluster::net::{Contention, Distribution};
+use hcddl_domain::Pick;
+use hcddl_domain::Span;
+use hcddl_domain::units::{Duration, Rate};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Machines and links that other simulators' files describe.
 
 use super::MatrixByFile;
-use hcddl_core::domain::units::Rate;
+use hcddl_domain::units::Rate;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

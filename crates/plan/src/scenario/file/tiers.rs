@@ -2,17 +2,17 @@
 
 use crate::plan::Secure;
 use crate::plan::Traffic;
-use hcddl_core::compress::Codec;
-use hcddl_core::domain::Pick;
-use hcddl_core::node::uplink::Push;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::peer::PeerAlgorithm;
-use hcddl_core::policy::Policy;
-use hcddl_core::policy::fold::FoldRule;
-use hcddl_core::policy::optimizer::ServerOptimizer;
-use hcddl_core::policy::select::Selector;
-use hcddl_core::topology::mixing::Rule;
+use hcddl_domain::Pick;
 use hcddl_learn::schedule::RateSchedule;
+use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::uplink::Push;
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::peer::PeerAlgorithm;
+use hcddl_protocol::policy::Policy;
+use hcddl_protocol::policy::fold::FoldRule;
+use hcddl_protocol::policy::optimizer::ServerOptimizer;
+use hcddl_protocol::policy::select::Selector;
+use hcddl_protocol::topology::mixing::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

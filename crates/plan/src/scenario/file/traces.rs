@@ -1,8 +1,8 @@
 //! The section `traces`.
 
-use hcddl_core::domain::Pick;
-use hcddl_core::domain::units::{Duration, Rate};
-use hcddl_core::trace::{Availability, Bandwidth};
+use hcddl_cluster::trace::{Availability, Bandwidth};
+use hcddl_domain::Pick;
+use hcddl_domain::units::{Duration, Rate};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

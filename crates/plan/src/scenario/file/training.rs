@@ -2,14 +2,14 @@
 
 use crate::measure::metrics::Metric;
 use crate::plan::BestBy;
-use hcddl_core::domain::units::Duration;
-use hcddl_core::domain::{Name, Pick};
-use hcddl_core::node::split::Split;
-use hcddl_core::node::work::UpdateKind;
+use hcddl_domain::units::Duration;
+use hcddl_domain::{Name, Pick};
 use hcddl_learn::local::NotFinite;
 use hcddl_learn::optimizer::LocalOptimizer;
 use hcddl_learn::privacy::Privacy;
 use hcddl_learn::schedule::RateSchedule;
+use hcddl_protocol::node::split::Split;
+use hcddl_protocol::node::work::UpdateKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -33,7 +33,7 @@ fn samples_come_from_a_csv() {
     std::fs::write(&file, text).unwrap();
     let plan = crate::scenario::resolve(&load(&file, &[]).unwrap(), &crate::registry::Registry::default());
     let mean = plan.unwrap().network.links[0].latency.mean();
-    assert_eq!(mean, Some(hcddl_core::domain::Span::from_micros(1500)));
+    assert_eq!(mean, Some(hcddl_domain::Span::from_micros(1500)));
     std::fs::remove_file(folder.path().join("s.csv")).unwrap();
     assert_eq!(load(&file, &[]).unwrap_err().path, "network.lan.latency.csv");
 }

@@ -4,10 +4,10 @@ use super::Resolver;
 use super::names::Names;
 use crate::plan::{NodePlan, Role, TierPlan};
 use crate::scenario::file::{AttackFile, LiarsFile, SamplesFile};
-use hcddl_core::attack::{self, Lie};
-use hcddl_core::domain::{NodeId, Seeds, Stream};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{NodeId, Seeds, Stream};
 use hcddl_learn::poison::Poisoned;
+use hcddl_protocol::attack::{self, Lie};
 use std::collections::BTreeSet;
 
 pub(super) fn resolve(

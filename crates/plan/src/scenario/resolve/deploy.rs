@@ -3,7 +3,7 @@
 use super::Resolver;
 use super::names::Names;
 use crate::plan::DeployPlan;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 pub(super) fn resolve(cx: &mut Resolver<'_>, names: &Names<'_>) -> Result<DeployPlan, UserError> {
     let file = &cx.file.deploy;

@@ -5,7 +5,7 @@ use crate::measure::evaluation::DETAILED;
 use crate::measure::metrics::Metric;
 use crate::measure::privacy::adds_noise;
 use crate::plan::Plan;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
     let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";

@@ -5,9 +5,9 @@ use super::names::Names;
 use super::network::linked;
 use crate::plan::{Fault, FaultEvent, FaultsPlan, MessageRule, NodePlan, Role};
 use crate::scenario::file::{FaultEventFile, MessageRuleFile, TraceFile};
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::error::UserError;
-use hcddl_core::trace::Loss;
+use hcddl_cluster::trace::Loss;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{NodeId, Time};
 use std::collections::BTreeMap;
 
 const ONE_OF: &str = "crash, restart, leave, join, slow_down, link_down, link_up, partition, heal";

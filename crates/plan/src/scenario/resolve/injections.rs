@@ -6,12 +6,12 @@ use super::network::linked;
 use crate::plan::{NodePlan, Role};
 use crate::scenario::file::{BurstsFile, InjectionFile, PlaceFile};
 use crate::scenario::{embedded, traces};
-use hcddl_core::device::SlowPhase;
-use hcddl_core::domain::{Choice, NodeId, OptionError, Pick, Seeds, Stream, Time};
-use hcddl_core::error::UserError;
-use hcddl_core::inject::{Amount, Bursts, Change, Direction, Injection, Place, Trace};
-use hcddl_core::net::Distribution;
-use hcddl_core::trace::Recorded;
+use hcddl_cluster::device::SlowPhase;
+use hcddl_cluster::inject::{Amount, Bursts, Change, Direction, Injection, Place, Trace};
+use hcddl_cluster::net::Distribution;
+use hcddl_cluster::trace::Recorded;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{Choice, NodeId, OptionError, Pick, Seeds, Stream, Time};
 
 const ONE_OF: &str = "add, scale, replace, slow_down";
 

@@ -5,11 +5,11 @@ use super::names::Names;
 use super::tiers::Tiers;
 use crate::plan::{LearningPlan, LocalRule, LocalWork, OwnWork, PeerPlan};
 use crate::scenario::file::TrainingFile;
-use hcddl_core::error::UserError;
-use hcddl_core::node::split::Split;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::topology::{NodeKind, Topology, TopologyNode};
+use hcddl_domain::error::UserError;
 use hcddl_learn::privacy::Privacy;
+use hcddl_protocol::node::split::Split;
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::topology::{NodeKind, Topology, TopologyNode};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn resolve(
@@ -335,7 +335,7 @@ fn privacy(cx: &Resolver<'_>) -> Result<(), UserError> {
     Ok(())
 }
 
-type Choice = hcddl_core::domain::Choice;
+type Choice = hcddl_domain::Choice;
 
 /// Names and positional options; the builders check the rest when they see the data.
 fn choices(cx: &Resolver<'_>, own: bool) -> Result<(Choice, Choice, Choice), UserError> {

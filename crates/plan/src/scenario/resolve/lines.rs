@@ -4,7 +4,7 @@ use super::Resolver;
 use super::names::Names;
 use super::network::check_rate;
 use crate::plan::{HostPlan, NodePlan, PortPlan};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use std::collections::BTreeMap;
 
 /// Sets the rates of their cards.

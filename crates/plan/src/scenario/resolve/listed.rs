@@ -4,9 +4,9 @@ use super::Resolver;
 use super::matrix::random;
 use crate::plan::NodePlan;
 use crate::scenario::file::{ListByFile, ListedDeviceFile};
-use hcddl_core::device::Profile;
-use hcddl_core::domain::{Seeds, Span, units::Rate};
-use hcddl_core::error::UserError;
+use hcddl_cluster::device::Profile;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{Seeds, Span, units::Rate};
 
 /// A gradient step on a sample takes so many times the forward pass: as in FedScale (`augmentation_factor` of its client,
 /// F. Lai et al.: FedScale, ICML 2022), and two products of the backward pass for each of the forward one.

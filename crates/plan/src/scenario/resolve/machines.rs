@@ -5,9 +5,9 @@ use super::listed::Listed;
 use super::names::Names;
 use super::platform::Placed;
 use crate::plan::{NodePlan, Role};
-use hcddl_core::device::Profile;
-use hcddl_core::domain::{HostId, Pick, Seeds, Stream};
-use hcddl_core::error::UserError;
+use hcddl_cluster::device::Profile;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{HostId, Pick, Seeds, Stream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

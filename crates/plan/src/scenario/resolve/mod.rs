@@ -31,12 +31,12 @@ use super::file::ScenarioFile;
 use super::{Source, Written};
 use crate::plan::{Neighbour, NodePlan, Plan, Role};
 use crate::registry::Registry;
-use hcddl_core::compress::Codec;
-use hcddl_core::domain::{Build, Choice, NodeId, Pick, Pluggable, Seeds, Table};
-use hcddl_core::error::UserError;
-use hcddl_core::node::split::Split;
-use hcddl_core::topology::{NodeKind, Topology};
+use hcddl_domain::error::UserError;
+use hcddl_domain::{Build, Choice, NodeId, Pick, Pluggable, Seeds, Table};
 use hcddl_learn::optimizer::LocalOptimizer;
+use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::split::Split;
+use hcddl_protocol::topology::{NodeKind, Topology};
 use names::Names;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -257,7 +257,7 @@ fn nodes(topology: &Topology, tier_of_node: &[u16]) -> Vec<NodePlan> {
                 NodeKind::Worker => Role::Worker,
                 NodeKind::Peer => Role::Peer,
             },
-            host: hcddl_core::domain::HostId(0),
+            host: hcddl_domain::HostId(0),
             parent: node.parent.or((node.kind == NodeKind::Part).then_some(0)).map(NodeId),
             children: Vec::new(),
             neighbours: Vec::new(),

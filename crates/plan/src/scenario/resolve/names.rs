@@ -1,10 +1,10 @@
 //! Nodes by name.
 
 use crate::scenario::Source;
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::error::UserError;
-use hcddl_core::topology::Topology;
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
+use hcddl_protocol::topology::Topology;
 use std::collections::BTreeMap;
 
 /// Names shown in an error before it says how many more there are.

@@ -6,10 +6,10 @@ use super::platform::Placed;
 use super::{Resolver, lines, matrix};
 use crate::plan::{HostPlan, LinkPlan, NetworkPlan, NodePlan, PortPlan, Role};
 use crate::scenario::file::{LinkFile, MessageRuleFile};
-use hcddl_core::domain::{HostId, NodeId, Pick, Seeds, Time, units::Rate};
-use hcddl_core::error::UserError;
-use hcddl_core::net::profile::LinkProfile;
-use hcddl_core::net::{Distribution, PortId};
+use hcddl_cluster::net::profile::LinkProfile;
+use hcddl_cluster::net::{Distribution, PortId};
+use hcddl_domain::error::UserError;
+use hcddl_domain::{HostId, NodeId, Pick, Seeds, Time, units::Rate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

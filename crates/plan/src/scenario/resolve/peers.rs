@@ -3,10 +3,10 @@
 use super::Resolver;
 use crate::plan::{Neighbour, NodePlan, PeerPlan};
 use crate::scenario::file::{MixingFile, PeersFile};
-use hcddl_core::domain::NodeId;
-use hcddl_core::error::UserError;
-use hcddl_core::peer::{Mixing, Training};
-use hcddl_core::topology::{Topology, mixing};
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::peer::{Mixing, Training};
+use hcddl_protocol::topology::{Topology, mixing};
 
 /// For each peer its neighbours with their weights.
 type Lists = Vec<Vec<(u32, f64)>>;
@@ -170,7 +170,7 @@ fn order_ring(lists: &mut [Vec<(u32, f64)>]) -> Vec<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::topology::metropolis;
+    use hcddl_protocol::topology::metropolis;
 
     #[test]
     fn a_ring_is_walked_around() {

@@ -6,11 +6,11 @@ use super::network::Builder;
 use crate::plan::{LinkPlan, NodePlan};
 use crate::scenario::file::LinkFile;
 use crate::scenario::platform::{Hop, Platform, Sharing};
-use hcddl_core::device::Profile;
-use hcddl_core::domain::Span;
-use hcddl_core::error::UserError;
-use hcddl_core::net::PortId;
-use hcddl_core::net::latency::Constant;
+use hcddl_cluster::device::Profile;
+use hcddl_cluster::net::PortId;
+use hcddl_cluster::net::latency::Constant;
+use hcddl_domain::Span;
+use hcddl_domain::error::UserError;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -6,8 +6,8 @@ use super::network::linked;
 use crate::plan::schedule::{Decision, DecisionFile, Schedule, ScheduleFile};
 use crate::plan::{FaultsPlan, NodePlan};
 use crate::scenario::{Source, Written};
-use hcddl_core::domain::Time;
-use hcddl_core::error::UserError;
+use hcddl_domain::Time;
+use hcddl_domain::error::UserError;
 
 const ABOUT: &str = "message with from and to, job with node, or fault";
 

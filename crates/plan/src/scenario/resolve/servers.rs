@@ -2,11 +2,11 @@
 
 use super::{Resolver, tiers};
 use crate::plan::{NodePlan, Plan, Role, TierPlan};
-use hcddl_core::domain::NodeId;
-use hcddl_core::error::UserError;
-use hcddl_core::policy::Composition;
-use hcddl_core::policy::fold::FoldRule;
-use hcddl_core::policy::select::Selector;
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::policy::Composition;
+use hcddl_protocol::policy::fold::FoldRule;
+use hcddl_protocol::policy::select::Selector;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

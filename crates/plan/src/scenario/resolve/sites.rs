@@ -2,9 +2,9 @@
 
 use super::Resolver;
 use crate::plan::Plan;
-use hcddl_core::error::UserError;
-use hcddl_core::node::split::Split;
+use hcddl_domain::error::UserError;
 use hcddl_learn::sites::{SiteReader, Sites, missing_schema};
+use hcddl_protocol::node::split::Split;
 
 pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites>, UserError> {
     let learning = &plan.learning;

@@ -3,11 +3,11 @@
 use super::Resolver;
 use super::tiers::Tiers;
 use crate::plan::TierPlan;
-use hcddl_core::domain::Choice;
-use hcddl_core::error::UserError;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::policy::fold::Assumed;
-use hcddl_core::topology::{NodeKind, Topology};
+use hcddl_domain::Choice;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::policy::fold::Assumed;
+use hcddl_protocol::topology::{NodeKind, Topology};
 
 /// Warns of what does not count or contradicts itself.
 pub(super) fn check(cx: &mut Resolver<'_>, topology: &Topology, tiers: &Tiers) -> Result<(), UserError> {

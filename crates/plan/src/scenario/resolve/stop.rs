@@ -2,8 +2,8 @@
 
 use super::Resolver;
 use crate::plan::{EvaluationPlan, Expect, StopPlan};
-use hcddl_core::error::UserError;
-use hcddl_core::topology::Topology;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::topology::Topology;
 
 /// Rounds when a scenario says nothing about its end.
 const ROUNDS_DEFAULT: u64 = 100;

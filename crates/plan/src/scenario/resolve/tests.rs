@@ -4,8 +4,8 @@ use super::resolve;
 use crate::plan::{Contention, LocalWork, Plan, Push, Role, TierPlan, UplinkPlan};
 use crate::registry::Registry;
 use crate::scenario::parse;
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::work::UpdateKind;
+use hcddl_domain::NodeId;
+use hcddl_protocol::node::work::UpdateKind;
 
 fn plan(text: &str) -> Plan {
     let written = parse("x.yml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
@@ -87,7 +87,7 @@ fn a_wan_rate_is_an_access_line_of_each_local_server() {
     );
     let node = |name: &str| plan.nodes.iter().find(|node| node.name == name).unwrap();
     let (up, down) = node("local2").access.unwrap();
-    let rate = |port: hcddl_core::net::PortId| plan.network.ports[port.0 as usize].bytes_per_second;
+    let rate = |port: hcddl_cluster::net::PortId| plan.network.ports[port.0 as usize].bytes_per_second;
     assert_eq!((rate(up), rate(down)), (1e6, 1e7));
     let link = |name: &str| &plan.network.links[node(name).link as usize];
     assert_eq!((link("local2").name.as_str(), link("worker2").name.as_str()), ("wan", "lan"));
@@ -236,8 +236,10 @@ fn a_graph_that_changes_has_weights_for_each_phase() {
         warnings: Vec::new(),
         codecs: Vec::new(),
     };
-    let phase =
-        |from_round, links: &[(u32, u32)]| hcddl_core::topology::Phase { from_round, links: links.to_vec() };
+    let phase = |from_round, links: &[(u32, u32)]| hcddl_protocol::topology::Phase {
+        from_round,
+        links: links.to_vec(),
+    };
     let fixed = super::topology::build(&cx, None).unwrap();
     let graph = fixed.changing(vec![phase(0, &[(0, 1)]), phase(5, &[(0, 1), (1, 2)])]);
     let tiers = super::tiers::resolve(&mut cx, &graph).unwrap();

@@ -7,11 +7,11 @@ mod written;
 use super::Resolver;
 use super::names::some_of;
 use crate::plan::{Push, TierPlan, UplinkPlan};
-use hcddl_core::domain::Choice;
-use hcddl_core::domain::table::nearest;
-use hcddl_core::error::UserError;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::topology::{NodeKind, Topology};
+use hcddl_domain::Choice;
+use hcddl_domain::error::UserError;
+use hcddl_domain::table::nearest;
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::topology::{NodeKind, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 use written::{Written, name};
 

@@ -2,9 +2,9 @@
 
 use super::Resolver;
 use crate::scenario::Source;
-use hcddl_core::domain::Pick;
-use hcddl_core::error::UserError;
-use hcddl_core::topology::Topology;
+use hcddl_domain::Pick;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::topology::Topology;
 use serde_json::Value;
 
 pub(super) fn build(cx: &Resolver<'_>, file: Option<&(Value, Source)>) -> Result<Topology, UserError> {

@@ -3,9 +3,9 @@
 use super::aliases;
 use crate::registry::Registry;
 use crate::scenario::aliases::ComponentAliases;
-use hcddl_core::domain::schema::{add, definition, name_definition};
-use hcddl_core::domain::{Row, Table};
-use hcddl_core::yaml;
+use hcddl_domain::schema::{add, definition, name_definition};
+use hcddl_domain::{Row, Table};
+use hcddl_yaml as yaml;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 

@@ -2,15 +2,15 @@
 
 use super::check::check;
 use super::*;
-use hcddl_core::domain::schema::definition;
-use hcddl_core::domain::{AnyTable, Choice, OptionError, Row, Seeds, Table, option_names};
-use hcddl_core::yaml;
+use hcddl_domain::schema::definition;
+use hcddl_domain::{AnyTable, Choice, OptionError, Row, Seeds, Table, option_names};
 use hcddl_learn::augment::ImageShape;
 use hcddl_learn::data::DataContext;
 use hcddl_learn::environment::ENVIRONMENT_OPTIONS;
 use hcddl_learn::learners::Setting;
 use hcddl_learn::model::{DataShape, NetworkBuilder};
 use hcddl_learn::split::{DATA_OPTIONS, PARTITION_OPTIONS, data_set};
+use hcddl_yaml as yaml;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 

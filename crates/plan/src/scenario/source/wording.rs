@@ -1,6 +1,6 @@
 //! serde's messages speak of Rust's types; users write YAML.
 
-use hcddl_core::domain::table::nearest;
+use hcddl_domain::table::nearest;
 
 /// The key that a message of [`polish`] misses.
 pub(super) fn missing_key(message: &str) -> Option<&str> {

@@ -1,5 +1,5 @@
 use super::*;
-use hcddl_core::domain::Time;
+use hcddl_domain::Time;
 use hcddl_plan::fixture;
 
 /// A root with the children 1 to 4, and one that says nothing.

@@ -1,5 +1,5 @@
 use super::*;
-use hcddl_core::domain::Span;
+use hcddl_domain::Span;
 use hcddl_plan::fixture;
 
 const MS: u64 = 1_000_000;

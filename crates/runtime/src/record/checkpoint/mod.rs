@@ -11,7 +11,7 @@ mod layout;
 #[cfg(test)]
 mod tests;
 
-use hcddl_core::domain::digest::of_bytes;
+use hcddl_domain::digest::of_bytes;
 use hcddl_files::atomic::Replacement;
 use layout::{DEPTH_MAX, FORMAT_26, LayoutError};
 use rmp_serde::config::BytesMode;

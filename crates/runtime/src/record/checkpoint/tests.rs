@@ -99,7 +99,7 @@ fn an_added_field_needs_no_migration() {
 
 #[test]
 fn tensors_and_bytes_are_raw_blocks_that_keep_every_bit() {
-    use hcddl_core::domain::Params;
+    use hcddl_domain::Params;
     let bits = [0x8000_0000_u32, 0x7fa0_0001, 1, 0x3f80_0000].repeat(250);
     let state = (Params::new(bits.iter().copied().map(f32::from_bits).collect()), vec![255_u8; 1000]);
     let mut bytes = Vec::new();

@@ -1,7 +1,7 @@
 //! Keeps the `live` folder of a simulation current.
 
 use super::{Frame, INTERVAL, Incident, Kind, Live, NODES_MAX};
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};
 use std::path::Path;

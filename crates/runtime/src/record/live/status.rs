@@ -1,7 +1,7 @@
 //! `status.json`: where a run stands, and whether its process is alive.
 
 use super::unix_s;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use hcddl_plan::measure::outcome::EvaluationRow;
 use hcddl_plan::release;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Reads files that another process is still writing.
 
 use crate::record::table::FIXED;
-use hcddl_core::domain::{Span, Time, Version};
+use hcddl_domain::{Span, Time, Version};
 use hcddl_files::columns::Splitter;
 use hcddl_plan::measure::outcome::EvaluationRow;
 use std::fs::File;

@@ -1,7 +1,7 @@
 //! The cost of a frozen encoder, which a node pays once for each of its samples.
 
-use hcddl_core::device::{JobCost, Profile};
-use hcddl_core::domain::NodeId;
+use hcddl_cluster::device::{JobCost, Profile};
+use hcddl_domain::NodeId;
 use hcddl_learn::{Learner, Operations, Train};
 
 pub(super) struct FirstEpoch {

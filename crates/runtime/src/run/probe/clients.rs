@@ -2,12 +2,12 @@
 
 use super::{Measured, Probe, mean};
 use crate::run::pool::{Handle, Pool};
-use hcddl_core::domain::{NodeId, Params};
-use hcddl_core::node::work::{Train, UpdateKind};
+use hcddl_domain::{NodeId, Params};
 use hcddl_learn::Split;
 use hcddl_learn::tally::Tally;
 use hcddl_plan::measure::evaluation::untested;
 use hcddl_plan::measure::fairness::CLIENT;
+use hcddl_protocol::node::work::{Train, UpdateKind};
 use std::collections::BTreeMap;
 
 impl Probe<'_> {

@@ -2,7 +2,7 @@
 
 use super::Probe;
 use crate::run::pool::{Handle, Pool};
-use hcddl_core::domain::{NodeId, Params, Version};
+use hcddl_domain::{NodeId, Params, Version};
 use hcddl_plan::measure::evaluation::{SiteReport, SiteReports, clients};
 use std::collections::BTreeMap;
 

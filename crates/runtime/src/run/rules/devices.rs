@@ -2,8 +2,8 @@
 //! `devices.slowdown`), phases in which it is slow, and heat. In a recorded duration all of this is contained.
 
 use super::{Beginning, Rule, Took};
-use hcddl_core::device::{Profile, SlowPhases, Temperature};
-use hcddl_core::domain::{HostId, NodeId, Stream, Streams};
+use hcddl_cluster::device::{Profile, SlowPhases, Temperature};
+use hcddl_domain::{HostId, NodeId, Stream, Streams};
 use hcddl_plan::plan::Plan;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 //! any of them instead; what it leaves open is drawn as before, and no other draw is shifted.
 
 use super::{Beginning, Sending};
-use hcddl_core::domain::{NodeId, Span, Time};
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::plan::schedule::{Decision, Schedule};
 use std::collections::BTreeMap;
 

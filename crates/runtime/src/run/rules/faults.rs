@@ -1,8 +1,8 @@
 //! Rules of messages (`faults.messages`) and nodes that a fault has slowed down (`faults.events`).
 
 use super::{Beginning, Fate, Rule, Sending, Took, pair};
-use hcddl_core::device::SlowPhases;
-use hcddl_core::domain::{NodeId, Stream, Time};
+use hcddl_cluster::device::SlowPhases;
+use hcddl_domain::{NodeId, Stream, Time};
 use hcddl_plan::plan::{MessageRule, Plan};
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Latencies and compute times that are changed on purpose (`injections`), in the simulator and by deployed nodes.
 
 use super::{Beginning, Fate, Rule, Sending, Took};
-use hcddl_core::domain::{NodeId, Span, Time};
-use hcddl_core::inject::{InjectState, Injector};
+use hcddl_cluster::inject::{InjectState, Injector};
+use hcddl_domain::{NodeId, Span, Time};
 use hcddl_plan::plan::{Plan, hop};
 
 /// See the module.

@@ -2,8 +2,8 @@
 //! where packets get lost (`network.lan.loss`); what nobody sends again is lost with any of its packets.
 
 use super::{Fate, Rule, Sending, pair};
-use hcddl_core::domain::{Lane, Stream, Streams, math};
-use hcddl_core::net::transfer::{SEGMENT_BYTES, loss_delay, wire_bytes};
+use hcddl_cluster::net::transfer::{SEGMENT_BYTES, loss_delay, wire_bytes};
+use hcddl_domain::{Lane, Stream, Streams, math};
 use hcddl_plan::plan::Plan;
 
 /// Draws the latency where nothing has decided it.

@@ -1,8 +1,8 @@
 //! Durations of a real run, which stand in for what is modelled (`hcddl replay --clock recorded`).
 
 use super::{Beginning, Fate, Rule, Sending, Took};
-use hcddl_core::domain::{JobId, Lane, NodeId, Span};
-use hcddl_core::net::PortId;
+use hcddl_cluster::net::PortId;
+use hcddl_domain::{JobId, Lane, NodeId, Span};
 use hcddl_plan::plan::{Changing, LinkPlan, MessageRule, Plan, TracePlan};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! A barrier: a synchronous round without options holds one update of everybody who is there.
 
 use super::{At, Law, LawRow, World};
-use hcddl_core::domain::NodeId;
-use hcddl_core::node::{Commit, Effect, Event};
+use hcddl_domain::NodeId;
 use hcddl_plan::plan::Role;
+use hcddl_protocol::node::{Commit, Effect, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {
@@ -59,7 +59,7 @@ impl Law for Barrier<'_> {
                 round.alive.remove(child);
                 round.disturbed = DISTURBED;
             }
-            Event::Start if at.now > hcddl_core::domain::Time::ZERO => round.disturbed = DISTURBED,
+            Event::Start if at.now > hcddl_domain::Time::ZERO => round.disturbed = DISTURBED,
             _ => {}
         }
         Ok(())

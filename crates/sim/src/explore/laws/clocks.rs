@@ -2,10 +2,10 @@
 //! slack (Ho et al., NIPS 2013). Every policy with an option `slack` promises that.
 
 use super::{At, Law, LawRow, World};
-use hcddl_core::domain::{Era, Message, NodeId, Progress};
-use hcddl_core::node::Event;
-use hcddl_core::node::kinds::{ASSIGN, READY, UPDATE};
+use hcddl_domain::{Era, Message, NodeId, Progress};
 use hcddl_plan::plan::Role;
+use hcddl_protocol::node::Event;
+use hcddl_protocol::node::kinds::{ASSIGN, READY, UPDATE};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {

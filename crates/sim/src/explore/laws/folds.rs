@@ -2,13 +2,13 @@
 //! is the right one, and where there is no distance there is no correction.
 
 use super::{At, Law, LawRow, World, older};
-use hcddl_core::domain::work::{FoldInput, UpdateKind};
-use hcddl_core::domain::{JobId, Message, NodeId, Params, Version};
-use hcddl_core::node::kinds::ASSIGN;
-use hcddl_core::node::work::{Fold, Outcome, Work};
-use hcddl_core::node::{Commit, Effect, Event};
-use hcddl_core::policy::fold::{self, FoldRule};
+use hcddl_domain::work::{FoldInput, UpdateKind};
+use hcddl_domain::{JobId, Message, NodeId, Params, Version};
 use hcddl_plan::plan::Role;
+use hcddl_protocol::node::kinds::ASSIGN;
+use hcddl_protocol::node::work::{Fold, Outcome, Work};
+use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::policy::fold::{self, FoldRule};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

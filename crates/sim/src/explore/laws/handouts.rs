@@ -1,9 +1,9 @@
 //! Models that are handed out: the newest, to those who are there; and what was built on one says so.
 
 use super::{At, Law, LawRow, World, older};
-use hcddl_core::domain::{Message, NodeId, Params, Version};
-use hcddl_core::node::kinds::{ASSIGN, UPDATE};
-use hcddl_core::node::{Commit, Event};
+use hcddl_domain::{Message, NodeId, Params, Version};
+use hcddl_protocol::node::kinds::{ASSIGN, UPDATE};
+use hcddl_protocol::node::{Commit, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const NEWEST: LawRow = LawRow {

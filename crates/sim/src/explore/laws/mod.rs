@@ -8,12 +8,12 @@ mod handouts;
 mod updates;
 mod versions;
 
-use hcddl_core::domain::{Choice, Lane, Message, NodeId, Time, Version};
-use hcddl_core::node::{Commit, Effect, Event};
-use hcddl_core::policy::Claims;
+use hcddl_domain::{Choice, Lane, Message, NodeId, Time, Version};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::policy::Claims;
 use serde::Serialize;
 use std::collections::BTreeMap;
 

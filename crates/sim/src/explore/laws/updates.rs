@@ -1,11 +1,11 @@
 //! Updates: none is in two commits, and each that a server has got is in a commit or dropped before long.
 
 use super::{At, Law, LawRow, World};
-use hcddl_core::domain::{Head, Message, NodeId, Version};
-use hcddl_core::node::kinds::UPDATE;
-use hcddl_core::node::{Commit, Effect, Event};
+use hcddl_domain::{Head, Message, NodeId, Version};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Fault;
+use hcddl_protocol::node::kinds::UPDATE;
+use hcddl_protocol::node::{Commit, Effect, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ONCE: LawRow = LawRow {

@@ -2,9 +2,9 @@
 //! the run reports is that of its commits.
 
 use super::{At, Law, LawRow, World};
-use hcddl_core::domain::{NodeId, Version};
-use hcddl_core::node::{Commit, Event};
+use hcddl_domain::{NodeId, Version};
 use hcddl_plan::measure::outcome::Summary;
+use hcddl_protocol::node::{Commit, Event};
 use std::collections::BTreeMap;
 
 pub(super) const ROW: LawRow = LawRow {

@@ -1,11 +1,11 @@
 //! Nodes that only pass events to the driver and send its messages.
 
 use super::Notice;
-use hcddl_core::domain::{Message, NodeId, Token};
-use hcddl_core::node::reliable::Reliable;
-use hcddl_core::node::{Cx, Effect, Effects, Event, Node, NodeState, Reason};
+use hcddl_domain::{Message, NodeId, Token};
 use hcddl_plan::factory::Delivery;
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::reliable::Reliable;
+use hcddl_protocol::node::{Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Direct, Runner};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

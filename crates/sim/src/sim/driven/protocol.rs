@@ -1,9 +1,9 @@
 //! What a simulation and its driver tell each other.
 
-use hcddl_core::domain::operation::Operation;
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::node::{Contribution, Reason};
+use hcddl_domain::operation::Operation;
+use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::numbers;
+use hcddl_protocol::node::{Contribution, Reason};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

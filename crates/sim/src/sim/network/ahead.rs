@@ -1,9 +1,9 @@
 //! The network's part of [looking ahead](crate::sim::ahead).
 
 use super::ModelledNetwork;
-use hcddl_core::domain::NodeId;
-use hcddl_core::domain::cache::{prefetch, prefetch_behind};
-use hcddl_core::net::Wanted;
+use hcddl_cluster::net::Wanted;
+use hcddl_domain::NodeId;
+use hcddl_domain::cache::{prefetch, prefetch_behind};
 use hcddl_runtime::run::rules::pair;
 
 impl ModelledNetwork<'_> {

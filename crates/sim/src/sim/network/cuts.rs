@@ -1,8 +1,8 @@
 //! Links that are down, networks in parts, and connections that are gone with all that was on its way.
 
 use super::{Flow, Heap, ModelledNetwork, Packet};
-use hcddl_core::domain::{NodeId, Time};
-use hcddl_core::net::{FlowId, FlowSpec};
+use hcddl_cluster::net::{FlowId, FlowSpec};
+use hcddl_domain::{NodeId, Time};
 use hcddl_runtime::run::rules::pair;
 
 /// A change of who can talk to whom.

@@ -82,8 +82,7 @@ fn check_data(terms: &Terms, deployment: &Deployment, files: &Files) -> Result<(
         (Some(own), Some(named)) if own == named => {}
         (Some(_), _) => return Err(Refusal::OtherData),
     }
-    let document =
-        files.get(SCENARIO).and_then(|bytes| hcddl_core::yaml::parse(str::from_utf8(bytes).ok()?).ok());
+    let document = files.get(SCENARIO).and_then(|bytes| hcddl_yaml::parse(str::from_utf8(bytes).ok()?).ok());
     let Some(Value::Object(mut scenario)) = document.map(|document| document.value) else {
         return Err(Refusal::Damaged(SCENARIO));
     };

@@ -4,7 +4,7 @@ use super::Books;
 use crate::deploy::live::feed::Usage;
 use crate::deploy::node::write_progress;
 use crate::deploy::{NodeProgress, node_file};
-use hcddl_core::domain::{Span, Time};
+use hcddl_domain::{Span, Time};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::snapshot::Activity;
 use hcddl_plan::plan::Role;

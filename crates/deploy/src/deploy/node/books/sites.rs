@@ -3,7 +3,7 @@
 use super::Books;
 use crate::deploy::result::{PEER_REPORTS, PeerReport};
 use anyhow::Context;
-use hcddl_core::domain::Version;
+use hcddl_domain::Version;
 use hcddl_plan::measure::evaluation::{Scorer, SiteReports};
 use hcddl_runtime::run::baselines::Baseline;
 use hcddl_runtime::run::scoring::Evaluator;

@@ -1,7 +1,7 @@
 //! The two messages of an evaluation at the sites.
 
-use hcddl_core::domain::message::{Detail, Head, Kind};
-use hcddl_core::domain::{Coded, Data, Message, NodeId, Params, Version};
+use hcddl_domain::message::{Detail, Head, Kind};
+use hcddl_domain::{Coded, Data, Message, NodeId, Params, Version};
 use hcddl_files::bytes;
 use hcddl_plan::measure::evaluation::SiteReport;
 use std::sync::Arc;

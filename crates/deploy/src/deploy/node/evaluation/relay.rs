@@ -1,7 +1,7 @@
 //! A server's part in an evaluation: it passes requests down and results up, and answers for sites that are lost.
 
 use super::message::RequestId;
-use hcddl_core::domain::{Message, NodeId, Span, Time};
+use hcddl_domain::{Message, NodeId, Span, Time};
 use hcddl_plan::measure::evaluation::{SiteReport, SiteReports, clients};
 use hcddl_plan::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ impl Relay {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_core::domain::Version;
+    use hcddl_domain::Version;
 
     const ID: RequestId = RequestId { incarnation: 1, version: Version(3), is_baseline: false };
     const DEADLINE: Time = Time(60_000_000_000);

@@ -1,8 +1,8 @@
 //! FedML's attacks, defences and differential privacy (`fedml.core.security` and `fedml.core.dp`).
 
 use super::{Reading, assume, keep, unsupported};
-use hcddl_core::domain::math;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
+use hcddl_domain::math;
 use serde_json::{Value, json};
 
 /// Adds them to a scenario.

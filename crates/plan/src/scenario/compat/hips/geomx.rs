@@ -1,7 +1,7 @@
 //! GeoMX's example programs, which train one CNN on MNIST, and the methods that its environment variables switch on.
 
 use super::{Names, Reading, calls, discard, flag, hfa, option, parties, shard};
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Value, json};
 
 pub(in crate::scenario::compat) const PROGRAMS: [&str; 5] =

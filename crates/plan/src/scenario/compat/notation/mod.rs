@@ -4,7 +4,7 @@
 mod shell;
 
 use crate::scenario::Source;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 

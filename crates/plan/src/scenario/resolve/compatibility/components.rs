@@ -9,10 +9,10 @@ use super::capability::Capability::{
 use super::{Declaration, Resolver, Server};
 use crate::plan::{PeerPlan, Plan};
 use crate::scenario::aliases::standard_component;
-use hcddl_core::attack::{self, Lie};
-use hcddl_core::domain::work::Extra;
-use hcddl_core::error::UserError;
-use hcddl_core::policy::Composition;
+use hcddl_domain::error::UserError;
+use hcddl_domain::work::Extra;
+use hcddl_protocol::attack::{self, Lie};
+use hcddl_protocol::policy::Composition;
 
 const USES_LOSSES: &str = "uses their losses, which carry no noise";
 

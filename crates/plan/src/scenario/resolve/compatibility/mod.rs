@@ -12,8 +12,8 @@ use super::Resolver;
 use super::servers::Server;
 use crate::plan::Plan;
 use capability::{Capability, Description};
-use hcddl_core::error::UserError;
-use hcddl_core::topology::Topology;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::topology::Topology;
 
 /// What one component or setting needs, provides and consumes.
 struct Declaration {

@@ -8,9 +8,9 @@ use super::capability::Capability::{
 use super::{Declaration, Resolver, Server};
 use crate::plan::{LocalWork, Plan, Traffic};
 use crate::scenario::resolve::tiers::Keys;
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::topology::Topology;
+use hcddl_domain::work::UpdateKind;
 use hcddl_learn::local::NotFinite;
+use hcddl_protocol::topology::Topology;
 
 pub(super) fn of_server(cx: &Resolver<'_>, plan: &Plan, server: &Server<'_>) -> Vec<Declaration> {
     let declare = |setting: &str| Declaration::new(cx, &server.keys.path(setting), "");

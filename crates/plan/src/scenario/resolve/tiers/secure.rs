@@ -1,8 +1,8 @@
 //! The numeric limits of secure aggregation.
 
 use super::{Resolver, Written};
-use hcddl_core::error::UserError;
-use hcddl_core::node::secure::LEAST;
+use hcddl_domain::error::UserError;
+use hcddl_protocol::node::secure::LEAST;
 
 /// Shares are points of a field of 256 elements, of which 0 is the secret itself.
 const MOST: usize = 255;

@@ -3,12 +3,12 @@
 use super::{Below, Keys, Resolver};
 use crate::plan::{Push, Secure, Traffic};
 use crate::scenario::file::TierFile;
-use hcddl_core::domain::{Choice, Pick};
-use hcddl_core::error::UserError;
-use hcddl_core::node::work::UpdateKind;
-use hcddl_core::policy::fold::{ClientPrivacy, FoldRule};
-use hcddl_core::policy::{Composition, Local};
-use hcddl_core::topology::Topology;
+use hcddl_domain::error::UserError;
+use hcddl_domain::{Choice, Pick};
+use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::policy::fold::{ClientPrivacy, FoldRule};
+use hcddl_protocol::policy::{Composition, Local};
+use hcddl_protocol::topology::Topology;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,9 +3,9 @@
 use crate::scenario::embedded;
 use crate::scenario::file::TraceFile;
 use crate::scenario::resolve::Resolver;
-use hcddl_core::domain::Span;
-use hcddl_core::error::UserError;
-use hcddl_core::trace::{Availability, Bandwidth, Recorded};
+use hcddl_cluster::trace::{Availability, Bandwidth, Recorded};
+use hcddl_domain::Span;
+use hcddl_domain::error::UserError;
 use std::sync::Arc;
 
 const ONE_OF: &str = "csv, records, bandwidth, up, down, available";

@@ -4,10 +4,10 @@ use super::World;
 use crate::plan::NodePlan;
 use crate::scenario::file::{LineFile, TraceFile, TracePlaceFile};
 use crate::scenario::resolve::Resolver;
-use hcddl_core::domain::NodeId;
-use hcddl_core::error::UserError;
-use hcddl_core::inject::Place;
-use hcddl_core::net::PortId;
+use hcddl_cluster::inject::Place;
+use hcddl_cluster::net::PortId;
+use hcddl_domain::NodeId;
+use hcddl_domain::error::UserError;
 use std::collections::BTreeSet;
 
 /// Where a trace acts.

@@ -2,7 +2,7 @@
 
 use super::Resolver;
 use crate::plan::{Changing, Plan};
-use hcddl_core::net::PortId;
+use hcddl_cluster::net::PortId;
 use std::collections::BTreeSet;
 
 pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan) {

@@ -8,7 +8,7 @@ mod training;
 use super::Resolver;
 use super::servers::Server;
 use crate::plan::Plan;
-use hcddl_core::error::UserError;
+use hcddl_domain::error::UserError;
 
 pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -> Result<(), UserError> {
     // Split learning has one warning for all of `tiers`.

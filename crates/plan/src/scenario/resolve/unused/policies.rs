@@ -4,7 +4,7 @@ use super::{Resolver, Server};
 use crate::plan::Push;
 use crate::scenario::aliases::standard_component;
 use crate::scenario::resolve::tiers::usual_optimizer;
-use hcddl_core::domain::{Choice, Table};
+use hcddl_domain::{Choice, Table};
 use serde_json::Value;
 
 pub(super) fn warn(cx: &mut Resolver<'_>, server: &Server<'_>) {
@@ -119,7 +119,7 @@ fn unprotected_losses(cx: &Resolver<'_>, server: &Server<'_>, policy: &str) -> O
 fn options<B>(cx: &mut Resolver<'_>, path: &str, table: &Table<B>, choice: &Choice, unused: &[(&str, &str)]) {
     for (option, reason) in unused {
         let Some(value) = choice.options.get(*option).filter(|value| !value.is_null()) else { continue };
-        let example = table.get(&choice.name).ok().and_then(|row| hcddl_core::yaml::parse(row.example).ok());
+        let example = table.get(&choice.name).ok().and_then(|row| hcddl_yaml::parse(row.example).ok());
         if !example.is_some_and(|example| is_same(&example.value[*option], value)) {
             cx.warnings.push(format!("`{path}.{option}` has no effect: {reason}"));
         }

@@ -2,9 +2,9 @@
 
 use super::{Resolver, Server};
 use crate::plan::{LocalWork, Plan};
-use hcddl_core::domain::work::UpdateKind;
-use hcddl_core::error::UserError;
-use hcddl_core::node::split::Split;
+use hcddl_domain::error::UserError;
+use hcddl_domain::work::UpdateKind;
+use hcddl_protocol::node::split::Split;
 
 pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -> Result<(), UserError> {
     let learning = &plan.learning;
