@@ -88,13 +88,21 @@ pub use hcddl_deploy::deploy;
 #[cfg(doc)]
 pub use hcddl_domain as domain;
 #[cfg(doc)]
-pub use hcddl_learn as learn;
-#[cfg(doc)]
 pub use hcddl_plan::scenario;
 #[cfg(doc)]
 pub use hcddl_protocol::node;
 #[cfg(doc)]
 pub use hcddl_report as report;
+
+/// Models, datasets, partitions and local training over flat parameter vectors. Start at [`Learner`](learn::Learner).
+#[cfg(doc)]
+pub mod learn {
+    pub use hcddl_candle::{candle, reference};
+    pub use hcddl_learn::*;
+}
+
+// Linking them adds their components to every registry.
+use {hcddl_finetune as _, hcddl_formats as _};
 
 // For the program's own tests, benchmarks and examples, and for programs written against release ee39709.
 #[doc(hidden)]

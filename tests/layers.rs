@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 21] = [
-    ("crates/files", &["atomic", "bytes", "columns", "npy"]),
+const LAYERS: [(&str, &[&str]); 24] = [
+    ("crates/files", &["atomic", "bytes", "columns"]),
     ("crates/download", &[]),
     (
         "crates/kernels",
@@ -84,7 +84,6 @@ const LAYERS: [(&str, &[&str]); 21] = [
             "local", //
             // What can be chosen by name.
             "model",
-            "candle",
             "description",
             "environment",
             "poison",
@@ -106,11 +105,13 @@ const LAYERS: [(&str, &[&str]); 21] = [
             "portion",
             "saved",
             "ppo",
-            "reference",
             // How fast they are here.
             "calibrate",
         ],
     ),
+    ("crates/formats", &[]),
+    ("crates/candle", &[]),
+    ("crates/finetune", &[]),
     (
         "crates/plan",
         &[

@@ -1,5 +1,6 @@
 //! `hcddl::learn` with its deprecated names.
 
+pub use hcddl_candle::{candle, reference};
 pub use hcddl_learn::*;
 
 pub mod engine {

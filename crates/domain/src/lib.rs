@@ -2,6 +2,8 @@
 //!
 //! Nothing here awaits, reads a clock, touches a file or draws global randomness.
 
+#[doc(hidden)]
+pub mod addition;
 pub mod by_node;
 mod by_update;
 pub mod choice;

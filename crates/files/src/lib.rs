@@ -3,7 +3,6 @@
 pub mod atomic;
 pub mod bytes;
 pub mod columns;
-pub mod npy;
 
 /// What other processes of a run are started as: the program that the variable `HCDDL_PROGRAM` names, else this one. The module
 /// of Python sets it, since there this program is the interpreter.

@@ -184,7 +184,7 @@ impl Engine {
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
         if let Some(model) = network.pretrained_mut() {
             pretrained::check(plan, model)?;
-            model.is_augmented = !augment.is_empty();
+            model.set_augmented(!augment.is_empty());
         }
         let mut start = Pretrained::load(plan.init_from.as_deref(), &network.tensors())?;
         let steps = data.train.mean_steps().round() as usize;

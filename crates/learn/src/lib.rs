@@ -6,11 +6,10 @@
 //! [`optimizer`] and a [`schedule`]), and the [`kernels`] that do the arithmetic with the same bits on every
 //! machine. [`ppo`] is a third one: its batches are episodes in an [`environment`].
 //! [`learners`] are those that a scenario names itself, in place of a model and data. [`privacy`] hides single samples in a
-//! step, [`invert`] finds them where they are not hidden, [`poison`] is what liars do to theirs. `candle` takes models written in candle; `reference` is an independent second engine to
-//! check gradients against. This file, `quadratic`, `local`, `optimizer` and `schedule` are pure.
+//! step, [`invert`] finds them where they are not hidden, [`poison`] is what liars do to theirs.
+//! This file, `quadratic`, `local`, `optimizer` and `schedule` are pure.
 
 pub mod calibrate;
-pub mod candle;
 pub mod capability;
 pub mod columns;
 #[doc(hidden)]
@@ -34,7 +33,6 @@ pub mod ppo;
 mod pretrained;
 pub mod privacy;
 pub mod quadratic;
-pub mod reference;
 pub mod safetensors;
 #[doc(hidden)]
 pub mod saved;

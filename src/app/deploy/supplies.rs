@@ -6,7 +6,7 @@ use hcddl_deploy::deploy::bundle::{self, BundleFile, Keys};
 use hcddl_deploy::deploy::controller::{NodeParcel, Parcel, RunFile};
 use hcddl_deploy::deploy::deployment::Deployment;
 use hcddl_domain::NodeId;
-use hcddl_learn::model::pretrained::{Deployed, deployed_files};
+use hcddl_finetune::{Deployed, deployed_files};
 use std::path::PathBuf;
 
 /// Puts together what a run needs on its hosts.

@@ -1,9 +1,8 @@
 //! CIFAR-10 and CIFAR-100, binary version (<https://www.cs.toronto.edu/~kriz/cifar.html>): for each image one label
 //! (two in CIFAR-100: coarse, then fine), then 32x32 red, green and blue values. Without it, the Python version is read.
 
-mod pickle;
-
 use super::files::{find, open, wrong};
+use super::readers::Readers;
 use super::{BuildData, DataContext, DataSet, ImageOptions, Normalise, Samples};
 use crate::shape::DataShape;
 use hcddl_domain::{Choice, OptionError, Row, Tables, options};
@@ -12,7 +11,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 const SIDE: usize = 32;
-const PIXELS: usize = 3 * SIDE * SIDE;
+pub const PIXELS: usize = 3 * SIDE * SIDE;
 
 /// Krizhevsky, Learning multiple layers of features from tiny images, 2009.
 pub fn cifar10() -> Row<BuildData> {
@@ -99,7 +98,7 @@ struct Files {
 }
 
 /// Pixels and classes.
-type Images = (Vec<u8>, Vec<u16>);
+pub type Images = (Vec<u8>, Vec<u16>);
 
 impl Files {
     fn load(
@@ -138,7 +137,8 @@ impl Files {
                     missing.allowed += &format!(", or torchvision's `{}/{file}`", self.python_folder);
                 }
                 let path = self.find_pickle(file, context).ok_or(missing)?;
-                return pickle::read(&path, self.python_keys[self.label], self.labels[self.label], to);
+                let read = Readers::of("pickles", &path)?.cifar_pickle;
+                return read(&path, self.python_keys[self.label], self.labels[self.label], to);
             }
         };
         let mut from = open(&path)?;

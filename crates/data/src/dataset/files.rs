@@ -25,7 +25,7 @@ pub(crate) fn of_set(name: &str, mut error: OptionError) -> OptionError {
 }
 
 /// The error of a file that is wrong, by its name.
-pub(super) fn wrong(path: &Path, message: &str, allowed: impl Into<String>) -> OptionError {
+pub fn wrong(path: &Path, message: &str, allowed: impl Into<String>) -> OptionError {
     file_error(format!("`{}` {message}", path.display()), allowed)
 }
 
@@ -131,7 +131,7 @@ pub(super) fn first_of(
 }
 
 /// Opens a file; one that ends in `.gz` is unpacked on the way.
-pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, OptionError> {
+pub fn open(path: &Path) -> Result<Box<dyn Read>, OptionError> {
     let file = File::open(path).map_err(|e| wrong(path, &format!("cannot be opened: {e}"), ""))?;
     let packed = file.metadata().map_or(0, |metadata| metadata.len());
     let file = BufReader::with_capacity(1 << 16, file);
@@ -148,7 +148,7 @@ const UNPACKED_FREE: u64 = 256 << 20;
 const UNPACKED_RATIO: u64 = 200;
 
 /// Bytes that a decompressor gives, up to a bound: a small file must not fill the memory.
-pub(super) struct Unpacked<R> {
+pub struct Unpacked<R> {
     inner: R,
     left: u64,
     max: u64,
@@ -156,7 +156,7 @@ pub(super) struct Unpacked<R> {
 
 impl<R: Read> Unpacked<R> {
     /// What comes from `packed` bytes.
-    pub(super) fn new(inner: R, packed: u64) -> Self {
+    pub fn new(inner: R, packed: u64) -> Self {
         let max = packed.saturating_mul(UNPACKED_RATIO).max(UNPACKED_FREE);
         Self { inner, left: max, max }
     }

@@ -22,6 +22,8 @@ mod npz;
 mod overview;
 #[doc(hidden)]
 pub mod raw;
+#[doc(hidden)]
+pub mod readers;
 mod samples;
 mod sources;
 mod synthetic;

@@ -13,7 +13,7 @@ use hcddl_domain::digest::Digest;
 pub(super) const EVAL_PART_SAMPLES: usize = 8;
 
 /// Refuses the settings that need single layers or class labels.
-pub(super) fn check(plan: &LearningPlan, model: &PretrainedModel) -> Result<(), LearnError> {
+pub(super) fn check(plan: &LearningPlan, model: &dyn PretrainedModel) -> Result<(), LearnError> {
     let poisoned = plan.poisoned.first().filter(|_| model.is_generative());
     let refusals = [
         plan.split.map(|_| ("split", "a pretrained model cannot be split between nodes", "remove it")),
@@ -53,7 +53,7 @@ impl Engine {
 
 impl PretrainedBase for Engine {
     fn bytes(&self) -> u64 {
-        self.network.pretrained().map_or(0, PretrainedModel::base_bytes)
+        self.network.pretrained().map_or(0, |model| model.base_bytes())
     }
 
     fn checksum(&self) -> Option<Digest> {

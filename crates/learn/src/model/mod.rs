@@ -6,6 +6,8 @@ mod builder;
 mod char_lstm;
 mod cnn;
 mod fitted;
+#[doc(hidden)]
+pub mod fixture;
 mod fourier;
 mod geomx_cnn;
 mod gru_tagger;
@@ -68,7 +70,6 @@ pub fn table() -> Table<BuildModel> {
 }
 
 /// What models name, for tests.
-#[cfg(test)]
 pub(crate) fn parts() -> impl hcddl_domain::Tables {
     (layers::table(), init::table())
 }

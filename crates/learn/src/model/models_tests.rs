@@ -1,6 +1,7 @@
 //! What the models of the table are: their sizes, costs and refusals.
 
-use super::gradient_tests::{images, network, usual};
+use super::fixture::{images, network};
+use super::gradient_tests::usual;
 use super::*;
 use crate::layer::Role;
 use crate::loss::Loss;

@@ -26,7 +26,7 @@ pub struct Network {
     drawn: Vec<(Tensor, u64)>,
     frozen_len: usize,
     /// It computes in place of the chain, which then only has its sizes.
-    pretrained: Option<Box<PretrainedModel>>,
+    pretrained: Option<Box<dyn PretrainedModel>>,
 }
 
 /// Memory that a thread reuses from step to step; it grows to what its largest network and batch need.
@@ -277,7 +277,7 @@ impl Network {
     /// If a slice has the wrong length or a label is out of range.
     pub fn evaluate(&self, work: &mut Workspace, params: &[f32], batch: &Batch) -> BatchLoss {
         if let Some(model) = &self.pretrained {
-            return self.evaluate_pretrained(model, work, params, batch);
+            return self.evaluate_pretrained(model.as_ref(), work, params, batch);
         }
         let pass = pass(work, batch, None);
         self.forward(work, pass, params, batch);

@@ -3,10 +3,9 @@
 use super::SavedModel;
 use crate::data::documents::Fields;
 use crate::data::raw::{Inputs, Preprocessing};
-use crate::model::pretrained::PretrainedModel;
+use crate::model::pretrained::{PretrainedModel, Sampling};
 use hcddl_domain::OptionError;
 use hcddl_domain::rng::derived;
-use hcddl_pretrained::Generation;
 use std::path::Path;
 
 /// How a language model continues its prompts.
@@ -30,7 +29,7 @@ impl Default for GenerateOptions {
 }
 
 impl SavedModel {
-    fn text_model(&self) -> Option<(&PretrainedModel, &Fields)> {
+    fn text_model(&self) -> Option<(&dyn PretrainedModel, &Fields)> {
         let Preprocessing::Documents(fields) = &self.signature.preprocessing else { return None };
         self.network.pretrained().filter(|model| fields.length <= model.positions()).zip(Some(fields))
     }
@@ -77,7 +76,7 @@ impl SavedModel {
             fields.prompts(input, &encoder, chat, model.positions())?.into_iter().take_while(|_| go_on())
         {
             let stop = encoder.end_token().into_iter().collect();
-            let how = Generation { tokens, temperature, seed: derived(seed, rows.len() as u64), stop };
+            let how = Sampling { tokens, temperature, seed: derived(seed, rows.len() as u64), stop };
             let new = model.generate(&self.weights, &prompt.ids, how)?;
             rows.push((prompt.text, encoder.continuation(&prompt.ids, &new)?));
         }

@@ -3,7 +3,7 @@
 
 use super::super::read::csv::Csv;
 use hcddl_domain::error::UserError;
-use hcddl_files::npy;
+use hcddl_formats::npy;
 use std::io::{Cursor, Write};
 use zip::write::SimpleFileOptions;
 

@@ -1,15 +1,15 @@
 //! A model's tokenizer and chat template.
 
-use super::chat::Template;
 use super::read::Place;
+use super::tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
 use super::{TEXT_MODEL, refusal};
 use crate::dataset::files::{read_text, wrong};
+use hcddl_domain::addition::Addition;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
-use tokenizers::{Encoding, PostProcessor, Tokenizer, TruncationDirection};
 
 /// Long texts are tokenised in pieces of about this many bytes, because the tokenizer needs `WORKING_BYTES` for each.
 const PIECE_BYTES: usize = 1 << 14;
@@ -71,21 +71,25 @@ impl TextModel {
 
 /// Turns text into token ids and back.
 pub struct Encoder {
-    tokenizer: Tokenizer,
+    tokenizer: Box<dyn Tokenizer>,
     /// A template that cannot be parsed matters only for chats.
-    template: Result<Template, String>,
+    template: Result<Box<dyn ChatTemplate>, String>,
     pub(super) vocabulary: usize,
     end_token: Option<u32>,
     /// Whether errors leave out what the template says, since it may quote a message.
     is_redacting: bool,
 }
 
-fn failed(error: tokenizers::Error) -> OptionError {
+fn failed(error: Failure) -> OptionError {
     refusal(
         "",
         format!("the model's tokenizer.json cannot be used: {error}"),
         "replace it with an intact copy",
     )
+}
+
+fn ensure_memory(text: &str) -> Result<(), OptionError> {
+    crate::memory::ensure(text.len() as u64 * WORKING_BYTES, "tokenising the text")
 }
 
 impl Encoder {
@@ -94,15 +98,14 @@ impl Encoder {
     /// # Errors
     /// It is damaged.
     pub fn new(model: TextModel) -> Result<Self, OptionError> {
-        let mut tokenizer: Tokenizer = model.tokenizer.parse().map_err(failed)?;
-        // Some files ask for a fixed length, which transformers ignores too.
-        tokenizer.with_padding(None).with_truncation(None).map_err(failed)?;
+        let tools = TextTools::linked("tokenizers")?;
+        let tokenizer = (tools.tokenizer)(&model.tokenizer).map_err(failed)?;
         let template = model.chat_template.ok_or_else(|| "the model has no chat template".to_owned());
         let template = template.and_then(|source| {
-            Template::new(source, &model.special_tokens)
+            (tools.template)(source, &model.special_tokens)
                 .map_err(|error| format!("the model's chat template is not supported: {error}"))
         });
-        let named = model.special_tokens.get("eos_token").and_then(|token| tokenizer.token_to_id(token));
+        let named = model.special_tokens.get("eos_token").and_then(|token| tokenizer.id(token));
         let end_token = named.or(model.end_token).filter(|id| (*id as usize) < model.vocabulary);
         Ok(Self { tokenizer, template, vocabulary: model.vocabulary, end_token, is_redacting: false })
     }
@@ -131,28 +134,28 @@ impl Encoder {
     /// # Errors
     /// The tokenizer is damaged.
     pub fn continuation(&self, prompt: &[u32], new: &[u32]) -> Result<String, OptionError> {
-        let decode = |ids: &[u32]| self.tokenizer.decode(ids, true).map_err(failed);
+        let decode = |ids: &[u32]| self.tokenizer.decode(ids).map_err(failed);
         // Decoded alone, the first token may lose its leading space.
         let whole = decode(&[prompt, new].concat())?;
         whole.strip_prefix(&decode(prompt)?).map_or_else(|| decode(new), |rest| Ok(rest.to_owned()))
     }
 
-    fn encode(&self, text: &str, adds_special: bool) -> Result<Encoding, OptionError> {
-        crate::memory::ensure(text.len() as u64 * WORKING_BYTES, "tokenising the text")?;
+    fn encode(&self, text: &str, adds_special: bool) -> Result<Tokens, OptionError> {
+        ensure_memory(text)?;
         self.tokenizer.encode(text, adds_special).map_err(failed)
     }
 
-    fn checked(&self, encoding: &Encoding) -> Result<Vec<u32>, OptionError> {
-        if encoding.get_ids().iter().any(|id| *id as usize >= self.vocabulary) {
+    fn checked(&self, ids: Vec<u32>) -> Result<Vec<u32>, OptionError> {
+        if ids.iter().any(|id| *id as usize >= self.vocabulary) {
             let message =
                 format!("the tokenizer gives tokens beyond the model's vocabulary of {}", self.vocabulary);
             return Err(refusal("", message, "use the tokenizer.json that belongs to the model"));
         }
-        Ok(encoding.get_ids().to_vec())
+        Ok(ids)
     }
 
     pub(super) fn ids(&self, text: &str, adds_special: bool) -> Result<Vec<u32>, OptionError> {
-        self.checked(&self.encode(text, adds_special)?)
+        self.checked(self.encode(text, adds_special)?.ids)
     }
 
     /// The ids of a text of any length, without special tokens.
@@ -182,30 +185,28 @@ impl Encoder {
 
     /// At most `length` ids, special tokens included, and whether the text was truncated.
     pub(super) fn truncated(&self, text: &str, length: usize) -> Result<(Vec<u32>, bool), OptionError> {
-        let special =
-            self.tokenizer.get_post_processor().map_or(0, |processor| processor.added_tokens(false));
+        let special = self.tokenizer.special_len();
         OptionError::check(
             length > special,
             "length",
             length,
             &format!("more than the {special} special tokens"),
         )?;
-        let mut encoding = self.encode(text, false)?;
-        encoding.truncate(length - special, 0, TruncationDirection::Right);
-        let is_truncated = !encoding.take_overflowing().is_empty();
-        Ok((self.checked(&self.tokenizer.post_process(encoding, None, true).map_err(failed)?)?, is_truncated))
+        ensure_memory(text)?;
+        let (ids, is_truncated) = self.tokenizer.truncated(text, length - special).map_err(failed)?;
+        Ok((self.checked(ids)?, is_truncated))
     }
 
     fn with_template<T>(
         &self,
         place: &Place,
-        call: impl FnOnce(&Template) -> Result<T, minijinja::Error>,
+        call: impl FnOnce(&dyn ChatTemplate) -> Result<T, TemplateError>,
     ) -> Result<T, OptionError> {
         let hint = "use an instruction-tuned model, put a chat_template.jinja into the model's folder, or use plain text";
         let template =
-            self.template.as_ref().map_err(|why| place.error(&format!("is a chat, but {why}"), hint))?;
+            self.template.as_deref().map_err(|why| place.error(&format!("is a chat, but {why}"), hint))?;
         call(template).map_err(|error| {
-            let why = if self.is_redacting { error.kind().to_string() } else { error.to_string() };
+            let why = if self.is_redacting { error.kind } else { error.message };
             place.error(
                 &format!("does not fit the model's chat template: {why}"),
                 "check the roles and their order",
@@ -231,9 +232,8 @@ impl Encoder {
     ) -> Result<Vec<(u32, bool)>, OptionError> {
         let text = self.with_template(place, |template| template.render(messages, false))?;
         let spans = self.with_template(place, |template| template.assistant_spans(messages, &text))?;
-        let encoding = self.encode(&text, false)?;
-        let is_inside =
-            |(_, end): &(usize, usize)| spans.iter().any(|span| span.start < *end && *end <= span.end);
-        Ok(self.checked(&encoding)?.into_iter().zip(encoding.get_offsets().iter().map(is_inside)).collect())
+        let Tokens { ids, ends } = self.encode(&text, false)?;
+        let is_inside = |end: &usize| spans.iter().any(|span| span.start < *end && *end <= span.end);
+        Ok(self.checked(ids)?.into_iter().zip(ends.iter().map(is_inside)).collect())
     }
 }

@@ -3,17 +3,18 @@
 //! A stored token is its id plus 1, because batches pad with 0. For next-token prediction, a token's tag is 1 if the loss
 //! counts it and 0 otherwise: the targets are the tokens themselves, and their ids need not fit a tag's 16 bits.
 
-mod chat;
 mod corpus;
 mod encoder;
 mod inputs;
 mod read;
 mod rows;
+mod tokenizer;
 
 pub use corpus::Corpus;
 pub use encoder::{Encoder, TextModel};
 pub use inputs::{Fields, Prompt};
 pub(crate) use rows::empty_set;
+pub use tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
 
 use super::BuildData;
 use super::files::given;

@@ -7,10 +7,10 @@ mod scan;
 mod spline;
 
 use super::files::{directory, entries, first_of, open, wrong};
+use super::readers::{NpyHead, Readers};
 use super::{BuildData, DataContext, DataSet, Features, Labels, Order, Owners, Samples};
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::{Choice, OptionError, Row, Stream, options};
-use hcddl_files::npy;
 use route::Ground;
 pub use scan::Place;
 use scan::{Lidar, WALL};
@@ -301,16 +301,17 @@ pub fn look(choice: &Choice, context: &DataContext, side: usize) -> Result<Site,
 
 /// The scanner, and the densities of the plan's pixels.
 fn lidar(options: &Options, path: &Path) -> Result<(Lidar, Vec<f64>), OptionError> {
-    let image = image::open(path).map_err(|e| wrong(path, &format!("cannot be read: {e}"), "a PNG"))?;
-    let image = image.into_luma8();
-    let (width, height) = (image.width() as usize, image.height() as usize);
+    let image = (Readers::of("images", path)?.floor_plan)(path)?;
+    let (size, mut pixels) = (image.size(), Vec::new());
+    image.append(size, true, &mut pixels);
+    let [width, height] = size.map(|side| side as usize);
     let shorter = width.min(height);
     if shorter < POINTS_MIN {
         return Err(wrong(path, &format!("has {width}x{height} pixels"), "4x4 or more"));
     }
     let allowed = format!("less than half of the shorter side, {shorter} pixels");
     OptionError::check(2 * options.border < shorter, "border", options.border, &allowed)?;
-    let mut plan: Vec<f64> = image.into_raw().into_iter().map(|pixel| f64::from(pixel) / 255.0).collect();
+    let mut plan: Vec<f64> = pixels.into_iter().map(|pixel| f64::from(pixel) / 255.0).collect();
     for (i, density) in plan.iter_mut().enumerate() {
         let (x, y) = (i % width, i / width);
         if x.min(y).min(width - 1 - x).min(height - 1 - y) < options.border {
@@ -334,8 +335,9 @@ fn lidar(options: &Options, path: &Path) -> Result<(Lidar, Vec<f64>), OptionErro
 fn trajectory(path: &Path, resolution: usize, lidar: &Lidar) -> Result<Vec<Place>, OptionError> {
     let bad = |message: String| wrong(path, &message, "a NumPy array of n x 2 numbers (f8), n at least 4");
     let mut file = open(path)?;
-    let npy::Head { kind, fortran, shape } =
-        npy::read(&mut file).map_err(|e| bad(format!("cannot be read: {e}")))?;
+    let read_head = Readers::of("NumPy arrays", path)?.npy_head;
+    let NpyHead { kind, fortran, shape } =
+        read_head(&mut file).map_err(|e| bad(format!("cannot be read: {e}")))?;
     let many = POINTS_MIN..100_000;
     if shape.len() != 2 || shape[1] != 2 || !many.contains(&shape[0]) || fortran || kind != "<f8" {
         return Err(bad(format!("holds an array of shape {shape:?} and kind `{kind}`")));
@@ -395,6 +397,3 @@ impl Scans {
         Samples::new(Features::Floats(self.places), Labels::Values { values: self.densities, len: 1 }, 2)
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,9 +1,9 @@
 //! One array of an .npz file, whatever kind of number it holds and in whichever order.
 
-use super::super::files::{Unpacked, wrong};
+use super::super::files::wrong;
 use super::Archive;
+use crate::dataset::readers::{NpyHead, Readers};
 use hcddl_domain::OptionError;
-use hcddl_files::npy;
 use std::io::Read;
 use std::path::Path;
 
@@ -76,13 +76,11 @@ fn hot(at: usize, row: &[f64]) -> Result<i64, NoClasses> {
 /// # Errors
 /// No such array, one that is cut short, unpacks to far too much or holds something else than numbers.
 pub(super) fn read(archive: &mut Archive, path: &Path, name: &str) -> Result<Array, OptionError> {
-    let names = archive.file_names().filter_map(Result::ok);
-    let names: Vec<String> = names.filter_map(|name| Some(name.strip_suffix(".npy")?.to_owned())).collect();
-    let entry = archive.by_name(&format!("{name}.npy")).map_err(|e| {
+    let names = archive.names();
+    let (entry, unpacked) = archive.array(name).map_err(|e| {
         wrong(path, &format!("has no array `{name}` that can be read: {e}"), names.join(", "))
     })?;
-    let (packed, unpacked) = (entry.compressed_size(), entry.size());
-    parse(Unpacked::new(entry, packed), unpacked, path, name)
+    parse(entry, unpacked, path, name)
 }
 
 /// Reads an array in the format of an .npy file, of at most `unpacked` bytes.
@@ -94,7 +92,8 @@ pub(super) fn parse(
 ) -> Result<Array, OptionError> {
     let bad = |message: String, allowed: &str| wrong(path, &format!("array `{name}` {message}"), allowed);
     let broken = |e: std::io::Error| bad(format!("cannot be read: {e}"), "a NumPy array");
-    let npy::Head { kind, fortran, shape } = npy::read(&mut from).map_err(broken)?;
+    let read_head = Readers::of("NumPy arrays", path)?.npy_head;
+    let NpyHead { kind, fortran, shape } = read_head(&mut from).map_err(broken)?;
     let Some((big, letter, size, decode)) = decoder(&kind) else {
         return Err(bad(format!("holds `{kind}`"), KINDS));
     };

@@ -3,6 +3,7 @@
 mod array;
 
 use super::files::{given, wrong};
+use super::readers::{self, Readers};
 use super::samples::Owners;
 use super::{BuildData, DataContext, DataSet, Features, Labels, Normalise, Samples};
 use crate::shape::DataShape;
@@ -10,8 +11,6 @@ use array::{Array, NoClasses, Numbers};
 use hcddl_domain::{Choice, OptionError, Row, Tables, options};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 /// Its row.
@@ -94,20 +93,17 @@ struct Part {
     classes: Vec<u16>,
 }
 
-type Archive = zip::ZipArchive<BufReader<File>>;
+type Archive = Box<dyn readers::Archive>;
 
 fn archive(path: &Path) -> Result<Archive, OptionError> {
-    let file = File::open(path).map_err(|e| wrong(path, &format!("cannot be opened: {e}"), ""))?;
-    zip::ZipArchive::new(BufReader::new(file))
-        .map_err(|e| wrong(path, &format!("cannot be read: {e}"), "an .npz file"))
+    (Readers::of("NumPy arrays", path)?.npz)(path)
 }
 
 /// Values and shape of the samples to predict for: an .npy file, or the only array or `x_test` of an .npz file.
 pub(super) fn features(path: &Path) -> Result<(Vec<f32>, Vec<usize>), OptionError> {
     let Array { numbers, shape } = if path.extension().is_some_and(|end| end.eq_ignore_ascii_case("npz")) {
         let mut archive = archive(path)?;
-        let only = archive.file_names().flatten().next().filter(|_| archive.len() == 1);
-        let name = only.map_or("x_test".to_owned(), |name| name.trim_end_matches(".npy").to_owned());
+        let name = <[String; 1]>::try_from(archive.names()).map_or("x_test".to_owned(), |[only]| only);
         array::read(&mut archive, path, &name)?
     } else {
         array::parse(
@@ -288,6 +284,3 @@ pub(super) fn channels_first<T: Copy>(values: &[T], [channels, height, width]: [
     };
     values.chunks_exact(channels * area).flat_map(image).collect()
 }
-
-#[cfg(test)]
-mod tests;

@@ -3,7 +3,7 @@
 use super::{Inputs, Pixels, Signature};
 use crate::dataset::Samples;
 use crate::dataset::files::wrong;
-use crate::dataset::images::{Image, is_image, name, select, skipped_note};
+use crate::dataset::images::{is_image, name, read_image, select, skipped_note};
 use crate::shape::Input;
 use hcddl_domain::OptionError;
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ pub(super) fn read(signature: &Signature, how: &Pixels, path: &Path) -> Result<I
     crate::memory::ensure(files.len() as u64 * len as u64, "the images")?;
     let (mut pixels, mut resized) = (Vec::with_capacity(files.len() * len), 0);
     for file in &files {
-        let mut image = Image::read(file, how.background)?;
+        let mut image = read_image(file, how.background)?;
         resized += usize::from(image.size() != size);
         if let Some(fraction) = how.centre_crop {
             image.centre_crop(size, fraction);

@@ -12,7 +12,7 @@ pub(super) const MISSING_WORDS: [&str; 13] =
     ["", "?", "NA", "N/A", "n/a", "NaN", "nan", "NaT", "NULL", "null", "<NA>", "#N/A", "\\N"];
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Cell<'a> {
+pub enum Cell<'a> {
     Empty,
     Number(f64),
     /// Days since 1970-01-01.
@@ -27,7 +27,7 @@ impl<'a> Cell<'a> {
 
     /// A time of day is a fraction of a day, as in spreadsheets.
     #[inline]
-    pub fn number(self, decimal: Decimal) -> Option<f64> {
+    pub(super) fn number(self, decimal: Decimal) -> Option<f64> {
         match self {
             Self::Number(value) => number::bounded(value),
             Self::Text(text) => {
@@ -37,7 +37,7 @@ impl<'a> Cell<'a> {
         }
     }
 
-    pub fn readings(self) -> Option<date::Readings> {
+    pub(super) fn readings(self) -> Option<date::Readings> {
         if let Self::Text(text) = self { date::parse(text) } else { None }
     }
 
@@ -119,7 +119,7 @@ impl Missing {
 
 /// A row. All its text is in one reused buffer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Record {
+pub struct Record {
     pub text: csv::StringRecord,
     /// For formats with types, the cells that are not text.
     pub typed: Vec<Cell<'static>>,
@@ -128,7 +128,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.text.len()
     }
 

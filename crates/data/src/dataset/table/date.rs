@@ -2,7 +2,7 @@
 
 use chrono::{Month, NaiveDate, NaiveDateTime, NaiveTime};
 
-pub(super) const DAY_SECONDS: f64 = 86_400.0;
+pub const DAY_SECONDS: f64 = 86_400.0;
 
 /// The two readings of a text such as `01/02/2024`. They are equal if the order is plain from its form.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ impl Readings {
     }
 }
 
-pub(super) fn days(moment: NaiveDateTime) -> f64 {
+pub fn days(moment: NaiveDateTime) -> f64 {
     moment.and_utc().timestamp_millis() as f64 / (DAY_SECONDS * 1e3)
 }
 

@@ -12,24 +12,27 @@ pub struct TableError {
     content: Option<String>,
 }
 
-pub(super) type Result<T, E = TableError> = std::result::Result<T, E>;
+pub type Result<T, E = TableError> = std::result::Result<T, E>;
 
 impl TableError {
     pub(super) fn new(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Self {
         OptionError { hint: hint.into(), ..OptionError::new(key, message, "") }.into()
     }
 
-    pub(super) fn file(path: &Path, message: impl fmt::Display, hint: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn file(path: &Path, message: impl fmt::Display, hint: impl Into<String>) -> Self {
         Self::new("", format!("`{}` {message}", path.display()), hint)
     }
 
     /// A library's message may quote the file.
-    pub(super) fn damaged(path: &Path, format: &str, cause: impl fmt::Display) -> Self {
+    #[doc(hidden)]
+    pub fn damaged(path: &Path, format: &str, cause: impl fmt::Display) -> Self {
         Self::file(path, format!("cannot be read as {format}"), "export or copy the file again")
             .quoting(cause)
     }
 
-    pub(super) fn io(path: &Path, cause: &std::io::Error) -> Self {
+    #[doc(hidden)]
+    pub fn io(path: &Path, cause: &std::io::Error) -> Self {
         Self::file(path, format!("cannot be read: {cause}"), "correct the file, or name another one")
     }
 
@@ -76,12 +79,12 @@ impl fmt::Display for TableError {
 impl std::error::Error for TableError {}
 
 /// A user's text in a message.
-pub(super) fn quoted(value: &str) -> String {
+pub fn quoted(value: &str) -> String {
     format!("`{}`", text::in_cell(value, 60))
 }
 
 /// The first few of a user's texts.
-pub(super) fn listed<T: AsRef<str>>(values: &[T], shown: usize) -> String {
+pub fn listed<T: AsRef<str>>(values: &[T], shown: usize) -> String {
     let first: Vec<String> = values.iter().take(shown).map(|value| quoted(value.as_ref())).collect();
     match values.len() - first.len() {
         0 => first.join(", "),

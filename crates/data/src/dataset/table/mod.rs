@@ -20,14 +20,14 @@
 
 mod agree;
 mod apply;
-mod cell;
-mod date;
+pub(super) mod cell;
+pub(super) mod date;
 mod encode;
-mod error;
+pub(super) mod error;
 mod explain;
 mod file;
 mod folder;
-mod format;
+pub(super) mod format;
 mod header;
 mod holdout;
 mod load;

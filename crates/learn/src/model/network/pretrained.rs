@@ -9,7 +9,7 @@ use crate::model::{DataShape, Init};
 use hcddl_kernels::loss::BatchLoss;
 
 impl Network {
-    pub(in crate::model) fn of_pretrained(model: PretrainedModel, shape: DataShape) -> Self {
+    pub(in crate::model) fn of_pretrained(model: Box<dyn PretrainedModel>, shape: DataShape) -> Self {
         let sizes = Costed {
             inputs: shape.row_len(),
             outputs: shape.output_len(),
@@ -17,7 +17,7 @@ impl Network {
             tokens: 1,
         };
         Self {
-            pretrained: Some(Box::new(model)),
+            pretrained: Some(model),
             ..Self::new(vec![Box::new(sizes)], shape, Loss::CrossEntropy, Init::Torch)
         }
     }
@@ -25,11 +25,11 @@ impl Network {
     /// The pretrained model, if it is one. Such a network has no single layers, and takes no loss of the caller's.
     #[doc(hidden)]
     #[must_use]
-    pub fn pretrained(&self) -> Option<&PretrainedModel> {
+    pub fn pretrained(&self) -> Option<&dyn PretrainedModel> {
         self.pretrained.as_deref()
     }
 
-    pub(crate) fn pretrained_mut(&mut self) -> Option<&mut PretrainedModel> {
+    pub(crate) fn pretrained_mut(&mut self) -> Option<&mut (dyn PretrainedModel + 'static)> {
         self.pretrained.as_deref_mut()
     }
 
@@ -42,7 +42,7 @@ impl Network {
 
     pub(super) fn evaluate_pretrained(
         &self,
-        model: &PretrainedModel,
+        model: &dyn PretrainedModel,
         work: &mut Workspace,
         params: &[f32],
         batch: &Batch,

@@ -2,22 +2,21 @@
 
 mod delimited;
 mod json;
-mod parquet;
-mod workbook;
 
 use super::cell::Record;
 use super::error::{Result, TableError};
 use super::options::Format;
 use crate::dataset::files::Unpacked;
+use crate::dataset::readers::Readers;
 use encoding_rs::Encoding;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 /// Receives a row, and returns whether it wants more.
-pub(super) type Visit<'a> = &'a mut dyn FnMut(&Record) -> Result<bool>;
+pub type Visit<'a> = &'a mut dyn FnMut(&Record) -> Result<bool>;
 
-pub(super) trait Source: std::fmt::Debug + Send + Sync {
+pub trait Source: std::fmt::Debug + Send + Sync {
     /// Reads the rows from the start, including titles and the header.
     fn scan(&self, visit: Visit<'_>) -> Result<()>;
 
@@ -61,10 +60,10 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
         return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
     }
     if start.starts_with(b"PAR1\x15") {
-        return Ok(Box::new(parquet::Parquet::open(path)?));
+        return (Readers::of("Parquet files", path)?.parquet)(path);
     }
     if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
-        return Ok(Box::new(workbook::Sheet::open(path, format.sheet.as_deref(), wanted)?));
+        return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted);
     }
     let text = TextFile { path: path.to_owned(), encoding: encoding(&start, format)? };
     let start = head(path, text.reader()?, 1 << 20)?;
@@ -79,13 +78,13 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
     Ok(Box::new(delimited::Delimited::new(text, &start, format)))
 }
 
-fn head(path: &Path, reader: impl Read, len: u64) -> Result<Vec<u8>> {
+pub fn head(path: &Path, reader: impl Read, len: u64) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.take(len).read_to_end(&mut bytes).map_err(|error| TableError::io(path, &error))?;
     Ok(bytes)
 }
 
-fn unpacked(path: &Path) -> Result<Box<dyn Read>> {
+pub fn unpacked(path: &Path) -> Result<Box<dyn Read>> {
     let open = || -> std::io::Result<Box<dyn Read>> {
         let mut file = BufReader::new(File::open(path)?);
         if !file.fill_buf()?.starts_with(b"\x1f\x8b") {

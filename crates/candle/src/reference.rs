@@ -4,10 +4,10 @@
 //! Left out of candle on purpose: its `max_pool2d` scales the gradient by 1/k^2, and its
 //! `softmax_last_dim` and `LayerNorm` drop gradients; pooling is made of reductions here.
 
-use super::batch::{Batch, Targets};
-use super::layer::{Activation, AvgPool2d, Conv2d, Layer, Linear, MaxPool2d, PoolShape};
-use super::model::{Input, Network};
 use candle_core::{DType, Device, Result, Tensor, Var, bail};
+use hcddl_learn::batch::{Batch, Targets};
+use hcddl_learn::layer::{Activation, AvgPool2d, Conv2d, Layer, Linear, MaxPool2d, PoolShape};
+use hcddl_learn::model::{Input, Network};
 use std::any::Any;
 
 /// Mean loss of a batch, computed by candle in f64.

@@ -1,8 +1,8 @@
 //! candle's autograd as a second opinion on the models that it can express.
 
 use super::*;
-use crate::model::gradient_tests::{Sample, ours, plain_networks, sample};
 use hcddl_kernels::Isa;
+use hcddl_learn::model::fixture::{Sample, ours, plain_networks, sample};
 
 /// Largest difference, relative to the largest value of the expected gradient.
 fn distance(got: &[f32], expected: &[f64]) -> f64 {

@@ -5,14 +5,7 @@ use hcddl_domain::{Choice, OptionError};
 use hcddl_pretrained::{Lora, Tuning};
 use serde::Deserialize;
 
-pub(super) const NAME: &str = "pretrained";
 const RANK_MAX: usize = 1024;
-
-/// Whether a scenario's model, with its positional options named, is the built-in `pretrained`.
-#[must_use]
-pub fn is_named(model: &Choice) -> bool {
-    model.name == NAME && model.options.contains_key("from")
-}
 
 #[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -1,8 +1,8 @@
 //! A layer, or a whole model, written in candle.
 
-use crate::layer::{Backward, Forward, Layer, Pass, Tensor};
 use candle_core::{Device, Result, Shape, Tensor as Candle, Var};
 use hcddl_domain::OptionError;
+use hcddl_learn::layer::{Backward, Forward, Layer, Pass, Tensor};
 use std::fmt;
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! NumPy's .npy files: a head that is a dictionary of Python, then plain numbers (`numpy.lib.format`, versions 1 to 3).
 //! `npyz` trusts its input, so a head is bounded here before it is parsed.
 
+pub use hcddl_data::dataset::readers::NpyHead as Head;
 use npyz::{DType, NpyHeader, Order, WriteOptions, WriterBuilder};
 use std::io::{Error, ErrorKind, Read, Result};
 
@@ -11,17 +12,6 @@ const HEAD_MAX: u32 = 1 << 10;
 
 /// Plain arrays have two opening brackets. The parser's time grows exponentially with their nesting.
 const BRACKETS_MAX: usize = 5;
-
-/// What a file says of its numbers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Head {
-    /// NumPy's name of their kind, as in `<f8`; the whole list for records.
-    pub kind: String,
-    /// Whether the first index runs fastest, not the last one.
-    pub fortran: bool,
-    /// Sizes of the dimensions.
-    pub shape: Vec<usize>,
-}
 
 /// Reads the head; the numbers come next.
 ///

@@ -1,11 +1,11 @@
 //! A model in three ways: of our layers, of candle's operations, of our layers under candle's autograd.
 
 use super::*;
-use crate::batch::Batch;
-use crate::layer::{Activation, Layer, Linear, Role, Tensor};
-use crate::loss::Loss;
-use crate::model::{DataShape, Init, Network, Workspace};
 use hcddl_domain::Stream;
+use hcddl_learn::batch::Batch;
+use hcddl_learn::layer::{Activation, Layer, Linear, Role, Tensor};
+use hcddl_learn::loss::Loss;
+use hcddl_learn::model::{DataShape, Init, Network, Workspace};
 
 fn linear(inputs: usize, outputs: usize, activation: Activation) -> Linear {
     Linear { inputs, outputs, activation }

@@ -1,20 +1,13 @@
 //! Gives a dataset the preprocessing that a pretrained model was trained with.
 
 use super::files::Source;
-use super::{is_named, misfit};
-use crate::data::documents;
+use super::model::misfit;
 use hcddl_domain::{Choice, OptionError};
+use hcddl_learn::data::documents;
 use hcddl_pretrained::{Config, Family};
 use serde_json::{Value, json};
 
-/// The dataset with the model's tokenizer or image preprocessing; unchanged unless the model is pretrained.
-///
-/// # Errors
-/// [`OptionError`] whose key starts with `model` or `data`.
-pub fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionError> {
-    if !is_named(model) {
-        return Ok(data.clone());
-    }
+pub(super) fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionError> {
     let source = Source::find(model, &mut |_, _, _| {}).map_err(|error| error.below("model"))?;
     let (config, is_text) = (&source.config, data.name == documents::NAME);
     if is_text == config.image().is_some() {

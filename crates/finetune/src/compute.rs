@@ -1,11 +1,13 @@
 //! Runs a pretrained model on the engine's batches.
 
-use super::{PretrainedModel, refusal};
-use crate::batch::{Batch, Targets};
-use crate::model::{self, Workspace};
+use super::model::FineTuned;
+use super::refusal;
 use hcddl_domain::OptionError;
 use hcddl_domain::digest::{Digest, of_values};
 use hcddl_kernels::loss::BatchLoss;
+use hcddl_learn::batch::{Batch, Targets};
+use hcddl_learn::model::pretrained::{Passes, PretrainedModel, Sampling};
+use hcddl_learn::model::{self, Workspace};
 use hcddl_pretrained::{Compute, Generation, IGNORE, Input, Tuning};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -40,7 +42,7 @@ fn id(token: f32) -> u32 {
     (token as u32).checked_sub(1).unwrap_or(IGNORE)
 }
 
-impl PretrainedModel {
+impl FineTuned {
     pub(super) fn trains_head(&self) -> bool {
         matches!(self.options.tuning, Tuning::Head)
     }
@@ -92,14 +94,10 @@ impl PretrainedModel {
         };
         (0..batch.samples).flat_map(of_sample).collect()
     }
+}
 
-    pub(in crate::model) fn gradient(
-        &self,
-        work: &Workspace,
-        weights: &[f32],
-        batch: &Batch,
-        gradient: &mut [f32],
-    ) -> BatchLoss {
+impl Passes for FineTuned {
+    fn gradient(&self, work: &Workspace, weights: &[f32], batch: &Batch, gradient: &mut [f32]) -> BatchLoss {
         let (compute, targets) = (self.compute(work), self.targets(batch));
         let mut step = |input: Input<'_>| {
             self.model.gradient(weights, input, &targets, gradient, compute).expect(CHECKED)
@@ -110,8 +108,7 @@ impl PretrainedModel {
         self.with_input(batch, 0..batch.samples, step)
     }
 
-    /// A classifier's outputs `[samples, classes]`.
-    pub(in crate::model) fn logits(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> Vec<f32> {
+    fn logits(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> Vec<f32> {
         let compute = self.compute(work);
         let logits = |input: Input<'_>| self.model.logits(weights, input, compute).expect(CHECKED);
         if self.trains_head() {
@@ -120,22 +117,17 @@ impl PretrainedModel {
         self.with_input(batch, 0..batch.samples, logits)
     }
 
-    /// A language model's loss. Its outputs would not fit in memory, so they are never stored.
-    pub(in crate::model) fn loss(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> BatchLoss {
+    fn loss(&self, work: &Workspace, weights: &[f32], batch: &Batch) -> BatchLoss {
         let (compute, targets) = (self.compute(work), self.targets(batch));
         self.with_input(batch, 0..batch.samples, |input| self.model.loss(weights, input, &targets, compute))
             .expect(CHECKED)
     }
 
-    /// The tokens that follow a prompt, up to the model's own end tokens and its length limit.
-    pub(crate) fn generate(
-        &self,
-        weights: &[f32],
-        prompt: &[u32],
-        mut how: Generation,
-    ) -> Result<Vec<u32>, OptionError> {
-        how.stop.extend(self.source.config.end_tokens());
-        how.tokens = how.tokens.min(self.positions().saturating_sub(prompt.len()));
+    fn generate(&self, weights: &[f32], prompt: &[u32], how: Sampling) -> Result<Vec<u32>, OptionError> {
+        let Sampling { tokens, temperature, seed, mut stop } = how;
+        stop.extend(self.source.config.end_tokens());
+        let tokens = tokens.min(self.positions().saturating_sub(prompt.len()));
+        let how = Generation { tokens, temperature, seed, stop };
         let compute = Compute::new(std::thread::available_parallelism().map_or(1, usize::from));
         self.model.generate(weights, prompt, &how, compute).map_err(|error| refusal("", error, ""))
     }

@@ -1,7 +1,6 @@
 use super::*;
-use crate::batch::Batch;
-use crate::dataset::files::Unpacked;
-use hcddl_files::npy;
+use hcddl_data::batch::Batch;
+use hcddl_data::dataset::readers::Unpacked;
 use hcddl_kernels::Isa;
 use serde_json::{Value, json};
 use std::io::Write;
@@ -55,7 +54,7 @@ fn build_from(bytes: &[u8], options: Value) -> Result<DataSet, OptionError> {
     let mut options = options.as_object().unwrap().clone();
     options.entry("file").or_insert(json!("set.npz"));
     let choice = Choice { name: "npz".into(), options, positional: vec![] };
-    (row().build)(&choice, &(), &DataContext { data_dir: Some(dir.path().to_owned()), seed: 0 })
+    (row("npz").build)(&choice, &(), &DataContext { data_dir: Some(dir.path().to_owned()), seed: 0 })
 }
 
 /// Two images of two channels and 1x3 pixels to train on, one to test on.

@@ -1,10 +1,9 @@
 //! One sheet of an Excel or OpenDocument workbook. Unlike other formats, it is held in memory.
 
-use super::{Record, Result, Source, TableError, Visit, head, unpacked};
-use crate::dataset::table::cell::Cell;
-use crate::dataset::table::date;
-use crate::dataset::table::error::{listed, quoted};
 use calamine::{Data, Range, Reader};
+use hcddl_data::dataset::readers::{
+    Cell, Record, Result, Source, TableError, Visit, days, head, listed, quoted, unpacked,
+};
 use std::io::Cursor;
 use std::path::Path;
 
@@ -56,7 +55,7 @@ impl Sheet {
 fn ensure_memory(path: &Path, bytes: &[u8]) -> Result<()> {
     let Ok(mut archive) = zip::ZipArchive::new(Cursor::new(bytes)) else { return Ok(()) };
     let largest = (0..archive.len()).filter_map(|at| Some(archive.by_index_raw(at).ok()?.size())).max();
-    Ok(crate::memory::ensure(largest.unwrap_or(0).saturating_mul(2), &format!("`{}`", path.display()))?)
+    Ok(hcddl_data::memory::ensure(largest.unwrap_or(0).saturating_mul(2), &format!("`{}`", path.display()))?)
 }
 
 fn cell(data: &Data) -> Cell<'_> {
@@ -66,9 +65,7 @@ fn cell(data: &Data) -> Cell<'_> {
         Data::Bool(value) => Cell::of_bool(*value),
         Data::String(text) | Data::DateTimeIso(text) | Data::DurationIso(text) => Cell::Text(text),
         Data::DateTime(time) if time.is_duration() || time.as_f64() < 1.0 => Cell::Number(time.as_f64()),
-        Data::DateTime(time) => {
-            time.as_datetime().map_or(Cell::Empty, |moment| Cell::Date(date::days(moment)))
-        }
+        Data::DateTime(time) => time.as_datetime().map_or(Cell::Empty, |moment| Cell::Date(days(moment))),
         Data::Error(_) | Data::Empty => Cell::Empty,
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! Nothing in a pickle is executed. The parser drops each constructor and keeps the state that it would have been given.
 
-use super::{Images, PIXELS};
-use crate::dataset::files::{open, wrong};
+use hcddl_data::dataset::readers::{CIFAR_PIXELS as PIXELS, CifarImages as Images, open, wrong};
 use hcddl_domain::OptionError;
 use serde_pickle::{DeOptions, Error, ErrorCode, HashableValue, Value};
 use std::path::Path;
@@ -14,7 +13,7 @@ const ALLOWED: &str = "a batch of CIFAR's Python version";
 pub(super) fn read(path: &Path, key: &str, classes: u8, to: &mut Images) -> Result<(), OptionError> {
     let invalid = |message: String| wrong(path, &message, ALLOWED);
     let bytes = path.metadata().map_or(0, |file| file.len());
-    crate::memory::ensure(bytes.saturating_mul(2), &format!("`{}`", path.display()))?;
+    hcddl_data::memory::ensure(bytes.saturating_mul(2), &format!("`{}`", path.display()))?;
     let batch = serde_pickle::value_from_reader(open(path)?, DeOptions::new().replace_unresolved_globals());
     let batch = batch.map_err(|error| match error {
         Error::Eval(ErrorCode::EOFWhileParsing, _) => invalid("is truncated".to_owned()),

@@ -1,19 +1,17 @@
 //! Finds a pretrained model's files, and keeps a run on those that it began with.
 
 use super::refusal;
-use super::settings::{Settings, Trained, is_named};
-use crate::data::documents::TextModel;
+use super::settings::{Settings, Trained};
 use hcddl_domain::digest::{Digest, of_bytes};
 use hcddl_domain::{Choice, OptionError};
 use hcddl_download::hub::{Hub, Progress};
+use hcddl_learn::data::documents::TextModel;
+use hcddl_learn::model::pretrained::{PUSHED, is_named};
 use hcddl_pretrained::{Base, Config};
-use serde_json::json;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The internal option with which a deployed node names the folder that was pushed to it, and whether it needs weights.
-const PUSHED: &str = "pushed files";
 const CONFIG: &str = "config.json";
 /// Part of the checksum's definition, which runs store.
 const BLOCK_BYTES: u64 = 1 << 20;
@@ -120,23 +118,9 @@ fn checksum_text(digest: Digest) -> String {
     format!("xxh3-{digest}")
 }
 
-/// The model with its revision and checksum, for a run to record; `None` if it is not pretrained or already has them.
-///
-/// # Errors
-/// The model cannot be downloaded, is damaged or is not supported.
-pub fn pin(model: &Choice, progress: Progress<'_>) -> Result<Option<Choice>, OptionError> {
-    if !is_named(model) || model.options.get("checksum").is_some_and(|value| !value.is_null()) {
-        return Ok(None);
-    }
+pub(super) fn pin(model: &Choice, progress: Progress<'_>) -> Result<Choice, OptionError> {
     let source = Source::find(model, progress)?;
-    Ok(Some(source.pinned(source.open()?.1)))
-}
-
-/// Makes a deployed node use the files in `folder` and no network. A node that `computes` nothing needs no weights.
-pub fn use_pushed(model: &mut Choice, folder: &Path, computes: bool) {
-    if is_named(model) {
-        model.options.insert(PUSHED.to_owned(), json!([folder.to_string_lossy(), computes]));
-    }
+    Ok(source.pinned(source.open()?.1))
 }
 
 /// A file of the model that hosts need.
@@ -150,7 +134,7 @@ pub struct Deployed {
 /// The files to push; none unless the model is pretrained. Hosts that read text themselves need the tokenizer.
 ///
 /// # Errors
-/// As [`pin`].
+/// The model cannot be downloaded, is damaged or is not supported.
 pub fn deployed_files(model: &Choice, with_tokenizer: bool) -> Result<Vec<Deployed>, OptionError> {
     if !is_named(model) {
         return Ok(Vec::new());

@@ -1,5 +1,6 @@
 //! A model's chat template, rendered as transformers renders it.
 
+use hcddl_learn::data::documents::{ChatTemplate, TemplateError};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{Environment, Error, ErrorKind, State, Value};
@@ -23,23 +24,27 @@ impl Template {
         jinja.add_template_owned(NAME, source)?;
         Ok(Self(jinja))
     }
+}
 
-    /// With `is_prompt`, the text ends where the assistant's next message would begin.
-    pub fn render(&self, messages: &[Json], is_prompt: bool) -> Result<String, Error> {
+fn refused(error: Error) -> TemplateError {
+    TemplateError { kind: error.kind().to_string(), message: error.to_string() }
+}
+
+impl ChatTemplate for Template {
+    fn render(&self, messages: &[Json], is_prompt: bool) -> Result<String, TemplateError> {
         let context = json!({"messages": messages, "add_generation_prompt": is_prompt});
-        self.0.get_template(NAME)?.render(Value::from(Serde(&context)))
+        self.0.get_template(NAME).map_err(refused)?.render(Value::from(Serde(&context))).map_err(refused)
     }
 
-    /// The bytes of the assistant's messages, with their end markers, in the rendered chat.
-    pub fn assistant_spans(&self, messages: &[Json], whole: &str) -> Result<Vec<Range<usize>>, Error> {
+    fn assistant_spans(&self, messages: &[Json], whole: &str) -> Result<Vec<Range<usize>>, TemplateError> {
         let span = |turn: usize| {
             let (before, after) =
                 (self.render(&messages[..turn], true)?, self.render(&messages[..=turn], false)?);
             if !whole.starts_with(&before) || !whole.starts_with(&after) {
-                return Err(Error::new(
+                return Err(refused(Error::new(
                     ErrorKind::InvalidOperation,
                     "it rewrites earlier messages, so `assistant_only` cannot find them",
-                ));
+                )));
             }
             Ok(before.len()..after.len())
         };

@@ -1,9 +1,6 @@
 //! Parquet, in batches of each column. The library's row interface would allocate a name for every cell.
 
-use super::{Record, Result, Source, TableError, Visit};
-use crate::dataset::table::cell::Cell;
-use crate::dataset::table::date::DAY_SECONDS;
-use crate::dataset::table::error::listed;
+use hcddl_data::dataset::readers::{Cell, DAY_SECONDS, Record, Result, Source, TableError, Visit, listed};
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
 use parquet::data_type::DataType;

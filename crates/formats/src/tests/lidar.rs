@@ -1,6 +1,5 @@
 use super::*;
-use crate::batch::{Batch, Targets};
-use hcddl_domain::Choice;
+use hcddl_data::batch::{Batch, Targets};
 use hcddl_kernels::Isa;
 use serde_json::{Value, json};
 
@@ -10,7 +9,7 @@ const SIDE: u32 = 64;
 /// plan).
 fn build(robots: &[[f64; 2]], options: Value) -> Result<DataSet, OptionError> {
     let dir = tempfile::tempdir().unwrap();
-    let folder = dir.path().join(FOLDER);
+    let folder = dir.path().join("dinno_floorplan");
     std::fs::create_dir_all(folder.join("tight_paths")).unwrap();
     let wall = |x, _| image::Luma([if x == 44 || x == 45 { 255u8 } else { 0 }]);
     image::GrayImage::from_fn(SIDE, SIDE, wall).save(folder.join("floor_img_32.png")).unwrap();
@@ -20,7 +19,7 @@ fn build(robots: &[[f64; 2]], options: Value) -> Result<DataSet, OptionError> {
     }
     let choice =
         Choice { name: "lidar".into(), options: options.as_object().unwrap().clone(), positional: vec![] };
-    (row().build)(&choice, &(), &DataContext { data_dir: Some(dir.path().to_owned()), seed: 5 })
+    (row("lidar").build)(&choice, &(), &DataContext { data_dir: Some(dir.path().to_owned()), seed: 5 })
 }
 
 fn npy(path: &Path, shape: &[usize], values: &[f64]) {
@@ -128,7 +127,7 @@ fn the_building_of_the_paper_is_driven_through_without_hitting_a_wall() {
     let choice =
         Choice { name: "lidar".into(), options: options.as_object().unwrap().clone(), positional: vec![] };
     let context = DataContext { data_dir: Some(directory.into()), seed: 1 };
-    let set = (row().build)(&choice, &(), &context).unwrap();
+    let set = (row("lidar").build)(&choice, &(), &context).unwrap();
     // 30 scans for each of 81 (once 79) steps between waypoints, of 7 robots.
     assert_eq!(set.train.len(), (6 * 81 + 79) * 30 * 4);
     assert_eq!(set.train.owners().unwrap().names.len(), 7);

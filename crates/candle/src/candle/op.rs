@@ -1,8 +1,8 @@
 //! A layer of ours as an operation of candle's autograd.
 
-use crate::layer::{Backward, Forward, Layer, Pass};
 use candle_core::{CpuStorage, CustomOp2, Device, Layout, Result, Shape, Tensor, bail};
 use hcddl_kernels::Isa;
+use hcddl_learn::layer::{Backward, Forward, Layer, Pass};
 use std::sync::Arc;
 
 /// A layer over rows: `y = op(x, params)` with x `[rows, input_len]` and all parameters in one flat tensor, both
@@ -46,7 +46,7 @@ impl LayerOp {
     }
 
     fn check(&self, x: &[f32], params: &[f32]) -> Result<()> {
-        let wanted: usize = self.layer.tensors().iter().map(crate::layer::Tensor::len).sum();
+        let wanted: usize = self.layer.tensors().iter().map(hcddl_learn::layer::Tensor::len).sum();
         if !x.len().is_multiple_of(self.layer.input_len()) || params.len() != wanted {
             let (kind, inputs) = (self.layer.kind(), self.layer.input_len());
             bail!(

@@ -1,0 +1,26 @@
+//! Readers of Parquet, workbooks, images, NumPy arrays and pickles. A program that links this crate, as with
+//! `use hcddl_formats as _`, has them in every dataset of its registry.
+
+mod images;
+#[doc(hidden)]
+pub mod npy;
+mod npz;
+mod parquet;
+mod pickle;
+#[cfg(test)]
+mod tests;
+mod workbook;
+
+use hcddl_data::dataset::readers::Readers;
+
+const READERS: Readers = Readers {
+    parquet: |path| Ok(Box::new(parquet::Parquet::open(path)?)),
+    workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
+    image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
+    floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),
+    cifar_pickle: pickle::read,
+    npy_head: |mut from| npy::read(&mut from),
+    npz: |path| Ok(Box::new(npz::Npz::open(path)?)),
+};
+
+inventory::submit!(READERS);
