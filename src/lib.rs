@@ -46,6 +46,7 @@
 //! | Subject | Modules |
 //! |---|---|
 //! | Simulations, studies, deployments, replays, reports and exports | [`app`] |
+//! | Simulations as unit tests; also a small crate of its own, `hcddl-test` | [`mod@test`] |
 //! | Loading and validating scenarios | [`scenario`], [`plan`] |
 //! | Run options, observers, metrics and summaries | [`measure`] |
 //! | Models, data sets, partitions and local optimisers | [`learn`] |
@@ -76,6 +77,7 @@ pub use hcddl_plan::{Host, Registry, measure, plan};
 pub use hcddl_protocol::{attack, compress, peer, policy, topology};
 pub use hcddl_replay::replay;
 pub use hcddl_sim::{SimulateError, simulate, simulate_text, study};
+pub use hcddl_test as test;
 
 // Programs get these modules with their deprecated names added. The documentation shows the originals, because a
 // glob re-export would lose each module's own page.

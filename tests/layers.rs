@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 24] = [
+const LAYERS: [(&str, &[&str]); 25] = [
     ("crates/files", &["atomic", "bytes", "columns"]),
     ("crates/download", &[]),
     (
@@ -123,17 +123,19 @@ const LAYERS: [(&str, &[&str]); 24] = [
             "scheduled",
             "factory",
             "fixture",
+            "verdict",
             "scenario",
             "laws",
         ],
     ),
     ("crates/runtime", &["run", "record"]),
-    ("crates/sim", &["sim", "simulate", "study", "explore", "eavesdrop"]),
+    ("crates/sim", &["many", "sim", "simulate", "study", "explore", "eavesdrop"]),
+    ("crates/test", &[]),
     (
         "crates/report",
         &[
             "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "memory", "page",
-            "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress", "verdict",
+            "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress",
         ],
     ),
     ("crates/view", &["folder", "read", "access", "assets", "routes", "server"]),

@@ -11,7 +11,7 @@ import os as _os
 # Code that Python calls may need the stacks that its own threads have; those of the simulator are smaller unless told otherwise.
 _os.environ.setdefault("RUST_MIN_STACK", str(16 << 20))
 
-from . import laws, trackers  # noqa: E402
+from . import laws, test, trackers  # noqa: E402
 from ._commands import (
     check,
     check_repeats,
@@ -113,6 +113,7 @@ __all__ = [
     "simulate",
     "simulate_async",
     "study",
+    "test",
     "trackers",
     "tune",
     "view",

@@ -287,9 +287,13 @@ pub fn run_in_thread<T: Send + 'static>(
 
 /// An error of the program as an exception: a mistake with a place has that as attributes.
 pub fn raised(py: Python<'_>, error: &app::Error) -> PyErr {
+    exception(py, error, error.location())
+}
+
+pub fn exception(py: Python<'_>, error: &dyn std::fmt::Display, location: Option<&app::UserError>) -> PyErr {
     let make = || -> PyResult<Bound<'_, PyAny>> {
         let errors = py.import("hcddl._errors")?;
-        let Some(user) = error.location() else {
+        let Some(user) = location else {
             return errors.getattr("HcddlError")?.call1((error.to_string(),));
         };
         let place = PyDict::new(py);

@@ -15,6 +15,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 #[derive(Debug, Default)]
 pub struct Failure {
     first: Mutex<Option<(PyErr, String)>>,
+    /// The exception of the latest run of a test that had one.
+    pub latest: Mutex<Option<PyErr>>,
     /// Ends the run when raised.
     pub interrupt: Arc<AtomicBool>,
     /// Whether an `on_round` callback may raise it.
@@ -103,6 +105,13 @@ impl Host for Here {
         attach(|py| {
             crate::rows::export(py, words, dir).map(Some).map_err(|error| error.value(py).to_string())
         })
+    }
+
+    fn take_problem(&self) -> Option<String> {
+        let (error, why) = self.0.first.lock().unwrap_or_else(PoisonError::into_inner).take()?;
+        *self.0.latest.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+        self.0.interrupt.store(false, Ordering::SeqCst);
+        Some(why)
     }
 
     fn problem(&self) -> Option<String> {

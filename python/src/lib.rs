@@ -27,6 +27,7 @@ mod selector;
 mod server;
 mod state;
 mod stream;
+mod test;
 mod thread;
 mod tune;
 mod unfinished;
@@ -49,6 +50,8 @@ mod _hcddl {
     use super::server::{Child, Event, Server, Update, Verdict};
     #[pymodule_export]
     use super::stream::RandomStream;
+    #[pymodule_export]
+    use super::test::test;
     #[pymodule_export]
     use super::tune::tune;
     #[pymodule_export]

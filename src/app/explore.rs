@@ -67,7 +67,7 @@ impl Search {
     }
 }
 
-/// Runs the search. The panic hook of the process is silenced meanwhile.
+/// Runs the search.
 pub fn explore(cx: &Context<'_>, options: &SearchOptions) -> Result<Search, Error> {
     cx.call(|| search(cx, options))
 }
@@ -100,9 +100,7 @@ fn search(cx: &Context<'_>, options: &SearchOptions) -> anyhow::Result<Search> {
         events_max: u64::MAX,
     };
     cx.emit(Event::SearchStarted(options.schedules));
-    let found = without_panic_messages(|| {
-        hcddl_sim::explore::explore(&setup, &engine, |_| cx.emit(Event::ScheduleTried))
-    });
+    let found = hcddl_sim::explore::explore(&setup, &engine, |_| cx.emit(Event::ScheduleTried));
     cx.emit(Event::ProgressEnded);
     let found = found?;
     let digest = session.digest();
@@ -150,13 +148,4 @@ fn write(
         dir.write(&report::finding_file(finding), &text)?;
     }
     Ok(())
-}
-
-/// A policy that panics is a finding and is reported as one, not a hundred times while it is shrunk.
-fn without_panic_messages<T>(work: impl FnOnce() -> T) -> T {
-    let before = std::panic::take_hook();
-    std::panic::set_hook(Box::new(|_| {}));
-    let result = work();
-    std::panic::set_hook(before);
-    result
 }

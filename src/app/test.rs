@@ -5,11 +5,12 @@ use anyhow::Context as _;
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_domain::Seeds;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions};
+use hcddl_plan::verdict;
 use hcddl_report::junit::{self, CaseResult};
-use hcddl_report::verdict;
+use hcddl_sim::many::{caught, in_order};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// Named like the flags of `hcddl test`.
@@ -48,10 +49,11 @@ pub fn run(
     }
     let interrupt = cx.interrupt();
     let mut results = Vec::new();
-    run_all(options, cx, &cases, &interrupt, |result| {
+    let run = |index: usize| run_one(options, cx, &cases[index], &interrupt);
+    in_order(cx.registry, cases.len(), options.threads, run, |result| {
         on_result(&result)?;
         results.push(result);
-        Ok(())
+        anyhow::Ok(!interrupt.load(Ordering::SeqCst))
     })?;
     if let Some(report) = &options.junit {
         std::fs::write(report, junit::xml(&results).map_err(anyhow::Error::msg)?)
@@ -60,55 +62,11 @@ pub fn run(
     Ok(results)
 }
 
-/// Runs the cases on several threads and reports each in order.
-fn run_all(
-    options: &TestOptions,
-    cx: &Context<'_>,
-    cases: &[Case],
-    interrupt: &Arc<AtomicBool>,
-    mut report: impl FnMut(CaseResult) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let threads = match options.threads {
-        0 => std::thread::available_parallelism().map_or(1, usize::from),
-        threads => threads,
-    };
-    let next = AtomicUsize::new(0);
-    let (send, receive) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for _ in 0..threads.min(cases.len()) {
-            let (send, next) = (send.clone(), &next);
-            scope.spawn(move || {
-                while !interrupt.load(Ordering::SeqCst) {
-                    let index = next.fetch_add(1, Ordering::SeqCst);
-                    let Some(case) = cases.get(index) else { break };
-                    let _ = send.send((index, run_one(options, cx, case, interrupt)));
-                }
-            });
-        }
-        drop(send);
-        // Reported in the order of the cases, so that two outputs can be compared.
-        let mut waiting = std::collections::BTreeMap::new();
-        let mut reported = 0;
-        for (index, result) in receive {
-            waiting.insert(index, result);
-            while let Some(result) = waiting.remove(&reported) {
-                reported += 1;
-                report(result)?;
-            }
-        }
-        Ok(())
-    })
-}
-
 fn run_one(options: &TestOptions, cx: &Context<'_>, case: &Case, interrupt: &Arc<AtomicBool>) -> CaseResult {
     let started = Instant::now();
     let scenario = Overrides { seed: case.seed.or(options.overrides.seed), ..options.overrides.clone() };
-    let attempt = std::panic::AssertUnwindSafe(|| attempt(&case.file, &scenario, cx, interrupt));
-    let (seeds, failures) = std::panic::catch_unwind(attempt).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-        (None, vec![format!("a bug in hcddl: {text}")])
-    });
+    let (seeds, failures) = caught(|| attempt(&case.file, &scenario, cx, interrupt))
+        .unwrap_or_else(|panic| (None, vec![format!("a bug in hcddl: {panic}")]));
     result(case, &scenario, seeds, failures, started.elapsed())
 }
 

@@ -47,3 +47,7 @@ pub use window::Window;
 fn bits(values: &[f32]) -> Vec<u32> {
     values.iter().map(|value| value.to_bits()).collect()
 }
+
+/// Whether this crate was compiled with optimisation.
+#[doc(hidden)]
+pub const IS_OPTIMISED: bool = !cfg!(unoptimised);

@@ -21,5 +21,6 @@ pub mod registry;
 pub mod release;
 pub mod scenario;
 mod scheduled;
+pub mod verdict;
 
 pub use registry::{Host, Registry};

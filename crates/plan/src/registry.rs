@@ -87,6 +87,11 @@ pub trait Host: Send + Sync {
     fn thread_begins(&self);
     /// What broke in a thing of its own; every run that goes on then ends as failed.
     fn problem(&self) -> Option<String>;
+    /// As [`Host::problem`], but forgets it, so that a test can go on to its next run.
+    #[doc(hidden)]
+    fn take_problem(&self) -> Option<String> {
+        self.problem()
+    }
     /// Whether a learner of its own follows the scenario's partition and batch settings.
     fn learner_reads_data(&self, _name: &str) -> bool {
         false
@@ -125,6 +130,13 @@ impl Registry {
     #[must_use]
     pub fn problem(&self) -> Option<String> {
         self.host.as_ref().and_then(|host| host.problem())
+    }
+
+    /// See [`Host::take_problem`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_problem(&self) -> Option<String> {
+        self.host.as_ref()?.take_problem()
     }
 
     /// What children do around their training jobs under this policy.

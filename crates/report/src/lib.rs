@@ -19,4 +19,5 @@ pub mod sheet;
 pub mod study;
 pub mod terminal;
 pub mod validity;
-pub mod verdict;
+
+pub use hcddl_plan::verdict;

@@ -10,6 +10,8 @@
 
 pub mod eavesdrop;
 pub mod explore;
+#[doc(hidden)]
+pub mod many;
 pub mod sim;
 pub mod simulate;
 pub mod study;

@@ -254,9 +254,14 @@ fn typed(source: &Source, value: Value) -> Result<ScenarioFile, UserError> {
 /// [`UserError`] when it cannot be read or is not understood.
 pub fn load_schedule(written: &mut Written, path: &Path) -> Result<(), UserError> {
     let (source, value) = Source::read(&path.display().to_string(), &read(path)?)?;
-    let schedule: ScheduleFile = source.typed(value)?;
-    written.schedule = Some((schedule, source));
     written.file.schedule = Some(path.to_owned());
+    set_schedule(written, source, value)
+}
+
+/// As [`load_schedule`], for one that was read.
+#[doc(hidden)]
+pub fn set_schedule(written: &mut Written, source: Source, value: Value) -> Result<(), UserError> {
+    written.schedule = Some((source.typed::<ScheduleFile>(value)?, source));
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use super::judge::Judge;
 use super::laws::{Breach, World};
+use crate::many::{Panic, caught};
 use crate::sim::run_directed;
 use hcddl_domain::{Span, Time};
 use hcddl_learn::Learner;
@@ -13,9 +14,10 @@ use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::{Decided, Director, ScheduleDirector};
 use hcddl_runtime::run::rules::{Beginning, Sending};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+
+pub(super) const NO_PANIC: &str = "no panic";
 
 /// What all runs of a search share.
 #[derive(Clone)]
@@ -68,12 +70,10 @@ impl Setup<'_> {
             run_directed(self.plan, self.registry, learner, &options, &mut judge, director, stop)
         };
         // A policy that panics has broken a law like any other.
-        let summary = match catch_unwind(AssertUnwindSafe(run)) {
+        let summary = match caught(run) {
             Ok(result) => Some(result?.summary),
-            Err(panic) => {
-                let text = panic.downcast_ref::<String>().map(String::as_str);
-                let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-                judge.note("no panic", text.to_owned());
+            Err(Panic(text)) => {
+                judge.note(NO_PANIC, text);
                 None
             }
         };

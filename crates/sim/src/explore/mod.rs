@@ -6,6 +6,7 @@
 
 pub mod attempt;
 pub mod bounds;
+mod checked;
 pub mod judge;
 pub mod laws;
 pub mod report;
@@ -14,5 +15,6 @@ pub mod shrink;
 pub mod strategy;
 
 pub use bounds::Reach;
-pub use search::{Exploration, ExploreOptions, Finding, Tried, explore};
+pub use checked::{Checked, EXPECT};
+pub use search::{Exploration, ExploreOptions, Finding, Tried, explore, explore_checked};
 pub use strategy::Strategy;

@@ -2,17 +2,18 @@
 
 use super::attempt::{Attempt, Recording, Setup};
 use super::bounds::{Bounds, Reach};
+use super::checked::Checked;
 use super::laws::Breach;
-use super::shrink::shrink;
+use super::shrink::shrink_checked;
 use super::strategy::{Only, Strategy};
+use crate::many::in_order;
 use hcddl_domain::{NodeId, Span, Stream, Time};
 use hcddl_plan::plan::schedule::Schedule;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::ScheduleDirector;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc;
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 /// What is searched.
 #[derive(Clone, Debug)]
@@ -130,21 +131,37 @@ pub fn explore(
     options: &ExploreOptions,
     mut told: impl FnMut(&Tried),
 ) -> Result<Exploration, RunError> {
+    explore_checked(setup.into(), options, &mut told)
+}
+
+/// As [`explore()`], with a test's expectations.
+///
+/// # Errors
+/// As [`explore()`].
+pub fn explore_checked(
+    mut runs: Checked<'_>,
+    options: &ExploreOptions,
+    told: &mut dyn FnMut(&Tried),
+) -> Result<Exploration, RunError> {
+    let setup = runs.setup.clone();
     let bounds = Bounds::new(setup.plan, options.reach);
-    let mut setup = setup.clone();
     let mut own = setup.plan.schedule.as_ref().map(ScheduleDirector::new).unwrap_or_default();
-    let attempt = setup.attempt(&mut own, true)?;
+    let attempt = runs.attempt(&mut own)?;
     let base = tried(0, None, 0, &attempt, setup.plan.schedule.as_ref().map_or(0, |s| s.decisions.len()));
     let has_target = setup.plan.stop.target_accuracy.is_some();
     let first = setup.plan.schedule.clone().unwrap_or_default();
     let length = Span::from_seconds(base.virtual_time_s);
-    let events = attempt.summary.as_ref().map_or(0, |summary| summary.events);
-    setup.events_max = setup.events_max.min(EVENTS_LEAST.max(events.saturating_mul(EVENTS_FACTOR)));
-    let mut collected = Collected::new(&setup, options, has_target);
+    runs.limit_events(&attempt);
+    let mut collected = Collected::new(&runs, options, has_target);
     let go_on = collected.judge(&base, first)?;
     let mut all = Vec::new();
     if go_on && options.schedules > 0 && !options.strategies.is_empty() {
-        side_by_side(&setup, options, &bounds, length, |result| {
+        let run = |index| one(&runs, options, bounds.clone(), length, index);
+        in_order(setup.registry, options.schedules, options.threads, run, |result| {
+            // What was cut off by the user shows nothing.
+            if setup.interrupt.load(Ordering::Relaxed) {
+                return Ok::<_, RunError>(false);
+            }
             let (tried, schedule) = result?;
             told(&tried);
             let go_on = collected.judge(&tried, schedule)?;
@@ -158,75 +175,18 @@ pub fn explore(
     Ok(Exploration { base, tried: all, worst_time, worst_accuracy, findings, bounds })
 }
 
-/// A run with so many times the events of the scenario's own never ends; short ones may have more.
-const EVENTS_FACTOR: u64 = 50;
-const EVENTS_LEAST: u64 = 200_000;
-
 /// A schedule that was tried and its decisions.
 type Outcome = Result<(Tried, Schedule), RunError>;
 
-/// Tries the schedules on several threads and hands each on in order, until told to stop.
-fn side_by_side(
-    setup: &Setup<'_>,
-    options: &ExploreOptions,
-    bounds: &Bounds,
-    length: Span,
-    mut take: impl FnMut(Outcome) -> Result<bool, RunError>,
-) -> Result<(), RunError> {
-    let threads = match options.threads {
-        0 => std::thread::available_parallelism().map_or(1, usize::from),
-        threads => threads,
-    };
-    let (next, over) = (AtomicUsize::new(0), AtomicBool::new(false));
-    let (send, receive) = mpsc::channel();
-    std::thread::scope(|scope| {
-        for _ in 0..threads.min(options.schedules) {
-            let (send, next, over) = (send.clone(), &next, &over);
-            scope.spawn(move || {
-                setup.registry.host.as_ref().inspect(|host| host.thread_begins());
-                while !over.load(Ordering::Relaxed) && !setup.interrupt.load(Ordering::Relaxed) {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
-                    if index >= options.schedules {
-                        break;
-                    }
-                    let _ = send.send((index, one(setup, options, bounds.clone(), length, index)));
-                }
-            });
-        }
-        drop(send);
-        let mut waiting = BTreeMap::new();
-        let mut done = 0;
-        for (index, result) in receive {
-            waiting.insert(index, result);
-            while let Some(result) = waiting.remove(&done) {
-                done += 1;
-                // What was cut off by the user shows nothing.
-                if over.load(Ordering::Relaxed) || setup.interrupt.load(Ordering::Relaxed) {
-                    continue;
-                }
-                match take(result) {
-                    Ok(true) => {}
-                    Ok(false) => over.store(true, Ordering::Relaxed),
-                    Err(error) => {
-                        over.store(true, Ordering::Relaxed);
-                        return Err(error);
-                    }
-                }
-            }
-        }
-        Ok(())
-    })
-}
-
-fn one(setup: &Setup<'_>, options: &ExploreOptions, bounds: Bounds, length: Span, index: usize) -> Outcome {
+fn one(runs: &Checked<'_>, options: &ExploreOptions, bounds: Bounds, length: Span, index: usize) -> Outcome {
     let strategy = options.strategies[index % options.strategies.len()];
     let seed = Stream::new(options.seed, "explore", index as u64, 0).word();
-    let mut director = strategy.director(setup.plan, bounds, seed, length);
+    let mut director = strategy.director(runs.setup.plan, bounds, seed, length);
     if !options.by.is_empty() {
         director = Box::new(Only::new(director, &options.by));
     }
     let mut director = Recording::new(director);
-    let attempt = setup.attempt(&mut director, true)?;
+    let attempt = runs.attempt(&mut director)?;
     let end = attempt.breach.as_ref().map_or(Time::MAX, |breach| breach.at);
     let schedule = director.schedule(end);
     Ok((tried(index + 1, Some(strategy), seed, &attempt, schedule.decisions.len()), schedule))
@@ -269,7 +229,7 @@ fn tried(number: usize, strategy: Option<Strategy>, seed: u64, attempt: &Attempt
 
 /// The worst so far and the broken laws so far.
 struct Collected<'a> {
-    setup: Setup<'a>,
+    runs: &'a Checked<'a>,
     options: &'a ExploreOptions,
     has_target: bool,
     worst_time: Option<(f64, usize, Schedule)>,
@@ -278,15 +238,8 @@ struct Collected<'a> {
 }
 
 impl<'a> Collected<'a> {
-    fn new(setup: &Setup<'a>, options: &'a ExploreOptions, has_target: bool) -> Self {
-        Self {
-            setup: setup.clone(),
-            options,
-            has_target,
-            worst_time: None,
-            worst_accuracy: None,
-            findings: Vec::new(),
-        }
+    fn new(runs: &'a Checked<'a>, options: &'a ExploreOptions, has_target: bool) -> Self {
+        Self { runs, options, has_target, worst_time: None, worst_accuracy: None, findings: Vec::new() }
     }
 
     /// Looks at one more run; says whether the search goes on.
@@ -299,11 +252,11 @@ impl<'a> Collected<'a> {
         };
         if self.findings.iter().all(|finding| finding.breach.law != breach.law) {
             let decisions_before = schedule.decisions.len();
-            let small = shrink(&self.setup, schedule, breach.clone(), self.options.shrink_max)?;
+            let small = shrink_checked(self.runs, schedule, breach.clone(), self.options.shrink_max)?;
             // To its end, as `sim` plays it; what never ends has no digest.
             let whole = match small.breach.law {
                 "ends" => None,
-                _ => self.setup.play(&small.schedule, false)?.summary,
+                _ => self.runs.play_quietly(&small.schedule, false)?.summary,
             };
             let digest = |of: fn(&hcddl_plan::measure::outcome::Summary) -> &String| {
                 whole.as_ref().map(|s| of(s).clone())
@@ -329,7 +282,8 @@ impl<'a> Collected<'a> {
             tried.virtual_time_s
         };
         // A run whose training failed has the least accuracy of all.
-        let error = if self.setup.plan.timing_only { None } else { Some(-tried.accuracy.unwrap_or(-1.0)) };
+        let error =
+            if self.runs.setup.plan.timing_only { None } else { Some(-tried.accuracy.unwrap_or(-1.0)) };
         let worse = |worst: &Option<(f64, usize, Schedule)>, value: f64| {
             worst.as_ref().is_none_or(|(before, ..)| value > *before)
         };

@@ -4,6 +4,7 @@
 //! 1-minimal: it fails no more without any one of its decisions.
 
 use super::attempt::Setup;
+use super::checked::Checked;
 use super::laws::Breach;
 use hcddl_plan::plan::schedule::{Decision, Schedule};
 use hcddl_runtime::run::RunError;
@@ -30,7 +31,16 @@ pub fn shrink(
     breach: Breach,
     runs_max: u64,
 ) -> Result<Shrunk, RunError> {
-    let mut shrinking = Shrinking { setup, best: Shrunk { schedule, breach, runs: 0 }, runs_max };
+    shrink_checked(&setup.into(), schedule, breach, runs_max)
+}
+
+pub(super) fn shrink_checked(
+    runs: &Checked<'_>,
+    schedule: Schedule,
+    breach: Breach,
+    runs_max: u64,
+) -> Result<Shrunk, RunError> {
+    let mut shrinking = Shrinking { runs, best: Shrunk { schedule, breach, runs: 0 }, runs_max };
     shrinking.rounds()?;
     shrinking.decisions()?;
     shrinking.rounds()?;
@@ -38,7 +48,7 @@ pub fn shrink(
 }
 
 struct Shrinking<'a> {
-    setup: &'a Setup<'a>,
+    runs: &'a Checked<'a>,
     best: Shrunk,
     runs_max: u64,
 }
@@ -50,7 +60,7 @@ impl Shrinking<'_> {
             return Ok(false);
         }
         self.best.runs += 1;
-        let breach = self.setup.play(&schedule, true)?.breach;
+        let breach = self.runs.play_quietly(&schedule, true)?.breach;
         match breach.filter(|breach| breach.law == self.best.breach.law) {
             Some(breach) => {
                 (self.best.schedule, self.best.breach) = (schedule, breach);
@@ -61,17 +71,17 @@ impl Shrinking<'_> {
     }
 
     fn is_over(&self) -> bool {
-        self.best.runs >= self.runs_max || self.setup.interrupt.load(Ordering::Relaxed)
+        self.best.runs >= self.runs_max || self.runs.setup.interrupt.load(Ordering::Relaxed)
     }
 
     /// Ends the run right after the breach.
     fn rounds(&mut self) -> Result<(), RunError> {
-        if self.setup.plan.peers.is_some() {
+        if !self.runs.may_shorten() {
             return Ok(());
         }
         let after = self.best.breach.commits;
         for rounds in [after.max(1), after + 1] {
-            let before = self.best.schedule.rounds.or(self.setup.plan.stop.rounds);
+            let before = self.best.schedule.rounds.or(self.runs.setup.plan.stop.rounds);
             let shorter = Schedule { rounds: Some(rounds), ..self.best.schedule.clone() };
             if before.is_none_or(|before| rounds < before) && self.still_breaks(shorter)? {
                 break;

@@ -1,7 +1,7 @@
 //! Whether a run did what its scenario expects: `hcddl test`.
 
-use hcddl_plan::measure::outcome::Summary;
-use hcddl_plan::plan::Expect;
+use crate::measure::outcome::Summary;
+use crate::plan::Expect;
 use hcddl_protocol::node::Reason;
 
 /// What a run failed to do, a sentence each; empty when it passed. Without any expectation a run passes
@@ -70,7 +70,7 @@ fn equal(failures: &mut Vec<String>, what: &str, value: &str, expected: Option<&
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hcddl_plan::fixture::summary;
+    use crate::fixture::summary;
 
     #[test]
     fn a_run_that_meets_everything_passes() {
