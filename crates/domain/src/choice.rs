@@ -1,5 +1,6 @@
 //! What a scenario writes where a row of a table is wanted, and what is told when it is wrong.
 
+use super::reader::{Document, ReadError, from_json};
 use super::schema::{option_names, options};
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -17,6 +18,10 @@ pub struct Choice {
     /// Options of the short form, before the row has named them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub positional: Vec<Value>,
+}
+
+fn unreadable(error: ReadError) -> OptionError {
+    OptionError::new(&error.path, error.message, "")
 }
 
 impl Choice {
@@ -76,15 +81,7 @@ impl Choice {
     /// # Errors
     /// [`OptionError`] with the option's key.
     pub fn options<T: DeserializeOwned>(&self) -> Result<T, OptionError> {
-        serde_path_to_error::deserialize(Value::Object(self.options.clone())).map_err(|error| {
-            let path = error.path().to_string();
-            OptionError {
-                key: if path == "." { String::new() } else { path },
-                message: error.into_inner().to_string(),
-                allowed: String::new(),
-                hint: String::new(),
-            }
-        })
+        from_json(&Value::Object(self.options.clone()), Document::Options).map_err(unreadable)
     }
 
     /// The options as two types: the first takes what it knows, the second refuses unknown keys.

@@ -22,6 +22,8 @@ pub mod planted;
 pub mod poison;
 mod queue;
 mod raw_block;
+#[doc(hidden)]
+pub mod reader;
 pub mod rng;
 pub mod schema;
 mod spare;

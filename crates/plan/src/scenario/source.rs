@@ -5,11 +5,10 @@ mod wording;
 use super::aliases::{self, Spellings};
 use hcddl_domain::OptionError;
 use hcddl_domain::error::UserError;
+use hcddl_domain::reader::{Document, ReadError, from_json};
 use hcddl_yaml::{self as yaml, YamlError};
-use serde::de::value::{MapDeserializer, SeqDeserializer};
-use serde::de::{DeserializeOwned, Deserializer, Error as _, IntoDeserializer, Unexpected, Visitor};
-use serde::forward_to_deserialize_any;
-use serde_json::{Error, Value};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use wording::{missing_key, polish};
@@ -233,15 +232,17 @@ impl Source {
     /// # Errors
     /// For unknown keys, wrong types, missing keys and what the types refuse.
     pub fn typed<T: DeserializeOwned>(&self, value: Value) -> Result<T, UserError> {
-        serde_path_to_error::deserialize(Strict(value)).map_err(|error| {
-            let path = dotted(&error.path().to_string());
-            let (message, allowed, next_step) = polish(&error.into_inner().to_string());
-            let path = match missing_key(&message) {
-                Some(key) => joined(&path, key),
-                None => path,
-            };
-            self.error(&path, message, allowed, next_step)
-        })
+        from_json(&value, Document::Scenario).map_err(|error| self.read_error(&error))
+    }
+
+    fn read_error(&self, error: &ReadError) -> UserError {
+        let path = dotted(&error.path);
+        let (message, allowed, next_step) = polish(&error.message);
+        let path = match missing_key(&message) {
+            Some(key) => joined(&path, key),
+            None => path,
+        };
+        self.error(&path, message, allowed, next_step)
     }
 
     fn yaml_error(&self, error: YamlError) -> UserError {
@@ -299,79 +300,6 @@ pub(super) fn joined(path: &str, key: &str) -> String {
 /// serde's `a[0].b` as `a.0.b`; its `.` for the root as nothing.
 fn dotted(path: &str) -> String {
     path.replace('[', ".").replace(']', "").trim_matches('.').to_owned()
-}
-
-/// A value as scenarios mean it: a list is never taken for a map whose keys are left out, as serde would.
-struct Strict(Value);
-
-impl<'de> IntoDeserializer<'de, Error> for Strict {
-    type Deserializer = Self;
-    fn into_deserializer(self) -> Self {
-        self
-    }
-}
-
-impl<'de> Deserializer<'de> for Strict {
-    type Error = Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Array(items) => {
-                let mut items = SeqDeserializer::new(items.into_iter().map(Strict));
-                let value = visitor.visit_seq(&mut items)?;
-                items.end()?;
-                Ok(value)
-            }
-            Value::Object(map) => {
-                let mut map = MapDeserializer::new(map.into_iter().map(|(key, value)| (key, Strict(value))));
-                let value = visitor.visit_map(&mut map)?;
-                map.end()?;
-                Ok(value)
-            }
-            other => other.deserialize_any(visitor),
-        }
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Array(_) => Err(Error::invalid_type(Unexpected::Seq, &"a map")),
-            _ => self.deserialize_any(visitor),
-        }
-    }
-
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.0 {
-            Value::Null => visitor.visit_none(),
-            _ => visitor.visit_some(self),
-        }
-    }
-
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        visitor.visit_newtype_struct(self)
-    }
-
-    fn deserialize_enum<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        variants: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.0.deserialize_enum(name, variants, visitor)
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit unit_struct seq tuple
-        tuple_struct map identifier ignored_any
-    }
 }
 
 #[cfg(test)]

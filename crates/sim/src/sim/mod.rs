@@ -20,6 +20,7 @@ pub(crate) mod network;
 pub mod order_gate;
 mod real_clock;
 mod run;
+mod runner;
 mod silence;
 mod snapshots;
 mod stalls;

@@ -7,6 +7,7 @@ use super::heap::{Heap, Pending};
 use super::network::ModelledNetwork;
 use super::order_gate::{Kept, Order, OrderGate};
 use super::real_clock::RealClock;
+use super::runner::AnyRunner;
 use super::snapshots::Schedule;
 use super::traces::Traces;
 use hcddl_domain::digest::{Chain, of_values};
@@ -23,9 +24,8 @@ use hcddl_plan::registry::Registry;
 use hcddl_protocol::node::kinds::UPDATE;
 use hcddl_protocol::node::{NodeState, Reason};
 use hcddl_runtime::run::RunError;
-use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::baselines;
-use hcddl_runtime::run::carrier::{Core, Direct, Runner};
+use hcddl_runtime::run::carrier::{Core, Runner};
 use hcddl_runtime::run::compute::Compute;
 use hcddl_runtime::run::execute::Tools;
 use hcddl_runtime::run::jobs::Jobs;
@@ -115,12 +115,8 @@ fn to_the_end((ended, _): (Ended, Kept)) -> Result<RunResult, RunError> {
 
 fn carry(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(Ended, Kept), RunError> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
-    runtime.block_on(async {
-        match parts.options.runner.has_actors(parts.plan.nodes.len()) {
-            true => drive(parts, start, imposed, Actors::default()).await,
-            false => drive(parts, start, imposed, Direct::default()).await,
-        }
-    })
+    let runner = AnyRunner::new(parts.options.runner, parts.plan.nodes.len());
+    runtime.block_on(drive(parts, start, imposed, runner))
 }
 
 /// What a simulation is made of.
@@ -171,11 +167,11 @@ pub enum Ended {
     Reached(Box<Checkpoint>),
 }
 
-async fn drive<R: Runner>(
+async fn drive(
     parts: Parts<'_>,
     start: Start,
     imposed: Imposed,
-    runner: R,
+    runner: AnyRunner,
 ) -> Result<(Ended, Kept), RunError> {
     let started = Instant::now();
     let init = initial_model(parts.plan, parts.learner.as_ref());

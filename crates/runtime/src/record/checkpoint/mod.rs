@@ -8,12 +8,13 @@
 
 mod format3;
 mod layout;
+mod message_pack;
 #[cfg(test)]
 mod tests;
 
 use hcddl_domain::digest::of_bytes;
 use hcddl_files::atomic::Replacement;
-use layout::{DEPTH_MAX, FORMAT_26, LayoutError};
+use layout::{FORMAT_26, LayoutError};
 use rmp_serde::config::BytesMode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -95,7 +96,7 @@ pub(super) enum DecodeError {
     #[error(transparent)]
     Positional(#[from] LayoutError),
     #[error(transparent)]
-    Named(#[from] rmp_serde::decode::Error),
+    Named(#[from] hcddl_domain::reader::ReadError),
 }
 
 /// What a checkpoint holds.
@@ -237,7 +238,7 @@ fn verify<'a>(path: &Path, bytes: &'a [u8]) -> Result<(u32, &'a [u8]), Checkpoin
         return Ok((found, payload));
     }
     let mut state = payload;
-    match rmp_serde::from_read::<_, Versions>(&mut state) {
+    match message_pack::read::<Versions>(&mut state) {
         Ok(versions) if versions.are_newer() => {
             Err(CheckpointError::Newer { path: path.to_owned(), release: versions.hcddl_version })
         }
@@ -257,10 +258,8 @@ pub(super) fn append_named<T: Serialize>(
     )
 }
 
-pub(super) fn from_named<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
-    deserializer.set_max_depth(DEPTH_MAX);
-    Ok(T::deserialize(&mut deserializer)?)
+pub(super) fn from_named<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<T, DecodeError> {
+    Ok(message_pack::read(&mut bytes)?)
 }
 
 pub(super) fn from_format_26<T: DeserializeOwned>(root: &str, bytes: &[u8]) -> Result<T, DecodeError> {
