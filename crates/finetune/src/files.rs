@@ -9,7 +9,7 @@ use hcddl_learn::data::documents::TextModel;
 use hcddl_learn::model::pretrained::{PUSHED, is_named};
 use hcddl_pretrained::{Base, Config};
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 const CONFIG: &str = "config.json";

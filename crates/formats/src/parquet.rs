@@ -167,7 +167,7 @@ impl Source for Parquet {
                 for ((column, reader), batch) in self.columns.iter().zip(&mut readers).zip(&mut batches) {
                     column.read(reader, batch).map_err(damaged)?;
                 }
-                let Some(rows @ 1..) = batches.first().map(Record::len) else { break };
+                let Some(rows @ 1..) = batches.first().map(|batch| batch.text.len()) else { break };
                 for row in 0..rows {
                     record.start(record.row + 1);
                     batches.iter().for_each(|batch| record.push(batch.cell(row)));

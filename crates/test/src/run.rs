@@ -19,7 +19,7 @@ pub struct Run {
     pub evaluations: Vec<EvaluationRow>,
     /// The names of the nodes, by the numbers in `commits`.
     pub nodes: Vec<String>,
-    /// The final trainable weights in flat order; for peers, their mean.
+    /// The final trainable weights in flat order; for peers, their mean. Empty in a timing-only run.
     pub weights: Vec<f32>,
     /// Settings without effect and doubts about the data. They are also printed.
     pub warnings: Vec<String>,
@@ -109,7 +109,7 @@ impl Sim {
             commits: history.commits,
             evaluations: history.evaluations,
             nodes: plan.nodes.iter().map(|node| node.name.to_string()).collect(),
-            weights: result.model.to_vec(),
+            weights: result.model.values().unwrap_or_default().to_vec(),
             warnings: loaded.warnings.clone(),
         })
     }

@@ -3,8 +3,7 @@
 
 use super::fixture::{Sample, images, network, ours, plain_networks, ranges, sample};
 use super::*;
-use crate::batch::{Batch, IGNORE, Targets};
-use crate::layer::{Activation, Conv2d, PoolShape, Role, Tensor};
+use crate::layer::{Role, Tensor};
 use hcddl_domain::Stream;
 use hcddl_domain::digest::of_values;
 use hcddl_kernels::Isa;
