@@ -24,6 +24,7 @@ pub struct Shape {
     groups: Vec<String>,
     node: Option<String>,
     other: Option<String>,
+    drawn: Option<usize>,
 }
 
 /// A written key, with the values that it could have.
@@ -32,19 +33,45 @@ pub struct Setting {
     pub key: String,
     templates: Vec<String>,
     template: usize,
-    /// Bit i chooses between the two values of the template's option i.
     options: u64,
 }
 
 /// Settings of a scenario besides those that its shape always writes.
 const DRAWN: usize = 5;
 
+/// The seeds in an environment variable such as `100..200`, or else the first `count`.
+pub fn seeds(variable: &str, count: u64) -> std::ops::Range<u64> {
+    std::env::var(variable).map_or(0..count, |range| {
+        let (start, end) = range.split_once("..").expect("a range such as 0..100");
+        start.parse().unwrap()..end.parse().unwrap()
+    })
+}
+
+/// Bit i of `options` chooses between the two values of the template's `<a|b>` number i.
+pub fn choose(template: &str, options: u64) -> String {
+    let parts = template.split(['<', '>']).enumerate().map(|(index, part)| match part.split_once('|') {
+        Some((first, _)) if (options >> (index / 2)) & 1 == 0 => first,
+        Some((_, second)) => second,
+        None => part,
+    });
+    parts.collect()
+}
+
+impl Shape {
+    pub fn fill(&self, text: &str) -> String {
+        text.replace("NODE", self.node.as_deref().unwrap_or("worker1"))
+            .replace("OTHER", self.other.as_deref().unwrap_or("global"))
+    }
+
+    /// The tier whose clients are workers.
+    pub fn lowest_tier(&self) -> Option<&str> {
+        self.tiers.last().map(String::as_str)
+    }
+}
+
 impl Catalogue {
     pub fn draw(&self, shape: &Shape, stream: &mut Stream) -> Vec<Setting> {
-        let fill = |text: &String| {
-            text.replace("NODE", shape.node.as_deref().unwrap_or("worker1"))
-                .replace("OTHER", shape.other.as_deref().unwrap_or("global"))
-        };
+        let fill = |text: &String| shape.fill(text);
         let (mut written, mut optional) = (Vec::new(), Vec::new());
         for (group, settings) in &self.groups {
             for (key, templates) in settings {
@@ -69,7 +96,7 @@ impl Catalogue {
             }
         }
         stream.shuffle(&mut optional);
-        written.extend(optional.into_iter().take(DRAWN));
+        written.extend(optional.into_iter().take(shape.drawn.unwrap_or(DRAWN)));
         written
     }
 }
@@ -77,15 +104,7 @@ impl Catalogue {
 impl Setting {
     /// As after `--set`.
     pub fn assignment(&self) -> String {
-        let mut text = format!("{}=", self.key);
-        for (index, part) in self.templates[self.template].split(['<', '>']).enumerate() {
-            text += match part.split_once('|') {
-                Some((first, _)) if (self.options >> (index / 2)) & 1 == 0 => first,
-                Some((_, second)) => second,
-                None => part,
-            };
-        }
-        text
+        format!("{}={}", self.key, choose(&self.templates[self.template], self.options))
     }
 
     /// A change of each option, and one to another value, each with the path that changes.

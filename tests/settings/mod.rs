@@ -1,5 +1,6 @@
 //! No setting is silently ignored, and combinations that cannot work are refused.
 
+mod audit;
 mod catalogue;
 mod compatibility;
 mod messages;

@@ -3,7 +3,7 @@
 //!
 //! `SETTINGS_SEEDS=1000..2000` runs other scenarios, or repeats one.
 
-use super::catalogue::{Catalogue, Setting, Shape};
+use super::catalogue::{Catalogue, Setting, Shape, seeds};
 use super::read;
 use crate::common::{Log, digests, direct};
 use hcddl::domain::Stream;
@@ -165,10 +165,7 @@ fn every_change_has_an_effect_or_is_reported() {
         exceptions: read("exceptions.yml"),
         registry: Registry::default(),
     };
-    let seeds = std::env::var("SETTINGS_SEEDS").map_or(0..search.catalogue.scenarios, |range| {
-        let (start, end) = range.split_once("..").expect("a range such as 0..100");
-        start.parse().unwrap()..end.parse().unwrap()
-    });
+    let seeds = seeds("SETTINGS_SEEDS", search.catalogue.scenarios);
     let (mut counts, mut faults) = (BTreeMap::<&str, usize>::new(), Vec::new());
     for verdict in seeds.flat_map(|seed| search.scenario(seed)) {
         match verdict {

@@ -1,0 +1,68 @@
+# Input of the audit across features, read at run time. The notation is that of ../settings.yml, whose groups it draws from.
+
+scenarios: 120
+# One scenario in so many is also deployed on this machine.
+deployed: 8
+
+base: |
+  model: {name: mlp, hidden: [6]}
+  training: {rounds: 6, batch_size: 8}
+  evaluation: {every: 2}
+  devices: {workers: fixed(5ms), heterogeneity: 'uniform(1, 3)'}
+  deploy: {threads: 1}
+
+# Each has six workers or peers, one for each site.
+shapes:
+  - {sets: ['topology=flat(6)', 'tiers.global.policy=<fedavg|sync>'], tiers: [global], groups: [training, system], drawn: 1}
+  - {sets: ['topology=flat(6)', 'tiers.global.policy=fedavg'], tiers: [global], groups: [tier], drawn: 1}
+  - {sets: ['topology=flat(6)'], always: [tiers.global.policy], tiers: [global], groups: [tier, training], drawn: 1}
+  - {sets: ['topology={name: flat, workers: 6, servers: 2}'], tiers: [global], groups: [training], drawn: 1}
+  - sets: ['topology={name: tree, fanout: [2, 3]}', 'tiers={global: {policy: fedavg}, local: {policy: fedavg}}']
+    tiers: [global, local]
+    other: local1
+    groups: [tier, uplink, training]
+    drawn: 1
+  - {sets: ['topology={name: tree, fanout: [2, 3]}'], always: [tiers.local.policy], tiers: [local], other: local1, groups: [system], drawn: 1}
+  - {sets: ['topology=<ring|complete>(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers, training], drawn: 1}
+
+# A scenario takes one feature of each group with the group's chance. TIER is the tier above the workers.
+# data.rs writes the files. The predictions are for the file or folder `input`.
+features:
+  - chance: 1
+    of:
+      digits: {input: digit.csv, sets: ['dataset={name: digits, limit_train: 150, limit_test: 30}']}
+      table: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>}']}
+      regression: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, target: <mass|[mass, tail]>}']}
+      written schema:
+        input: new.csv
+        sets:
+          - 'dataset={name: table, train: train.csv, test: <null|test.csv>, label: kind}'
+          - >-
+            dataset.schema={classes: [cat, dog, fox], features: [{name: mass, type: numeric, mean: 10, std: 5},
+            {name: coat, type: categorical, categories: [long, short]}]}
+      images: {input: photos/cat, sets: ['dataset={name: folders, directory: photos, classes: [cat, dog, fox]}']}
+  - chance: 0.5
+    of:
+      sites: {sets: [sites=sites, 'deploy.data=<local|push>']}
+  - chance: 0.4
+    of:
+      validation: {sets: [dataset.validation=0.2]}
+  - chance: 0.3
+    of:
+      DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1, epsilon: <null|12>}']}
+      client privacy: {sets: ['tiers.TIER.aggregator={name: <dp_fedavg|dp_ftrl>, clip: 1, noise_multiplier: 0.3}']}
+  - chance: 0.25
+    of:
+      secure aggregation: {sets: ['tiers.TIER.secure={scheme: <pairwise|coded>, threshold: 0.6}']}
+  - chance: 0.4
+    of:
+      crash: {sets: ['faults={detection: 10ms, events: [{at: <1ms|30ms>, <crash|leave>: NODE}]}']}
+      restart: {sets: ['faults={detection: <5ms|1s>, events: [{at: 12ms, crash: NODE}, {at: 40ms, restart: NODE}]}']}
+      outage: {sets: ['faults={detection: <5ms|1s>, events: [{at: 12ms, link_down: [NODE, OTHER]}, {at: 50ms, link_up: [NODE, OTHER]}]}']}
+      lossy messages: {sets: ['faults.messages=[{loss: 0.1, duplicate: <0|0.2>}]']}
+  - chance: 0.4
+    of:
+      baselines: {sets: [evaluation.baselines=true]}
+      metrics of each node: {sets: ['evaluation.metrics=[loss, clients]', 'evaluation.per_node=true']}
+      target: {sets: ['training.target_accuracy=<0.4|0.9>']}
+      one evaluation: {sets: ['evaluation={every: 0, at_start: false}']}

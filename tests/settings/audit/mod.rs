@@ -1,0 +1,171 @@
+//! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
+//!
+//! A new feature is an entry in `audit.yml`, and a new invariant a file listed in [`INVARIANTS`].
+//! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one. The folder of a scenario that fails is kept.
+
+mod data;
+mod deployed;
+mod outputs;
+mod resume;
+
+use super::catalogue::{Catalogue, Setting, Shape, choose, seeds};
+use super::read;
+use anyhow::{Context as _, Result, ensure};
+use hcddl::Registry;
+use hcddl::app::{self, Context, Overrides, Scenario, SimulateOptions, SimulatedRun};
+use hcddl::domain::Stream;
+use hcddl_sim::many::{caught, in_order};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Gets a scenario that `check` accepts, and its simulation. Returns whether it applied.
+type Invariant = fn(&Case<'_>, &SimulatedRun) -> Result<bool>;
+
+const INVARIANTS: &[(&str, Invariant)] = &[
+    ("outputs are read back", outputs::check),
+    ("a resumed run is the same run", resume::check),
+    ("a deployment finishes and is read back", deployed::check),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Audit {
+    scenarios: u64,
+    deployed: u64,
+    base: String,
+    shapes: Vec<Shape>,
+    features: Vec<Group>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Group {
+    chance: f64,
+    of: BTreeMap<String, Feature>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Feature {
+    sets: Vec<String>,
+    input: Option<String>,
+}
+
+/// One scenario, in a folder with its data.
+struct Case<'a> {
+    seed: u64,
+    sets: Vec<String>,
+    features: Vec<&'a str>,
+    input: &'a str,
+    is_deployed: bool,
+    folder: tempfile::TempDir,
+}
+
+impl Audit {
+    fn draw(&self, catalogue: &Catalogue, seed: u64) -> Case<'_> {
+        let mut stream = Stream::new(seed, "audit", 0, 0);
+        let shape = &self.shapes[seed as usize % self.shapes.len()];
+        let mut sets = vec![format!("seed={seed}")];
+        sets.extend(shape.sets.iter().map(|set| choose(set, stream.word())));
+        sets.extend(catalogue.draw(shape, &mut stream).iter().map(Setting::assignment));
+        let (mut features, mut input) = (Vec::new(), "");
+        for Group { chance, of } in &self.features {
+            let (name, feature) = of.iter().nth(stream.below(of.len() as u64) as usize).unwrap();
+            let fits = shape.lowest_tier().is_some() || !feature.sets.concat().contains("TIER");
+            if stream.uniform() < *chance && fits {
+                let fill =
+                    |set: &String| shape.fill(set).replace("TIER", shape.lowest_tier().unwrap_or_default());
+                sets.extend(feature.sets.iter().map(|set| choose(&fill(set), stream.word())));
+                features.push(name.as_str());
+                input = feature.input.as_deref().unwrap_or(input);
+            }
+        }
+        let folder = tempfile::tempdir().unwrap();
+        data::write_all(folder.path(), &mut stream);
+        std::fs::write(folder.path().join("scenario.yml"), &self.base).unwrap();
+        Case { seed, sets, features, input, is_deployed: seed.is_multiple_of(self.deployed), folder }
+    }
+}
+
+impl<'a> Case<'a> {
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn overrides(&self) -> Overrides {
+        let mut overrides = Overrides::default();
+        overrides.sets.clone_from(&self.sets);
+        overrides
+    }
+
+    fn simulate(&self, cx: &Context<'_>, out: &str) -> Result<SimulatedRun> {
+        let mut options = SimulateOptions::new(Scenario::file(self.path("scenario.yml")));
+        (options.overrides, options.out, options.threads) = (self.overrides(), Some(self.path(out)), 1);
+        Ok(app::simulate(cx, &options)?.runs.remove(0))
+    }
+
+    fn has_faults(&self) -> bool {
+        self.sets.iter().any(|set| set.starts_with("faults"))
+    }
+
+    /// What it adds to the counts: its outcome, its features and the invariants that applied.
+    fn audit(&self, cx: &Context<'_>) -> Result<Vec<&'a str>> {
+        if let Err(refusal) = app::check(cx, &Scenario::file(self.path("scenario.yml")), &self.overrides()) {
+            ensure!(
+                refusal.location().is_some_and(|place| !place.path.is_empty()),
+                "names no key: {refusal}"
+            );
+            return Ok(vec!["refused"]);
+        }
+        let run = self.simulate(cx, "run").context("`check` accepts what `sim` refuses")?;
+        let mut counted = match run.summary.reason.problem() {
+            None => [&["finished"], &self.features[..]].concat(),
+            Some(why) => {
+                ensure!(self.has_faults() || why.contains("not finite"), "stopped without a fault: {why}");
+                vec!["stopped by a fault, or diverged"]
+            }
+        };
+        for (name, check) in INVARIANTS {
+            counted.extend(check(self, &run).with_context(|| format!("not true: {name}"))?.then_some(name));
+        }
+        Ok(counted)
+    }
+}
+
+#[test]
+fn every_scenario_is_refused_or_keeps_all_invariants() {
+    let (audit, catalogue): (Audit, Catalogue) = (read("audit/audit.yml"), read("settings.yml"));
+    let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.scenarios));
+    let run = |index: usize| {
+        let case = audit.draw(&catalogue, seeds.start + index as u64);
+        caught(|| case.audit(&Context::new(&registry))).unwrap_or_else(|panic| Err(panic.into())).map_err(
+            |error| {
+                let Case { seed, sets, folder, .. } = case;
+                format!(
+                    "AUDIT_SEEDS={seed}..{}: {error:#}\n  in {}: {}",
+                    seed + 1,
+                    folder.keep().display(),
+                    sets.join("; ")
+                )
+            },
+        )
+    };
+    let (total, mut counts, mut faults) = (seeds.end - seeds.start, BTreeMap::<&str, u64>::new(), Vec::new());
+    let Ok(()) = in_order(&registry, total as usize, 0, run, |result| {
+        match result {
+            Ok(counted) => counted.into_iter().for_each(|name| *counts.entry(name).or_default() += 1),
+            Err(fault) => faults.push(fault),
+        }
+        Ok::<_, std::convert::Infallible>(true)
+    });
+    println!("{counts:#?}");
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    if total >= audit.scenarios {
+        let features = audit.features.iter().flat_map(|group| group.of.keys().map(String::as_str));
+        for name in features.chain(INVARIANTS.iter().map(|(name, _)| *name)) {
+            assert!(counts.contains_key(name), "no scenario finished with `{name}`");
+        }
+        assert!(2 * counts["finished"] > total, "most scenarios must finish");
+    }
+}
