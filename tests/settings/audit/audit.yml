@@ -65,4 +65,5 @@ features:
       baselines: {sets: [evaluation.baselines=true]}
       metrics of each node: {sets: ['evaluation.metrics=[loss, clients]', 'evaluation.per_node=true']}
       target: {sets: ['training.target_accuracy=<0.4|0.9>']}
+      huge learning rate: {sets: ['training.optimizer={learning_rate: <30|1.0e+12>}', 'training.not_finite=<stop|skip>']}
       one evaluation: {sets: ['evaluation={every: 0, at_start: false}']}

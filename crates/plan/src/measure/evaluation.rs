@@ -36,6 +36,7 @@ pub struct EvaluationSummary {
     /// The sites that did not.
     pub missing: Vec<String>,
     /// Metrics on all test samples of a model trained on all sites' samples together.
+    #[serde(deserialize_with = "super::outcome::numbers")]
     pub pooled: Values,
 }
 
@@ -53,14 +54,18 @@ pub struct SiteSummary {
     /// Number of its test samples.
     pub test_samples: u64,
     /// The federated model on its test samples.
+    #[serde(deserialize_with = "super::outcome::numbers")]
     pub metrics: Values,
     /// That model's confusion matrix.
     pub confusion_matrix: Vec<Vec<u64>>,
     /// The model that it trained alone, on its test samples.
+    #[serde(deserialize_with = "super::outcome::numbers")]
     pub alone: Values,
     /// The same model on all test samples. Simulation only.
+    #[serde(deserialize_with = "super::outcome::numbers")]
     pub alone_overall: Values,
     /// The pooled model on its test samples. Simulation only.
+    #[serde(deserialize_with = "super::outcome::numbers")]
     pub pooled: Values,
 }
 

@@ -96,6 +96,7 @@ pub struct EvaluationRow {
     /// Joules of all hosts so far, idle included; `None` where nobody measures them.
     pub energy_j: Option<f64>,
     /// Values by metric name: `accuracy`, `loss`, `consensus_error`, ... Per-node values are `name[node]`.
+    #[serde(deserialize_with = "numbers")]
     pub values: BTreeMap<String, f64>,
 }
 
@@ -152,6 +153,15 @@ pub fn numbers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, f6
     }
     let read = BTreeMap::<String, Option<f64>>::deserialize(from)?;
     Ok(read.into_iter().map(|(name, value)| (name, value.unwrap_or(f64::NAN))).collect())
+}
+
+/// As [`numbers`], for a single one.
+fn number<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
+    if from.is_human_readable() {
+        Ok(Option::deserialize(from)?.unwrap_or(f64::NAN))
+    } else {
+        f64::deserialize(from)
+    }
 }
 
 /// The end of a run: `summary.json`, the final table.
@@ -299,13 +309,17 @@ pub struct Best {
     pub version: Version,
     /// Virtual seconds when it was committed.
     pub virtual_time_s: f64,
-    /// Validation accuracy in [0, 1].
+    /// Validation accuracy in [0, 1]; NaN for a regression.
+    #[serde(deserialize_with = "number")]
     pub val_accuracy: f64,
     /// Mean validation loss.
+    #[serde(deserialize_with = "number")]
     pub val_loss: f64,
-    /// Test accuracy in [0, 1].
+    /// Test accuracy in [0, 1]; NaN for a regression.
+    #[serde(deserialize_with = "number")]
     pub accuracy: f64,
     /// Mean test loss.
+    #[serde(deserialize_with = "number")]
     pub loss: f64,
 }
 
