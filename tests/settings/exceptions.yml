@@ -8,10 +8,10 @@
 - key: training.rounds
   when: ['training.max_time=5ms']
   reason: The time limit ends the run first.
-- key: training.optimizer* | training.schedule*
+- key: training.optimizer* | training.schedule* | dataset.* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
-- key: network.*.bandwidth | network.*.up | network.*.down | network.access_links.* | network.*.shared | network.*.profile | traces.max
+- key: network.*.bandwidth | network.*.up | network.*.down | network.access_links.* | network.*.shared | network.*.profile | network.contention | traces.max
   when: ['network.*.shared=* | network.links=*50kbps* | network.*.loss=0.3']
   reason: Another link on the path, or packet loss, limits the throughput.
 - key: network.wan.bandwidth | network.wan.up | network.wan.down
@@ -23,14 +23,26 @@
 - key: faults.detection
   when: ['faults.messages=*loss*']
   reason: Random loss rarely silences a node for long enough.
-- key: devices.nodes.* | devices.slowdown.* | injections* | traces* | network.links.* | network.access_links.*
+- key: devices.nodes.* | devices.slowdown.* | injections* | traces* | network.links.* | network.access_links.* | faults.events.factor
   when: ['faults.events=*crash* | network.links=*50kbps*']
   reason: The node crashes, or the run moves on, before its first model arrives.
+- key: network.* | faults.messages* | tiers.*.policy.staleness
+  when: ['hosts.worker1={nodes: [worker1, global]*', '*.policy=*async* | *.policy=*rennala*']
+  reason: The worker on the server's own machine makes every commit before a message has crossed the network.
+- key: tiers.*.uplink.window
+  when: ['*.uplink.push=on_request']
+  reason: The parent asks again only when it has answered, so one push is under way at most.
 
 # The same computation under two names
 - key: training.update | tiers.*.update | tiers.*.uplink.send
   when: ['*=delta', '*=model']
   reason: A model and its delta have the same size, and in a round the server derives one from the other.
+- key: tiers.global.policy
+  when: ['topology={name: tree, fanout: [2, *', '*.policy=*k: 2} | *.policy=*wait_for: 2}']
+  reason: Waiting for two local servers is waiting for all.
+- key: tiers.global.policy
+  when: ['*.policy=*fedavg*', '*.policy=sync | *.policy={name: sync*', '*.update=gradient']
+  reason: FedAvg on gradients is synchronous SGD.
 - key: peers.mixing
   when: ['topology=ring(4) | topology=complete(4)']
   reason: The mixing rules agree on these regular graphs.
@@ -38,7 +50,7 @@
   when: ['*.policy=*async* | *.policy=*ssp* | *.policy=staleness_aware | *.policy=*ringmaster* | *.policy=*waves*', '*.aggregator=mean | *.aggregator=sum | *.aggregator=weighted']
   reason: The sum and every mean of a single update are that update.
 - key: tiers.*.aggregator.lambda
-  when: ['*.policy=*deadline* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*rennala* | *.policy=*wait_for*']
+  when: ['*.policy=*deadline* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*rennala* | *.policy=*ringmaster* | *.policy=*wait_for*']
   reason: These policies drop stale updates, so delay compensation has nothing to correct.
 - key: tiers.*.policy.mu
   when: ['training.local={steps: 1}']
@@ -52,6 +64,9 @@
 - key: training.clip_norm | tiers.*.max_norm
   when: ['*.aggregator=majority']
   reason: Clipping keeps the signs, and a majority vote uses nothing else.
+- key: tiers.*.policy.alpha
+  when: ['*.policy=*fedasync*', '*.aggregator=*dp_f*']
+  reason: A private aggregator clips the weighted update, so the weight of a long one cancels out.
 - key: attacks.z
   when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for*']
   reason: ALIE scales the deviation of a commit's honest updates, which is 0 for fewer than two.
@@ -60,7 +75,7 @@
   reason: One honest node holds all the data.
 
 # Refusals that name the other of two conflicting settings
-- key: tiers.*.policy | tiers.*.update | training.update
+- key: tiers.*.policy* | tiers.*.update | tiers.*.uplink.send | training.update
   when: ['refusal=*.uplink.*']
   reason: The refusal names the setting of the uplink that no longer fits.
 - key: network.lan.profile

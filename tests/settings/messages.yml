@@ -15,6 +15,9 @@
 - ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local1.policy=sync', '']
 - ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local-1.policy=null', '']
 - ['topology={name: tree, fanout: [2, 2]}; tiers.local.policy=async; tiers.local-1.policy=sync', '`tiers.local.policy` has no effect']
+- - 'topology={name: tree, fanout: [2, 2]}; tiers.local={policy: streaming_diloco, uplink: {push: every(4)}}'
+  - '`tiers.local.policy: streaming_diloco` never merges a fragment here'
+- ['devices={default: pi-5, workers: pi-4b, nodes: {global: pc}}', '`devices.default` has no effect']
 - ['training.proximal_mu=1', '`training.proximal_mu` has no effect']
 - ['tiers.global={policy: afl, max_norm: 1}', '`tiers.global.max_norm` does not cover the losses']
 - ['tiers.global={policy: fedavg(4), selector: oort, aggregator: median}', '`tiers.global.aggregator` does not cover the losses']

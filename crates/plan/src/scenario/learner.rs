@@ -44,6 +44,7 @@ impl Written {
         let shards: Vec<Option<u32>> = plan.nodes.iter().map(|node| node.shard).collect();
         if let Some(learner) = self.without_data(plan, registry, &shards)? {
             self.check_evaluation(plan, learner.as_ref())?;
+            self.check_policies(plan, registry, learner.as_ref())?;
             if plan.learning.learner.is_some() {
                 self.check_model(plan, learner.as_ref())?;
             }
@@ -67,7 +68,24 @@ impl Written {
         }
         self.check_model(plan, learner.as_ref())?;
         self.check_evaluation(plan, learner.as_ref())?;
+        self.check_policies(plan, registry, learner.as_ref())?;
         Ok(learner)
+    }
+
+    /// Refuses a policy that names tensors which the model lacks.
+    fn check_policies(
+        &self,
+        plan: &Plan,
+        registry: &Registry,
+        learner: &dyn Learner,
+    ) -> Result<(), UserError> {
+        for tier in &plan.tiers {
+            let located = |error| self.source.option_error(&format!("tiers.{}.policy", tier.name), error);
+            if let Some(method) = registry.method_of_tier(tier).map_err(located)? {
+                method.fitted(&learner.tensors()).map_err(located)?;
+            }
+        }
+        Ok(())
     }
 
     /// Refuses metrics and baselines that the learner cannot provide.
@@ -105,6 +123,7 @@ impl Written {
             .map_err(|error| self.learn_error(error))?;
         self.check_model(plan, &engine)?;
         self.check_evaluation(plan, &engine)?;
+        self.check_policies(plan, registry, &engine)?;
         Ok(engine)
     }
 

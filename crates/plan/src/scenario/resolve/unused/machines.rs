@@ -1,7 +1,7 @@
 //! Settings of `network` and `devices` that no machine uses.
 
 use super::Resolver;
-use crate::plan::{Changing, Plan};
+use crate::plan::{Changing, NodePlan, Plan};
 use hcddl_cluster::net::PortId;
 use std::collections::BTreeSet;
 
@@ -83,7 +83,13 @@ fn devices(cx: &mut Resolver<'_>, plan: &Plan) {
             cx.without_effect(path, "each of these nodes has a device of its own or of a shared machine");
         }
     }
+    let has_device = |node: &NodePlan| {
+        let of_role = if node.role.trains() { &devices.workers } else { &devices.servers };
+        of_role.is_some() || overridden.contains(node.name.as_str())
+    };
     if devices.workers.is_some() && (devices.servers.is_some() || plan.peers.is_some()) {
         cx.without_effect("devices.default", "`workers` or `servers` sets the device of every node");
+    } else if plan.nodes.iter().all(has_device) {
+        cx.without_effect("devices.default", "every node has another device, or that of a shared machine");
     }
 }

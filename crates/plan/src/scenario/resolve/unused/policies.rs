@@ -1,7 +1,6 @@
 //! Policies and aggregators that run without a part of what their name or options promise.
 
 use super::{Resolver, Server};
-use crate::plan::Push;
 use crate::scenario::aliases::standard_component;
 use crate::scenario::resolve::tiers::usual_optimizer;
 use hcddl_domain::{Choice, Table};
@@ -91,12 +90,11 @@ fn no_staleness(server: &Server<'_>, policy: &str) -> Option<String> {
 }
 
 fn interrupted_stream(server: &Server<'_>, policy: &str) -> Option<String> {
-    let (method, uplink) = server.composition.local.method.as_ref().zip(server.tier.uplink)?;
-    (method.streams() && uplink.wait && matches!(uplink.push, Push::Every(1) | Push::OnRequest)).then(|| {
+    let method = server.composition.local.method.as_ref()?;
+    (method.streams() && server.tier.uplink.is_some()).then(|| {
         format!(
-            "{policy} never merges a fragment here, because the parent's whole model replaces the workers' models after \
-             every round; push less often with `{}`",
-            server.keys.path("uplink.push")
+            "{policy} never merges a fragment here, because a local server always sends its whole model; use it on the \
+             global server, or use `diloco`"
         )
     })
 }
