@@ -1,0 +1,24 @@
+# The environment of both gates.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+export CARGO_TERM_COLOR=never PATH="$PATH:$HOME/.cargo/bin"
+
+# Everything is compiled once: what would speed up the next build, and what debuggers read, would take a fifth of the time.
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 RUSTC_WRAPPER="$PWD/.ci/rustc"
+
+# Half of the tests wait for processes and timers: more of them than there are processors keep these busy.
+export RUST_TEST_THREADS="${RUST_TEST_THREADS:-$((2 * $(nproc) + 1))}"
+
+step() { printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
+
+step "tools"
+if [ "$(id -u)" != 0 ]; then
+    echo "the gate needs root for network namespaces and packages; \`cargo test\` runs without it" >&2
+    exit 1
+fi
+
+lacks() { ! PATH="$PATH:/usr/sbin" hash "$@" 2>/dev/null; }
+install() {
+    apt-get update
+    DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$@"
+}
