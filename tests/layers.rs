@@ -317,3 +317,17 @@ fn what_points_upwards_is_found() {
     );
     assert_eq!(upward(&layers, "new.rs", ""), ["new.rs: `new` is in no layer"]);
 }
+
+/// bench/user_crate.py builds such a crate; this notices a new dependency at once.
+#[test]
+fn a_users_tests_need_few_packages_and_no_c_compiler() {
+    let mut command = std::process::Command::new(env!("CARGO"));
+    command.args("tree --frozen --package hcddl-test --edges no-dev --prefix none".split(' '));
+    let output = command.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8(output.stdout).unwrap();
+    let packages: std::collections::BTreeSet<Vec<&str>> =
+        tree.lines().map(|line| line.split(' ').take(2).collect()).collect();
+    assert!((100..170).contains(&packages.len()), "{} packages besides the user's", packages.len());
+    assert!(packages.iter().all(|package| package[0] != "cc"), "{tree}");
+}

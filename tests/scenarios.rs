@@ -144,3 +144,27 @@ fn what_scenarios_expect_holds() {
     };
     assert_eq!(with.filter(expects).count(), names.len(), "one that expects something is not run here");
 }
+
+#[test]
+#[ignore = "needs data: mnist in HCDDL_DATA"]
+fn the_configuration_of_the_original_hcddl_trains_on_mnist() {
+    for command in [&["sim"][..], &["deploy", "--local"]] {
+        let out = tempfile::tempdir().unwrap();
+        let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_hcddl"));
+        let output = program
+            .args(command)
+            .arg(scenario("hcddl/config.yml"))
+            .arg("--out")
+            .arg(out.path())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let summary = crate::compat::json(out.path().join("summary.json"));
+        // A deployment's staleness, and so its accuracy, depends on the machine's load.
+        let has_learned = command[0] == "deploy" || summary["accuracy"].as_f64() > Some(0.6);
+        assert!(
+            has_learned && (summary["commits"] == 100 || summary["time_to_target_s"].is_number()),
+            "{summary}"
+        );
+    }
+}

@@ -75,7 +75,7 @@ fn a_damaged_checkpoint_is_refused_and_the_run_directory_is_left_as_it_is() {
         let run = Restored::new(release, "interrupted/sync");
         let files = || -> std::collections::BTreeMap<_, _> {
             let paths = fs::read_dir(&run.dir).unwrap().map(|entry| entry.unwrap().path());
-            paths.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+            paths.filter(|path| path.is_file()).map(|path| (path.clone(), fs::read(path).unwrap())).collect()
         };
         let path = run.dir.join("checkpoint.bin");
         let whole = fs::read(&path).unwrap();

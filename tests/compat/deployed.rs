@@ -16,7 +16,7 @@ fn edit(path: &Path, change: impl FnOnce(&mut Value)) {
 }
 
 /// The run's directory on its only host.
-fn on_host(dir: &Path) -> PathBuf {
+pub fn on_host(dir: &Path) -> PathBuf {
     dir.join("local/runs").join(json(dir.join("deploy.json"))["run"].as_str().unwrap())
 }
 

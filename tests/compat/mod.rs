@@ -81,7 +81,7 @@ impl Restored {
     /// Runs today's program in the folder that holds `run`.
     pub fn hcddl(&self, args: &[&str]) -> Ran {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
-        command.env("HF_HUB_CACHE", "hub").env("HF_HUB_OFFLINE", "1");
+        command.env("HF_HUB_CACHE", "hub").env("HF_HUB_OFFLINE", "1").env_remove("HCDDL_DATA");
         let output = command.args(args).current_dir(self.folder.path()).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         Ran { code: output.status.code(), text }

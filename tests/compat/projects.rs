@@ -1,6 +1,6 @@
 //! Runs on tables, sites and pretrained models, privacy ledgers and searches, after a move to another folder.
 
-use super::deployed::unpaced;
+use super::deployed::{on_host, unpaced};
 use super::{RELEASES, Restored, json, names};
 use serde_json::Value;
 use std::fs;
@@ -53,7 +53,11 @@ fn simulations_report_replay_and_resume() {
 /// Resumes a stopped deployment whose sites have moved with it. Returns its summary and that of the release's own resume.
 fn resume_deployment(release: &str, name: &str) -> [Value; 2] {
     let project = Restored::project(release, &format!("projects/{name}"));
-    for path in ["deploy.json", "deployment.json"].map(|file| project.dir.join(file)) {
+    for path in [
+        project.dir.join("deploy.json"),
+        project.dir.join("sites.json"),
+        on_host(&project.dir).join("sites.json"),
+    ] {
         let text = fs::read_to_string(&path).unwrap();
         fs::write(path, text.replace("/tmp/hcddl-project", project.folder.path().to_str().unwrap())).unwrap();
     }

@@ -43,3 +43,8 @@ def test_sources_name_pages_that_exist():
     named = {link for file in files for link in re.findall(r"\bdocs/[\w/-]+\.md(?:#[\w-]+)?", file.read_text("utf-8"))}
     assert named
     assert [link for link in named if not resolves(ROOT / "README.md", link)] == []
+
+
+@pytest.mark.parametrize("source", ["src/profile.toml", "tests/api/barrier.rs"])
+def test_the_page_on_tests_shows_the_tested_code(source):
+    assert (ROOT / "crates/test" / source).read_text() in (ROOT / "docs/how-to/write-tests.md").read_text()

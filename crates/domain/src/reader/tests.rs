@@ -75,6 +75,10 @@ fn values_errors_and_paths_equal_those_of_serde_json() {
                 // For a key that is no number and for a struct written as a list, ours name the key.
                 (Err(_), Err(_))
                     if key == "by_client" && value.is_object() || key == "inner" && value.is_array() => {}
+                // A variant that is written as text is no key.
+                (Err(ours), Err(_)) if ours.message.contains("unit variant") => {
+                    assert_eq!(ours.path, "inner.kinds[0]")
+                }
                 (Err(ours), Err(theirs)) => {
                     assert_eq!(
                         (ours.path, ours.message),

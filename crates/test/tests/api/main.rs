@@ -37,7 +37,7 @@ fn the_quickstart_has_the_digest_in_the_readme() {
 fn check_panics_when_an_expectation_fails() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, SMALL.replace("model", "expect: {commits_min: 6}, model")).unwrap();
-    check(file);
+    check(&file);
 }
 
 #[test]

@@ -1,5 +1,8 @@
 //! The schema says what is accepted, no more and no less: options of every row of every table, and every scenario here.
 
+// The options of `pretrained` are part of the schema.
+use hcddl_finetune as _;
+
 use super::check::check;
 use super::*;
 use hcddl_domain::schema::definition;
