@@ -26,6 +26,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "gemm",
             "gemm_dot",
             "elementwise",
+            "combine",
             "softmax",
             "sort",
             "dropout",

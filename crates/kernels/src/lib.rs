@@ -7,6 +7,8 @@
 pub mod activation;
 pub mod cache;
 pub mod channels_last;
+#[doc(hidden)]
+pub mod combine;
 pub mod dropout;
 pub mod elementwise;
 pub mod fold;

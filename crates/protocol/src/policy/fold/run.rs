@@ -175,7 +175,7 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
 
 /// A change as the gradient of a step of 1, or the other way round.
 fn turn(values: &mut [f32]) {
-    values.iter_mut().for_each(|value| *value = -*value);
+    hcddl_kernels::combine::negate(values);
 }
 
 /// The server's part of a method; returns the model and what the server keeps beside it. Running statistics stay what they

@@ -2,6 +2,8 @@
 
 use super::{OptimizerRow, ServerOptimizer, check_lr};
 use hcddl_domain::{Choice, OptionError, Tables, options};
+use hcddl_kernels::Isa;
+use hcddl_kernels::combine::add_one;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -43,8 +45,6 @@ impl ServerOptimizer for Sgd {
     }
 
     fn step(&self, model: &mut [f32], gradient: &[f32], _: &mut [Vec<f32>], _: u64) {
-        for (x, g) in model.iter_mut().zip(gradient) {
-            *x -= self.lr * g;
-        }
+        add_one(Isa::best(), model, -self.lr, gradient);
     }
 }
