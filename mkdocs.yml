@@ -44,6 +44,7 @@ nav:
       - how-to/import-a-configuration.md
       - how-to/model-a-network.md
       - how-to/inject-faults.md
+      - how-to/write-tests.md
       - how-to/compress-updates.md
       - how-to/test-a-defence.md
       - how-to/train-with-privacy.md

@@ -159,9 +159,11 @@ def reference() -> str:
 
     lines = ["# Python reference", "", NOTICE, "", "Start with the [guide](how-to/use-python.md).", ""]
     for name in hcddl.__all__:
-        if name not in ("laws", "trackers"):
+        if name not in ("laws", "test", "trackers"):
             lines += entry(f"hcddl.{name}", getattr(hcddl, name))
     lines += entry("hcddl.laws.check", hcddl.laws.check)
+    for name in hcddl.test.__all__:
+        lines += entry(f"hcddl.test.{name}", getattr(hcddl.test, name))
     for name in ("MLflow", "WandB", "track", "follow"):
         lines += entry(f"hcddl.trackers.{name}", getattr(hcddl.trackers, name))
     for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["run_app", "simulate"])):
