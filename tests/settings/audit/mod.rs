@@ -122,7 +122,8 @@ impl<'a> Case<'a> {
         let mut counted = match run.summary.reason.problem() {
             None => [&["finished"], &self.features[..]].concat(),
             Some(why) => {
-                ensure!(self.has_faults() || why.contains("not finite"), "stopped without a fault: {why}");
+                let has_diverged = why.contains("not finite") || why.contains("`training.not_finite");
+                ensure!(self.has_faults() || has_diverged, "stopped without a fault: {why}");
                 vec!["stopped by a fault, or diverged"]
             }
         };
