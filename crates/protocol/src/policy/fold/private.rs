@@ -9,7 +9,7 @@
 //! Adaptive Clipping, arXiv 1905.03871). What that noise costs is made up for by more noise on the mean, so that the whole is as
 //! private as `noise` says.
 //!
-//! Seeded noise is named by the bits of the server's model and its place in the tree. Deployed servers use a secret
+//! Seeded noise is named by the run's seeds, the bits of the server's model and its place in the tree. Deployed servers use a secret
 //! [`NoiseSource`] instead.
 
 use super::bucketing::drawn_from;
@@ -143,9 +143,10 @@ impl FoldRule for Private {
         let (sum, counting) = self.deviations(clients);
         let mut stream = self.source.fresh(drawn_from(base, "privacy", origin.by));
         if let (Some(quantile), Some(state)) = (self.quantile, state.first_mut()) {
-            let within = norms.iter().filter(|norm| **norm <= clip).count() as f64;
-            // An absent client counts one half, so that adding one moves the count by no more than that.
-            let within = within + 0.5 * (clients as f64 - inputs.len() as f64);
+            let within = norms.iter().filter(|norm| **norm > 0.0 && **norm <= clip).count() as f64;
+            // A client that is absent or zeroed out counts one half, so that it moves the count by no more than that.
+            let within =
+                within + 0.5 * (clients as f64 - norms.iter().filter(|norm| **norm != 0.0).count() as f64);
             let share = (within + counting * stream.normal()) / count;
             state[0] = (clip * math::exp(-self.rate * (share - quantile))) as f32;
         }
