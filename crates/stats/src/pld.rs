@@ -18,9 +18,12 @@ const FAR: f64 = 12.0;
 const OUTSIDE: f64 = -40.0;
 
 /// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`, both above 0.
-pub(super) fn epsilon(rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
+/// A Gaussian mechanism of this `precision` on all samples comes on top.
+pub(super) fn epsilon(rate: f64, noise: f64, steps: u64, precision: f64, delta: f64) -> f64 {
+    let mut mechanisms = vec![(Step { rate, noise }, steps)];
+    mechanisms.extend((precision > 0.0).then(|| (Step { rate: 1.0, noise: 1.0 / precision.sqrt() }, 1)));
     // A sample that is there in one of two sets of data may be so in the first or in the second.
-    [true, false].map(|first| composed(rate, noise, steps, delta, first)).into_iter().fold(0.0, f64::max)
+    [true, false].map(|first| composed(&mechanisms, delta, first)).into_iter().fold(0.0, f64::max)
 }
 
 /// The probability that a standard normal lies between two values.
@@ -122,14 +125,19 @@ impl Losses {
     }
 }
 
-fn composed(rate: f64, noise: f64, steps: u64, delta: f64, is_in_first: bool) -> f64 {
-    let step = Step { rate, noise };
-    let span = step.ratio(1.0 + FAR * noise) - step.ratio(-FAR * noise);
+/// Of mechanisms that are each repeated so many times.
+fn composed(mechanisms: &[(Step, u64)], delta: f64, is_in_first: bool) -> f64 {
+    let spans = || {
+        mechanisms.iter().map(|(step, _)| step.ratio(1.0 + FAR * step.noise) - step.ratio(-FAR * step.noise))
+    };
     // Fine enough for steps that tell little, of which there may be many.
-    let mut width = WIDTH.min(span / STEP_POINTS_MIN).max(span / STEP_POINTS_MAX);
+    let finest = spans().map(|span| span / STEP_POINTS_MIN).fold(WIDTH, f64::min);
+    let mut width = spans().map(|span| span / STEP_POINTS_MAX).fold(finest, f64::max);
     let (losses, low, size) = loop {
-        let losses = Losses::of(&step, is_in_first, width);
-        let (low, high) = losses.reach(steps as f64);
+        let losses: Vec<_> =
+            mechanisms.iter().map(|(step, count)| (Losses::of(step, is_in_first, width), *count)).collect();
+        let reaches = losses.iter().map(|(losses, count)| losses.reach(*count as f64));
+        let (low, high) = reaches.fold((0.0, 0.0), |sum, reach| (sum.0 + reach.0, sum.1 + reach.1));
         let points = ((high - low) / width).ceil() + 2.0;
         if points <= POINTS_MAX as f64 {
             break (losses, (low / width).floor() as i64, (points as usize).next_power_of_two());
@@ -139,14 +147,16 @@ fn composed(rate: f64, noise: f64, steps: u64, delta: f64, is_in_first: bool) ->
         }
         width *= (points / POINTS_MAX as f64).max(2.0);
     };
-    let mut values = vec![(0.0, 0.0); size];
     let place = |loss: i64| loss.rem_euclid(size as i64) as usize;
-    for (i, chance) in losses.chances.iter().enumerate() {
-        values[place(losses.first + i as i64)].0 += chance;
+    let (turns, mut values) = (turns(size), vec![(1.0, 0.0); size]);
+    for (losses, count) in losses {
+        let mut own = vec![(0.0, 0.0); size];
+        for (i, chance) in losses.chances.iter().enumerate() {
+            own[place(losses.first + i as i64)].0 += chance;
+        }
+        transform(&mut own, &turns);
+        values.iter_mut().zip(own).for_each(|(value, own)| *value = times(*value, power(own, count)));
     }
-    let turns = turns(size);
-    transform(&mut values, &turns);
-    values.iter_mut().for_each(|value| *value = power(*value, steps));
     // The inverse is the transform of the conjugate, but for its length; the result is real.
     values.iter_mut().for_each(|value| value.1 = -value.1);
     transform(&mut values, &turns);
@@ -224,6 +234,10 @@ fn transform(values: &mut [Complex], turns: &[Complex]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn epsilon(rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
+        super::epsilon(rate, noise, steps, 0.0, delta)
+    }
 
     #[test]
     fn a_sum_of_dice_is_their_convolution() {

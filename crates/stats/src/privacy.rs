@@ -25,20 +25,37 @@ impl Accountant {
     /// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`.
     #[must_use]
     pub fn epsilon(self, rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
+        self.composed(rate, noise, steps, 0.0, delta)
+    }
+
+    /// As [`Accountant::epsilon`], together with Gaussian mechanisms on all samples. `precision` is the sum of 1 / noise² over
+    /// these.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn composed(self, rate: f64, noise: f64, steps: u64, precision: f64, delta: f64) -> f64 {
         match self {
-            Self::Pld if steps > 0 && rate > 0.0 && noise > 0.0 => pld::epsilon(rate, noise, steps, delta),
-            _ => epsilon(rate, noise, steps, delta),
+            _ if steps == 0 || rate == 0.0 => gaussian_epsilon(1.0, precision, delta),
+            _ if noise <= 0.0 => f64::INFINITY,
+            Self::Pld => pld::epsilon(rate, noise, steps, precision, delta),
+            Self::Rdp => renyi_epsilon(rate, noise, steps, precision, delta),
         }
     }
 
     /// The most steps whose epsilon at `delta` stays within a budget.
     #[must_use]
     pub fn steps_within(self, budget: f64, rate: f64, noise: f64, delta: f64) -> u64 {
-        let fits = |steps: u64| self.epsilon(rate, noise, steps, delta) <= budget;
+        self.steps_beside(budget, rate, noise, 0.0, delta)
+    }
+
+    /// As [`Accountant::steps_within`], for [`Accountant::composed`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn steps_beside(self, budget: f64, rate: f64, noise: f64, precision: f64, delta: f64) -> u64 {
+        let fits = |steps: u64| self.composed(rate, noise, steps, precision, delta) <= budget;
         match self {
             Self::Rdp => most(1, fits),
             // What the looser bound allows is a good place to begin.
-            Self::Pld => most(steps_within(budget, rate, noise, delta).max(1), fits),
+            Self::Pld => most(Self::Rdp.steps_beside(budget, rate, noise, precision, delta).max(1), fits),
         }
     }
 }
@@ -100,14 +117,12 @@ fn orders() -> impl Iterator<Item = f64> {
 /// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`.
 #[must_use]
 pub fn epsilon(rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
-    if steps == 0 || rate == 0.0 {
-        return 0.0;
-    }
-    if noise <= 0.0 {
-        return f64::INFINITY;
-    }
+    Accountant::Rdp.epsilon(rate, noise, steps, delta)
+}
+
+fn renyi_epsilon(rate: f64, noise: f64, steps: u64, precision: f64, delta: f64) -> f64 {
     let at = |order: f64| {
-        let renyi = steps as f64 * renyi(rate, noise, order);
+        let renyi = steps as f64 * renyi(rate, noise, order) + order * precision / 2.0;
         renyi - (math::ln(delta) + math::ln(order)) / (order - 1.0) + math::ln((order - 1.0) / order)
     };
     orders().map(at).filter(|epsilon| !epsilon.is_nan()).fold(f64::INFINITY, f64::min).max(0.0)
