@@ -85,6 +85,19 @@ impl Batch {
         (to.samples, to.steps) = (1, self.steps);
     }
 
+    /// Drops the time steps after the first `steps`.
+    #[doc(hidden)]
+    pub fn shorten(&mut self, steps: usize) {
+        let (rows, before) = (self.rows(), std::mem::replace(&mut self.steps, steps));
+        // Targets of whole sequences are fewer than the rows.
+        let kept = |len: usize| if len < rows { len } else { len / before * steps };
+        self.x.truncate(kept(self.x.len()));
+        match &mut self.targets {
+            Targets::Classes(classes) => classes.truncate(kept(classes.len())),
+            Targets::Values(values) => values.truncate(kept(values.len())),
+        }
+    }
+
     /// Rows of the input: samples x steps.
     #[must_use]
     #[inline]

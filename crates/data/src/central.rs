@@ -3,9 +3,12 @@
 
 use super::augment::Pipeline;
 use super::dataset::look::counts;
-use super::dataset::{Average, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set};
+use super::dataset::{
+    Average, BuildData, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set,
+};
 use super::options::{common, taken};
-use super::partition::{PartitionOptions, Partitioner};
+use super::partition::{PartitionOptions, Partitioner, independent};
+use super::protection::{Protection, depends_on_others};
 use super::shape::{DataShape, Input, Output};
 use super::source::Partitioned;
 use hcddl_domain::{Choice, OptionError, Stream, Tables, math};
@@ -65,7 +68,7 @@ pub fn partition(
         let note = "`partition: iid` shuffles samples that should arrive in order (`online`); use `natural` to keep their order";
         data.notes.push(note.to_owned());
     }
-    let sizes = shards.iter().map(|shard| shard.len() as u32).collect();
+    let sizes = shards.iter().map(|shard| data.train.size_of(shard)).collect();
     Ok(Partitioned { data, shards, held, sizes })
 }
 
@@ -78,7 +81,7 @@ pub fn data_set(
     context: &DataContext,
     tables: &dyn Tables,
 ) -> Result<(DataSet, Pipeline), OptionError> {
-    let (build, choice, options): (_, _, DataOptions) = taken::<DataSet, _>(choice, tables)?;
+    let (build, choice, options) = reader_of(choice, tables)?;
     let mut data = build(&choice, tables, context)
         .map_err(|error| of_set(&choice.name, error.or_options(&common::<DataSet>())))?;
     apply_options(&options, &mut data, context.seed)?;
@@ -86,9 +89,29 @@ pub fn data_set(
     Ok((data, augment))
 }
 
+/// The reader of a dataset, its own options, and those that every dataset has.
+pub(crate) fn reader_of(
+    data: &Choice,
+    tables: &dyn Tables,
+) -> Result<(BuildData, Choice, DataOptions), OptionError> {
+    let (build, mut choice, options): (_, _, DataOptions) = taken::<DataSet, _>(data, tables)?;
+    let protection = Protection::of(data);
+    protection.map_or(Ok(()), |protection| protection.check(data))?;
+    // Only these hold out test samples themselves.
+    if !["table", "folders", "documents"].contains(&choice.name.as_str()) {
+        Protection::take(&mut choice);
+    }
+    Ok((build, choice, DataOptions { protection, ..options }))
+}
+
 /// Checks a dataset as it was read, and applies the limits and the validation split.
 pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64) -> Result<(), OptionError> {
     check(data)?;
+    if options.protection.is_some_and(Protection::isolates_units) {
+        for samples in [&mut data.train, &mut data.test].into_iter().chain(&mut data.validation) {
+            samples.ensure_units().are_private = options.protection == Some(Protection::Records);
+        }
+    }
     limit("limit_train", options.limit_train, &mut data.train)?;
     limit("limit_test", options.limit_test, &mut data.test)?;
     if let Some(ratio) = options.long_tail {
@@ -238,7 +261,15 @@ fn validation(share: f64, data: &mut DataSet, seed: u64) -> Result<(), OptionErr
         let message = format!("a fraction of {share} of {len} training samples is less than one sample");
         return Err(OptionError::new(key, message, "a larger fraction, or more data"));
     }
-    let (held, kept) = held_out(len, count, Stream::new(seed, "validation", 0, 0));
+    let units = data.train.hold_out_units(&data.train.indexes(), share, seed, key);
+    let (held, kept) = units.unwrap_or_else(|| held_out(len, count, Stream::new(seed, key, 0, 0)));
+    if held.is_empty() || kept.is_empty() {
+        let message = format!(
+            "a fraction of {share} of the records or groups takes {} of {len} training samples",
+            held.len()
+        );
+        return Err(OptionError::new(key, message, "another fraction or data seed, or more data"));
+    }
     data.validation = Some(data.train.select(&held));
     data.train = data.train.select(&kept);
     Ok(())
@@ -280,7 +311,13 @@ fn deal(
         taken::<dyn Partitioner, _>(plan.partition, tables)?;
     let partitioner =
         build(&choice, tables).map_err(|error| error.or_options(&common::<dyn Partitioner>()))?;
-    let mut shards = partitioner.split(data.train.overview(), plan.shards - plan.drawn.len(), seed)?;
+    let mut shards = if !Protection::of(plan.data).is_some_and(Protection::isolates_units) {
+        partitioner.split(data.train.overview(), plan.shards - plan.drawn.len(), seed)?
+    } else if plan.drawn.is_empty() {
+        independent::split(partitioner.as_ref(), &mut data.train, plan.shards, seed)?
+    } else {
+        return Err(depends_on_others("", "attackers that have `samples: drawn`", "use `samples: dealt`"));
+    };
     let (len, limit) = (data.train.len(), plan.shard_limit.map_or(usize::MAX, NonZeroUsize::get));
     // No more than are kept in the end: what is drawn is in order, so a limit would keep the first samples of all.
     let count = len.div_ceil(shards.len()).min(limit).max(1);
@@ -350,13 +387,14 @@ fn test_of(
     let (mut test, mut whose) = (Vec::new(), Vec::new());
     for (i, shard) in shards.iter_mut().enumerate() {
         let kept = whole((1.0 - share) * shard.len() as f64);
-        if kept == 0 {
+        let stream = Stream::new(seed, "test share", i as u64, 0);
+        let units = train.hold_out_units(shard, share, seed, "test share");
+        let (held, kept) = units.unwrap_or_else(|| held_out(shard.len(), shard.len() - kept, stream));
+        if kept.is_empty() {
             let message = format!("{share} leaves shard {i} none of its {} samples to train on", shard.len());
             let hint = "use a smaller fraction, fewer workers or more data".to_owned();
             return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
         }
-        let stream = Stream::new(seed, "test share", i as u64, 0);
-        let (held, kept) = held_out(shard.len(), shard.len() - kept, stream);
         whose.push((test.len() as u32..(test.len() + held.len()) as u32).collect());
         test.extend(held.iter().map(|at| shard[*at as usize]));
         *shard = kept.iter().map(|at| shard[*at as usize]).collect();

@@ -13,9 +13,12 @@ pub mod options;
 mod order;
 pub mod partition;
 pub mod portion;
+#[doc(hidden)]
+pub mod protection;
 pub mod shape;
 pub mod sites;
 mod source;
+mod unit;
 
 pub use dataset::look::Look;
 pub use source::{DataSource, Partitioned, Schema};

@@ -7,6 +7,7 @@ use super::dataset::table::TableSchema;
 use super::dataset::{Average, DataSet, Names, Order, Samples};
 use super::shape::DataShape;
 use super::source::Partitioned;
+use super::unit::Units;
 use hcddl_files::bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::ops::Range;
@@ -36,6 +37,9 @@ pub struct Portion {
 struct Metadata {
     names: Names,
     table: Option<TableSchema>,
+    /// Of the training, test and validation samples.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    units: Vec<Option<Units>>,
 }
 
 /// The layout of format 3.
@@ -98,14 +102,22 @@ impl Portion {
         let (train, own) = extract(&whole.train, partition, shards);
         let (test, held) =
             if evaluates { (whole.test.clone(), held.to_vec()) } else { extract(&whole.test, held, shards) };
-        let for_evaluation =
-            |samples: &Samples| if evaluates { samples.clone() } else { samples.select(&[]) };
+        let for_evaluation = |samples: &Samples| {
+            if evaluates {
+                samples.clone()
+            } else {
+                samples.select(&samples.of_sites(shards).unwrap_or_default())
+            }
+        };
         let validation = whole.validation.as_ref().map(for_evaluation);
         let data = DataSet { train, test, validation, ..whole.clone_without_samples() };
         // Only a node that writes a model file needs the vocabulary.
         let tokens = if evaluates { whole.names.tokens.clone() } else { Vec::new() };
         let names = Names { classes: whole.names.classes.clone(), tokens };
-        let metadata = Metadata { names, table: whole.table_schema().cloned() };
+        let splits = [&data.train, &data.test].into_iter().chain(&data.validation);
+        let units =
+            splits.filter(|_| whole.train.has_private_units()).map(|samples| samples.units.clone()).collect();
+        let metadata = Metadata { names, table: whole.table_schema().cloned(), units };
         Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
 
@@ -155,6 +167,8 @@ impl Portion {
     pub fn into_partitioned(self) -> Partitioned {
         let Self { mut data, shards, sizes, held, metadata, .. } = self;
         data.names = metadata.names;
+        let splits = [&mut data.train, &mut data.test].into_iter().chain(&mut data.validation);
+        splits.zip(metadata.units).for_each(|(samples, units)| samples.units = units);
         if let Some(schema) = metadata.table {
             data = data.with_table(schema, Vec::new());
         }

@@ -28,6 +28,8 @@ pub struct DataSource {
     local_size: u32,
     size: u32,
     orders: OrderCache,
+    /// Under DP-SGD on a user's files, the positions of each unit's samples; otherwise empty.
+    units: Box<[Vec<u32>]>,
 }
 
 /// What sources must agree on to train one model.
@@ -47,9 +49,9 @@ impl DataSource {
     #[must_use]
     pub fn new(data: impl Into<Arc<DataSet>>) -> Self {
         let data: Arc<DataSet> = data.into();
-        let size = data.train.len() as u32;
-        let test: Vec<u32> = (0..data.test.len() as u32).collect();
-        Self::part(data, (0..size).collect(), &test, size)
+        let (train, test) = (data.train.indexes(), data.test.indexes());
+        let size = data.train.size_of(&train);
+        Self::part(data, train, &test, size)
     }
 
     /// A source whose `size` training samples another process holds. Only the schema of `data` is used.
@@ -70,12 +72,15 @@ impl DataSource {
 
     fn part(data: Arc<DataSet>, mut train: Vec<u32>, test: &[u32], size: u32) -> Self {
         let local_size = train.len() as u32;
+        let units =
+            if data.train.has_private_units() { data.train.by_unit(&train).into() } else { Box::default() };
         train.reserve_exact(test.len());
         train.extend_from_slice(test);
-        Self { data, indexes: train.into(), local_size, size, orders: OrderCache::default() }
+        Self { data, indexes: train.into(), local_size, size, orders: OrderCache::default(), units }
     }
 
-    /// Number of training samples, also if another process holds them: servers weight their clients by it.
+    /// Number of training samples, also if another process holds them: servers weight their clients by it. Under DP-SGD it
+    /// counts records, or groups of them.
     #[must_use]
     #[inline]
     pub fn size(&self) -> usize {
@@ -87,6 +92,20 @@ impl DataSource {
     #[inline]
     pub fn local_size(&self) -> usize {
         self.local_size as usize
+    }
+
+    /// The positions of the samples in one of the [`DataSource::size`] units that DP-SGD protects.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unit(&self, unit: usize) -> Vec<u32> {
+        self.units.get(unit).cloned().unwrap_or_else(|| vec![unit as u32])
+    }
+
+    /// The length of the sequence at a position, or 1.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn steps(&self, position: u32) -> usize {
+        self.data.train.steps(self.indexes[position as usize] as usize)
     }
 
     /// What its samples look like.
@@ -143,7 +162,7 @@ impl DataSource {
     }
 
     fn shuffle(&self, epoch: u64, batch: usize, stream: &mut Stream) -> Vec<u32> {
-        let steps = |position: &u32| self.data.train.steps(self.indexes[*position as usize] as usize);
+        let steps = |position: &u32| self.steps(*position);
         match self.data.order {
             Order::Shuffled => shuffled(0..self.local_size, stream),
             Order::Bucketed => bucketed(shuffled(0..self.local_size, stream), batch, steps, stream),

@@ -5,6 +5,7 @@ mod listing;
 use super::files::{file_error, find_folder, given, wrong};
 use super::images::{CROPS, WHITE, read_image};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
+use crate::protection::Protection;
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};
 use listing::{Listing, Split};
@@ -24,7 +25,10 @@ pub fn row() -> Row<BuildData> {
         positional: &["directory"],
         options: both::<Given, Options>,
         build: |choice, _, context| {
+            let mut choice = choice.clone();
+            let isolates_images = Protection::take(&mut choice).is_some_and(Protection::isolates_units);
             let (Given { directory }, options) = choice.two()?;
+            let options = Options { isolates_images, ..options };
             load(&given("directory", &directory, context)?, &options, context.seed)
         },
     }
@@ -67,6 +71,8 @@ struct Options {
     background: Option<u8>,
     /// The class names, in the order of the model's outputs. Default: the training folders, sorted.
     classes: Option<Vec<String>>,
+    #[serde(skip)]
+    isolates_images: bool,
 }
 
 /// Pixels `[picture, channel, row, column]` and classes.
@@ -85,7 +91,7 @@ struct Part {
 /// # Errors
 /// A folder cannot be read, or holds no classes or no images.
 pub fn class_counts(directory: &Path) -> Result<Vec<(String, u64)>, OptionError> {
-    let Listing { train, test, validation, .. } = Listing::of(directory, 0)?;
+    let Listing { train, test, validation, .. } = Listing::of(directory, 0, false)?;
     let others = test.into_iter().chain(validation.into_iter().flatten());
     let mut counts: BTreeMap<String, u64> = others.map(|(name, _)| (name, 0)).collect();
     counts.extend(train.into_iter().map(|(name, images)| (name, images.len() as u64)));
@@ -101,7 +107,8 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
         let right = CROPS.contains(&fraction) && options.resize.is_some();
         OptionError::check(right, "centre_crop", fraction, "0.25 to 1, together with `resize`")?;
     }
-    let Listing { train, test, validation, mut notes } = Listing::of(directory, seed)?;
+    let Listing { train, test, validation, mut notes } =
+        Listing::of(directory, seed, options.isolates_images)?;
     let found = || train.iter().map(|(name, _)| name.clone()).collect();
     let classes: Vec<String> = options.classes.clone().unwrap_or_else(found);
     let distinct = classes.iter().collect::<BTreeSet<_>>().len();

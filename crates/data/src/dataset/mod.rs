@@ -76,6 +76,8 @@ pub(crate) struct DataOptions {
     pub validation: Option<f64>,
     /// Data augmentation of the training images.
     pub augment: Vec<Pick<dyn Augment>>,
+    #[serde(skip)]
+    pub protection: Option<crate::protection::Protection>,
 }
 
 /// All data sets.

@@ -23,6 +23,9 @@ pub struct Samples {
     /// Kept here because a new field of `DataSet` would break users' struct literals.
     #[serde(skip)]
     pub(super) origin: Option<std::sync::Arc<super::table::Origin>>,
+    /// Set under differential privacy, and where records have groups.
+    #[serde(skip)]
+    pub(crate) units: Option<crate::unit::Units>,
 }
 
 /// Input values of all rows.
@@ -73,8 +76,16 @@ impl Samples {
     /// If features and labels do not match.
     #[must_use]
     pub fn new(features: Features, targets: Labels, row_len: usize) -> Self {
-        let samples =
-            Self { features, targets, row_len, starts: None, owners: None, places: None, origin: None };
+        let samples = Self {
+            features,
+            targets,
+            row_len,
+            starts: None,
+            owners: None,
+            places: None,
+            origin: None,
+            units: None,
+        };
         assert_eq!(samples.values(), samples.len() * row_len, "features and labels do not match");
         samples
     }
@@ -94,6 +105,7 @@ impl Samples {
             owners: None,
             places: None,
             origin: None,
+            units: None,
         };
         assert_eq!(samples.values(), rows * row_len, "features and sequences do not match");
         let labels = match &samples.targets {
@@ -247,7 +259,7 @@ impl Samples {
     }
 
     #[inline]
-    fn rows(&self, index: usize) -> std::ops::Range<usize> {
+    pub(crate) fn rows(&self, index: usize) -> std::ops::Range<usize> {
         match &self.starts {
             Some(starts) => starts[index] as usize..starts[index + 1] as usize,
             None => index..index + 1,
@@ -379,7 +391,16 @@ impl Samples {
             }
             None => Places { read: self.len(), of: indexes.to_vec() },
         });
-        Self { features, targets, row_len: self.row_len, starts, owners, places, origin: self.origin.clone() }
+        Self {
+            features,
+            targets,
+            row_len: self.row_len,
+            starts,
+            owners,
+            places,
+            origin: self.origin.clone(),
+            units: self.units.as_ref().map(|units| units.select(indexes)),
+        }
     }
 
     /// Makes all values of a row 0 but these, and what should come out as well unless it is `labelled`.

@@ -4,8 +4,10 @@
 //! part of all samples gets none of the next class: the rule of FedML's "hetero" partition (He et al., FedML,
 //! 2020).
 
+use super::independent::{Shares, with_min_size};
 use super::{BuildPartition, Partitioner, by_class, cuts, drawn, enough, positive};
 use crate::dataset::Overview;
+use crate::protection::depends_on_others;
 use hcddl_domain::{OptionError, Row, Stream, options};
 use serde::Deserialize;
 
@@ -27,6 +29,24 @@ impl Default for Dirichlet {
 }
 
 impl Partitioner for Dirichlet {
+    fn assign_independently(
+        &self,
+        samples: Overview<'_>,
+        draws: &[f64],
+        shards: usize,
+        seed: u64,
+    ) -> Result<Vec<usize>, OptionError> {
+        if self.balance {
+            return Err(depends_on_others("balance", "`balance: true`", "set `balance: false`"));
+        }
+        let classes = samples.classes()?;
+        let of_class =
+            |class: u16| Shares::new(self.alpha, shards, Stream::new(seed, "class shares", class.into(), 0));
+        let shares: Vec<Shares> = (0..=classes.iter().copied().max().unwrap_or(0)).map(of_class).collect();
+        let chosen = classes.iter().zip(draws).map(|(class, draw)| shares[usize::from(*class)].shard(*draw));
+        with_min_size(chosen.collect(), shards, self.min_size)
+    }
+
     fn split(&self, samples: Overview<'_>, shards: usize, seed: u64) -> Result<Vec<Vec<u32>>, OptionError> {
         let by_class = by_class(samples.classes()?);
         enough(samples.len, shards, self.min_size.max(1))?;

@@ -2,6 +2,7 @@
 
 use super::{BuildPartition, Partitioner, contiguous, enough, permutation};
 use crate::dataset::Overview;
+use crate::protection::depends_on_others;
 use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 
@@ -23,6 +24,19 @@ enum Order {
 }
 
 impl Partitioner for Iid {
+    fn assign_independently(
+        &self,
+        _: Overview<'_>,
+        draws: &[f64],
+        shards: usize,
+        _: u64,
+    ) -> Result<Vec<usize>, OptionError> {
+        match self.order {
+            Order::Shuffled => Ok(draws.iter().map(|draw| (draw * shards as f64) as usize).collect()),
+            Order::Strided => Err(depends_on_others("order", "`order: strided`", "remove it")),
+        }
+    }
+
     fn split(&self, samples: Overview<'_>, shards: usize, seed: u64) -> Result<Vec<Vec<u32>>, OptionError> {
         enough(samples.len, shards, 1)?;
         let len = samples.len as u32;

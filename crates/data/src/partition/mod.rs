@@ -5,6 +5,7 @@ mod classes;
 mod dirichlet;
 mod file;
 mod iid;
+pub(crate) mod independent;
 mod natural;
 mod power_law;
 mod quantity;
@@ -12,6 +13,7 @@ mod shards;
 mod slices;
 
 use crate::dataset::Overview;
+use crate::protection::depends_on_others;
 use hcddl_domain::{Build, OptionError, Options, Pluggable, Stream, Table, options};
 use serde::Deserialize;
 use std::ops::Range;
@@ -23,6 +25,25 @@ pub trait Partitioner: Send + Sync + std::fmt::Debug {
     /// # Errors
     /// When there are too few samples.
     fn split(&self, samples: Overview<'_>, shards: usize, seed: u64) -> Result<Vec<Vec<u32>>, OptionError>;
+
+    /// The shard of each sample under differential privacy. It may depend on the sample's class, its owner and its uniform
+    /// draw from [0, 1), but not on other samples or on its position.
+    ///
+    /// # Errors
+    /// When the partitioner cannot work that way, which is the default.
+    fn assign_independently(
+        &self,
+        _samples: Overview<'_>,
+        _draws: &[f64],
+        _shards: usize,
+        _seed: u64,
+    ) -> Result<Vec<usize>, OptionError> {
+        Err(depends_on_others(
+            "",
+            "this partitioner",
+            "use `iid`, `dirichlet`, `quantity` or `natural`, or `sites`",
+        ))
+    }
 
     /// Whether every sample goes to some shard.
     fn covers(&self) -> bool {

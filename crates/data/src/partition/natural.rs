@@ -3,6 +3,8 @@
 
 use super::{BuildPartition, Partitioner, enough};
 use crate::dataset::Overview;
+use crate::protection::depends_on_others;
+use crate::unit::{draw, group_key};
 use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 
@@ -24,6 +26,27 @@ enum Deal {
 }
 
 impl Partitioner for Natural {
+    fn assign_independently(
+        &self,
+        samples: Overview<'_>,
+        _: &[f64],
+        shards: usize,
+        seed: u64,
+    ) -> Result<Vec<usize>, OptionError> {
+        if matches!(self.deal, Deal::Balanced) {
+            return Err(depends_on_others("deal", "`deal: balanced`", "remove it"));
+        }
+        let owners = samples.owners()?;
+        let mut sorted: Vec<&String> = owners.names.iter().collect();
+        sorted.sort();
+        // With a node for each owner, the owners are as public as the topology.
+        let shard = |name: &String| match sorted.binary_search(&name) {
+            Ok(rank) if sorted.len() <= shards => rank,
+            _ => (draw(group_key(name), seed, "owner") * shards as f64) as usize,
+        };
+        Ok(owners.of.iter().map(|owner| shard(&owners.names[*owner as usize])).collect())
+    }
+
     fn split(&self, samples: Overview<'_>, shards: usize, _: u64) -> Result<Vec<Vec<u32>>, OptionError> {
         let owners = samples.owners()?;
         enough(samples.len, shards, 1)?;

@@ -2,6 +2,7 @@
 //! holds `min_size` samples (Li, Diao, Chen and He, Federated Learning on Non-IID Data Silos: An Experimental
 //! Study, 2022).
 
+use super::independent::{Shares, with_min_size};
 use super::{BuildPartition, Partitioner, cuts, drawn, enough, permutation, positive};
 use crate::dataset::Overview;
 use hcddl_domain::{OptionError, Row, Stream, options};
@@ -23,6 +24,17 @@ impl Default for Quantity {
 }
 
 impl Partitioner for Quantity {
+    fn assign_independently(
+        &self,
+        _: Overview<'_>,
+        draws: &[f64],
+        shards: usize,
+        seed: u64,
+    ) -> Result<Vec<usize>, OptionError> {
+        let shares = Shares::new(self.beta, shards, Stream::new(seed, "shard shares", 0, 0));
+        with_min_size(draws.iter().map(|draw| shares.shard(*draw)).collect(), shards, self.min_size)
+    }
+
     fn split(&self, samples: Overview<'_>, shards: usize, seed: u64) -> Result<Vec<Vec<u32>>, OptionError> {
         enough(samples.len, shards, self.min_size.max(1))?;
         let order = permutation(samples.len, seed);

@@ -22,6 +22,9 @@ pub struct SiteRecord {
     pub has_validation: bool,
     /// A digest of all its samples; withheld under differential privacy.
     pub fingerprint: Option<String>,
+    /// Number of training units, where DP-SGD protects several samples together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    units: Option<u32>,
 }
 
 impl SiteRecord {
@@ -31,13 +34,24 @@ impl SiteRecord {
             train: data.train.len() as u32,
             test: data.test.len() as u32,
             has_validation: data.validation.is_some(),
+            units: Self::units_of(data),
             fingerprint: Some(data.fingerprint().to_string()),
         }
+    }
+
+    fn units_of(data: &DataSet) -> Option<u32> {
+        Some(data.train.size_of(&data.train.indexes())).filter(|units| *units as usize != data.train.len())
+    }
+
+    /// As [`DataSource::size`].
+    pub(super) fn size(&self) -> u32 {
+        self.units.unwrap_or(self.train)
     }
 
     /// Whether these are the samples that were recorded.
     pub(super) fn matches(&self, data: &DataSet) -> bool {
         (self.train as usize, self.test as usize) == (data.train.len(), data.test.len())
+            && self.units == Self::units_of(data)
             && self.fingerprint.as_ref().is_none_or(|recorded| *recorded == data.fingerprint().to_string())
     }
 }
@@ -146,7 +160,7 @@ impl Federation {
     fn sources_over(&self, data: DataSet) -> (Arc<DataSet>, Vec<DataSource>) {
         let data = Arc::new(data);
         let sources =
-            self.sites.iter().map(|site| DataSource::remote(Arc::clone(&data), site.train)).collect();
+            self.sites.iter().map(|site| DataSource::remote(Arc::clone(&data), site.size())).collect();
         (data, sources)
     }
 

@@ -4,6 +4,7 @@ use super::layout::{assign, name_of, subfolders};
 use super::{Description, Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
 use crate::dataset::{DataSet, Features, Labels, Samples};
 use crate::source::Partitioned;
+use crate::unit::Units;
 use hcddl_domain::OptionError;
 use std::path::{Path, PathBuf};
 
@@ -84,7 +85,15 @@ fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
     let owners = (0..).zip(&sizes).flat_map(|(site, size)| std::iter::repeat_n(site, *size as usize));
     let empty = DataSet::clone(&federation.remote_sources().0);
     let (mut train, mut test, mut validation) = (Vec::new(), Vec::new(), Vec::new());
-    for data in sets {
+    for (mut data, site) in sets.into_iter().zip(0..) {
+        if let Some(units) = data
+            .validation
+            .as_mut()
+            .and_then(|samples| samples.units.as_mut())
+            .filter(|units| units.are_private)
+        {
+            units.sites = vec![site; units.keys.len()];
+        }
         train.push(data.train);
         test.push(data.test);
         validation.extend(data.validation);
@@ -92,7 +101,12 @@ fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
     let validation = (!validation.is_empty()).then(|| concatenate(&empty, validation));
     let data =
         DataSet { train: concatenate(&empty, train), test: concatenate(&empty, test), validation, ..empty };
-    Partitioned { data: federation.annotate(data, owners.collect()), shards, held, sizes }
+    Partitioned {
+        data: federation.annotate(data, owners.collect()),
+        shards,
+        held,
+        sizes: federation.sites.iter().map(SiteRecord::size).collect(),
+    }
 }
 
 fn consecutive(sizes: impl Iterator<Item = u32>) -> Vec<Vec<u32>> {
@@ -107,7 +121,13 @@ fn consecutive(sizes: impl Iterator<Item = u32>) -> Vec<Vec<u32>> {
 fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let (mut features, mut labels) = (empty.train.features().clone(), empty.train.targets().clone());
     let mut starts = vec![0];
+    let mut units: Option<Units> = None;
     for part in parts {
+        if let Some(own) = &part.units {
+            let all = units.get_or_insert_with(|| own.select(&[]));
+            all.keys.extend(&own.keys);
+            all.sites.extend(&own.sites);
+        }
         if empty.shape.sequence {
             let offset = starts[starts.len() - 1];
             starts.extend((0..part.len()).map(|sample| offset + part.place(sample).end as u32));
@@ -130,8 +150,10 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
             _ => unreachable!("one schema gives one kind of labels"),
         }
     }
-    if empty.shape.sequence {
-        return Samples::sequences(features, labels, 1, starts);
-    }
-    Samples::new(features, labels, empty.shape.row_len())
+    let mut all = match empty.shape.sequence {
+        true => Samples::sequences(features, labels, 1, starts),
+        false => Samples::new(features, labels, empty.shape.row_len()),
+    };
+    all.units = units;
+    all
 }

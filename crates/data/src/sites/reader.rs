@@ -1,11 +1,11 @@
 //! Reads one site's folder, and merges what the sites reveal into a schema.
 
 use super::refusal;
-use crate::central::apply_options;
+use crate::central::{apply_options, reader_of};
 use crate::dataset::documents::{self, Corpus, Encoder};
 use crate::dataset::table::{self, Agreement, SITE_MIN_COUNT, Summary, TableData, TableError, TableOptions};
 use crate::dataset::{BuildData, DataContext, DataOptions, DataSet, folders};
-use crate::options::{common, taken};
+use crate::options::common;
 use hcddl_domain::{Choice, OptionError, Tables};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -84,7 +84,7 @@ impl<'a> SiteReader<'a> {
         shard_limit: Option<usize>,
         tables: &'a dyn Tables,
     ) -> Result<Self, OptionError> {
-        let (build, choice, shared) = taken::<DataSet, _>(data, tables)?;
+        let (build, choice, shared) = reader_of(data, tables)?;
         check_options(&choice)?;
         let table = (choice.name == "table").then(|| TableOptions::from_choice(&choice)).transpose();
         let table = table.map_err(|error| error.or_options(&common::<DataSet>()))?;

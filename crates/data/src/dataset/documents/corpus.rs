@@ -1,12 +1,13 @@
 //! The training and test documents of a scenario or a site.
 
-use super::read::{self, Document, Format};
+use super::read::{self, Content, Document, Format};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
 use crate::dataset::files::wrong;
 use crate::dataset::images::{name, select};
 use crate::dataset::{DataSet, Samples, shuffled};
 use crate::shape::{DataShape, Input, Output};
+use crate::unit::RecordKeys;
 use hcddl_domain::OptionError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -63,6 +64,19 @@ impl Corpus {
             unread: unread.len(),
         };
         corpus.check_labels()?;
+        if options.isolates_records
+            && matches!(corpus.train[..], [Document { content: Content::Plain(_), .. }])
+        {
+            let message = format!(
+                "`{}` is one plain text, which is a single record to differential privacy",
+                train.display()
+            );
+            return Err(refusal(
+                "train",
+                message,
+                "write one record per line as JSON Lines, or one per file in a folder",
+            ));
+        }
         Ok(corpus)
     }
 
@@ -140,23 +154,24 @@ impl Corpus {
         } else {
             "is too rare for any site to reveal"
         };
-        let mut rows = Rows::default();
+        let (mut rows, mut records, group) =
+            (Rows::default(), RecordKeys::default(), self.options.group.as_deref());
         for document in documents {
-            let Some(label) = self.options.label.as_ref().and(document.label.as_ref()) else {
-                rows.add(document, encoder, &self.options)?;
-                continue;
-            };
             let unknown = || {
                 document
                     .place
                     .error(&format!("has a label that {why}"), "list all classes in `dataset.classes`")
             };
-            rows.add_labelled(
-                document,
-                *numbers.get(label).ok_or_else(unknown)? as u16,
-                encoder,
-                self.options.length(),
-            )?;
+            match self.options.label.as_ref().and(document.label.as_ref()) {
+                Some(label) => {
+                    let class = *numbers.get(label).ok_or_else(unknown)? as u16;
+                    rows.add_labelled(document, class, encoder, self.options.length())?;
+                }
+                None => rows.add(document, encoder, &self.options)?,
+            }
+            if self.options.isolates_records || group.is_some() {
+                rows.units.resize(rows.records.len(), document.unit(group, &mut records)?);
+            }
         }
         Ok(rows)
     }
@@ -164,13 +179,15 @@ impl Corpus {
     /// Splits by record, so that no chat is on both sides.
     fn hold_out(&self, mut rows: Rows, seed: u64) -> (Samples, Samples) {
         let (total, records) = (rows.record_count() as usize, std::mem::take(&mut rows.records));
-        let wanted =
-            (self.options.test_fraction.unwrap_or(TEST_FRACTION) * total as f64 - 1e-9).ceil() as usize;
-        let held: BTreeSet<u32> =
-            shuffled(total, seed, "test documents").into_iter().skip(1).take(wanted).collect();
-        let (test, train): (Vec<u32>, Vec<u32>) =
-            (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]));
+        let (fraction, purpose) = (self.options.test_fraction.unwrap_or(TEST_FRACTION), "test documents");
         let all = rows.into_samples(self.options.label.is_some());
+        let (test, train) =
+            all.hold_out_units(&all.indexes(), fraction, seed, purpose).unwrap_or_else(|| {
+                let wanted = (fraction * total as f64 - 1e-9).ceil() as usize;
+                let held: BTreeSet<u32> =
+                    shuffled(total, seed, purpose).into_iter().skip(1).take(wanted).collect();
+                (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]))
+            });
         (all.select(&train), all.select(&test))
     }
 

@@ -14,6 +14,9 @@ use std::path::Path;
 pub struct Fields {
     pub(super) text: String,
     pub(super) label: Option<String>,
+    /// New text needs no group.
+    #[serde(skip)]
+    pub(super) group: Option<String>,
     /// Tokens per row.
     pub length: usize,
 }
@@ -50,6 +53,7 @@ impl Fields {
         let lines = text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty());
         let document = |(text, line): (&str, u64)| Document {
             content: Content::Text(text.to_owned()),
+            group: None,
             label: None,
             place: Place { line, ..place.clone() },
         };

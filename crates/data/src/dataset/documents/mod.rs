@@ -18,6 +18,7 @@ pub use tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, 
 
 use super::BuildData;
 use super::files::given;
+use crate::protection::Protection;
 use hcddl_domain::{Choice, OptionError, Row, options};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -52,6 +53,11 @@ pub(crate) struct Options {
     classes: Option<Vec<String>>,
     /// Whether the loss of a chat counts only the assistant's tokens.
     assistant_only: bool,
+    /// The field or column that names the person or thing that a record is about. Whole groups are held out for testing and
+    /// validation, and DP-SGD protects each group as one unit.
+    group: Option<String>,
+    #[serde(skip)]
+    isolates_records: bool,
 }
 
 impl Default for Options {
@@ -65,6 +71,8 @@ impl Default for Options {
             label: None,
             classes: None,
             assistant_only: false,
+            group: None,
+            isolates_records: false,
         }
     }
 }
@@ -73,7 +81,9 @@ impl Options {
     pub(crate) fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
         let own = choice.options.iter().filter(|(key, _)| *key != TEXT_MODEL);
         let options = own.map(|(key, value)| (key.clone(), value.clone())).collect();
-        let options: Self = Choice { options, ..Choice::named(NAME) }.options()?;
+        let mut own = Choice { options, ..Choice::named(NAME) };
+        let isolates_records = Protection::take(&mut own).is_some_and(Protection::isolates_units);
+        let options = Self { isolates_records, ..own.options()? };
         OptionError::check(options.length() >= 2, "length", options.length(), "2 or more tokens")?;
         if let Some(fraction) = options.test_fraction {
             OptionError::check((0.0..1.0).contains(&fraction), "test_fraction", fraction, "0 to below 1")?;
@@ -97,7 +107,12 @@ impl Options {
     }
 
     fn fields(&self) -> Fields {
-        Fields { text: self.text.clone(), label: self.label.clone(), length: self.length() }
+        Fields {
+            text: self.text.clone(),
+            label: self.label.clone(),
+            group: self.group.clone(),
+            length: self.length(),
+        }
     }
 
     /// The written classes, or else those that were found. Whole numbers are sorted by value.

@@ -3,8 +3,9 @@
 use super::{Fields, refusal};
 use crate::dataset::files::{read_text, wrong};
 use crate::dataset::images::name;
+use crate::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -38,7 +39,28 @@ pub(super) enum Content {
 pub(super) struct Document {
     pub content: Content,
     pub label: Option<String>,
+    pub group: Option<String>,
     pub place: Place,
+}
+
+impl Document {
+    /// The key of its group if `group` names a field, and otherwise its own.
+    pub fn unit(&self, group: Option<&str>, records: &mut RecordKeys) -> Result<u64, OptionError> {
+        if let Some(field) = group {
+            let missing = || {
+                self.place.error(
+                    &format!("has no group in a field `{field}`"),
+                    "add it, or correct `dataset.group`",
+                )
+            };
+            return self.group.as_deref().map(group_key).ok_or_else(missing);
+        }
+        let content = match &self.content {
+            Content::Plain(text) | Content::Text(text) => json!([text, self.label]),
+            Content::Chat(messages) => json!([messages, self.label]),
+        };
+        Ok(records.key(content.to_string().as_bytes()))
+    }
 }
 
 #[derive(Clone)]
@@ -65,7 +87,9 @@ pub(super) fn file(path: &Path, fields: &Fields) -> Result<Vec<Document>, Option
         Format::Plain if json_lines(first, &start, fields).is_ok() => {
             return Err(start.error("is a JSON record", "give a JSON Lines file the extension .jsonl"));
         }
-        Format::Plain => vec![Document { content: Content::Plain(text), label: None, place: start }],
+        Format::Plain => {
+            vec![Document { content: Content::Plain(text), label: None, group: None, place: start }]
+        }
     };
     if documents.is_empty() { Err(wrong(path, "holds no text", "")) } else { Ok(documents) }
 }
@@ -134,6 +158,7 @@ fn record(mut object: Map<String, Value>, place: Place, fields: &Fields) -> Resu
         object.remove(name).or_else(|| object.remove(&similar)).filter(|value| !value.is_null())
     };
     let label = take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
+    let group = fields.group.as_deref().and_then(&mut take).as_ref().and_then(class_name);
     let content = match take(&fields.text).or_else(|| take("messages")) {
         Some(Value::String(text)) => Content::Text(text),
         Some(Value::Array(messages)) if !messages.is_empty() && messages.iter().all(is_message) => {
@@ -148,7 +173,7 @@ fn record(mut object: Map<String, Value>, place: Place, fields: &Fields) -> Resu
             return Err(place.error(&problem, "add it, or name the field with the text in `dataset.text`"));
         }
     };
-    Ok(Document { content, label, place })
+    Ok(Document { content, label, group, place })
 }
 
 fn class_name(value: &Value) -> Option<String> {

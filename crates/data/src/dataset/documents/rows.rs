@@ -15,6 +15,8 @@ pub(super) struct Rows {
     ends: Vec<u32>,
     /// For each row, the number of its record. A row of plain text is a record of its own.
     pub records: Vec<u32>,
+    /// For each row, the key of its unit; empty if records have no units.
+    pub units: Vec<u64>,
     pub truncated: usize,
     /// Documents that gave no row.
     pub skipped: usize,
@@ -77,6 +79,7 @@ impl Rows {
     pub fn into_samples(self, is_labelled: bool) -> Samples {
         let labels = if is_labelled { Labels::Classes(self.labels) } else { Labels::Tags(self.labels) };
         Samples::sequences(Features::Tokens(self.tokens), labels, 1, [vec![0], self.ends].concat())
+            .with_keys(self.units)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::dataset::files::wrong;
 use crate::dataset::images::{is_image, name, select, skipped_note};
+use crate::unit::{draw, group_key};
 use hcddl_domain::{OptionError, Stream};
 use std::path::{Path, PathBuf};
 
@@ -16,8 +17,8 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// `seed` chooses the test images if no folder holds any.
-    pub fn of(directory: &Path, seed: u64) -> Result<Self, OptionError> {
+    /// `seed` chooses the test images if no folder holds any: each by its own name if `isolates_images`.
+    pub fn of(directory: &Path, seed: u64, isolates_images: bool) -> Result<Self, OptionError> {
         let (mut skipped, mut notes) = (Vec::new(), Vec::new());
         let [train, mut test, mut validation] = split_folders(directory, &mut skipped)?;
         if let Some(folder) = validation.take_if(|_| test.is_none()) {
@@ -32,7 +33,7 @@ impl Listing {
             notes.push(format!(
                 "`{folder}` has no `test` folder: a random fifth of each class is the test set"
             ));
-            hold_out(&mut train, seed)
+            hold_out(&mut train, seed, isolates_images)
         });
         notes.extend(skipped_note(directory, &skipped).map(|note| note + " in class folders"));
         Ok(Self { train, test, validation, notes })
@@ -79,9 +80,16 @@ fn split(folder: &Path, skipped: &mut Vec<PathBuf>, notes: &mut Vec<String>) -> 
     Ok(split)
 }
 
-fn hold_out(train: &mut Split, seed: u64) -> Split {
+fn hold_out(train: &mut Split, seed: u64, isolates_images: bool) -> Split {
     let mut test = Split::new();
     for ((class, images), index) in train.iter_mut().zip(0..) {
+        if isolates_images {
+            let is_test = |image: &mut PathBuf| {
+                draw(group_key(&format!("{class}/{}", name(image))), seed, "test images") < 0.2
+            };
+            test.push((class.clone(), images.extract_if(.., is_test).collect()));
+            continue;
+        }
         Stream::new(seed, "test images", index, 0).shuffle(images);
         test.push((class.clone(), images.split_off(images.len() - (images.len() + 2) / 5)));
         images.sort();

@@ -71,7 +71,7 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
         match std::mem::replace(&mut roles[at], role) {
             Role::Feature(None) => Ok(at),
             _ => {
-                let hint = "name it in only one of `label`, `target`, `owner`, `skip` and `columns`";
+                let hint = "name it in only one of `label`, `target`, `owner`, `group`, `skip` and `columns`";
                 Err(TableError::new(key, format!("the column {} is named twice", quoted(name)), hint))
             }
         }
@@ -80,6 +80,12 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
         options.outputs().iter().map(|name| assign("", name, Role::Output)).collect::<Result<_>>()?;
     if let Some(owner) = &options.owner {
         assign("owner", &owner.text(), Role::Unused("the owner of each row"))?;
+    }
+    let owner = options.owner.as_ref().map(Scalar::text);
+    if let Some(group) =
+        options.group.as_ref().map(Scalar::text).filter(|group| Some(group) != owner.as_ref())
+    {
+        assign("group", &group, Role::Unused("the group of each row"))?;
     }
     for name in texts(options.skip.as_ref()) {
         assign("skip", &name, Role::Unused("left out: listed under `skip`"))?;

@@ -6,7 +6,8 @@ use super::format::{self, Source};
 use super::header::{self, Header};
 use super::notation::{self, Evidence, Notation};
 use super::number::Decimal;
-use super::options::Format;
+use super::options::{Format, TableOptions, texts};
+use super::schema::Kind;
 use super::vocabulary::Lookup;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -77,6 +78,37 @@ impl TableFile {
             first_row,
             total_is_data,
         })
+    }
+
+    /// Under differential privacy, one row must not change how the others are read. So the notation is the written or the
+    /// default one, and a file whose rows speak against it is refused.
+    pub fn isolate_rows(&mut self, options: &TableOptions) -> Result<()> {
+        let Some(schema) = &options.schema else { return Ok(()) };
+        let decimal = options.reading().format.decimal.unwrap_or(Decimal::Point);
+        let features =
+            schema.features.iter().map(|feature| (feature.name.clone(), feature.kind, feature.day_first));
+        let targets = texts(options.target.as_ref()).into_iter().map(|name| (name, Kind::Numeric, None));
+        for (name, kind, day_first) in features.chain(targets) {
+            let Some(at) = self.columns.column(&name) else { continue };
+            let (found, day_first) = (self.notations[at], day_first.or(options.day_first));
+            let (what, hint) = match kind {
+                Kind::Numeric if found.decimal != decimal => ("decimal commas", "set `decimal: ','`"),
+                Kind::Date if day_first.is_none() && found.day_first == Some(false) => {
+                    ("the month before the day", "set `day_first: false`")
+                }
+                _ => {
+                    self.notations[at] = Notation { decimal, day_first, ..found };
+                    continue;
+                }
+            };
+            let message = format!(
+                "seems to write {what} in the column {}, which private training must not infer from the rows",
+                quoted(&name)
+            );
+            return Err(TableError::file(&self.path, message, hint));
+        }
+        self.total_is_data = false;
+        Ok(())
     }
 
     pub fn name(&self) -> String {

@@ -1,5 +1,6 @@
 //! Chooses test rows while the file streams by, so that they never enter the statistics.
 
+use crate::unit::draw;
 use hcddl_domain::Stream;
 
 #[derive(Debug)]
@@ -8,6 +9,11 @@ pub(super) enum Holdout {
     Everything,
     /// All rows after so many more.
     After(u64),
+    /// Each unit by its own draw.
+    Units {
+        fraction: f64,
+        seed: u64,
+    },
     /// The rows of each class form blocks of `1 / fraction`, and one random row of each block is held out.
     Stratified {
         fraction: f64,
@@ -29,14 +35,17 @@ impl Holdout {
         Self::Stratified { fraction, stream: Stream::new(seed, "table holdout", 0, 0), classes: Vec::new() }
     }
 
-    /// Whether the next row, of this class, is a test row.
-    pub fn takes(&mut self, class: usize) -> bool {
+    /// Whether the next row, of this class and unit, is a test row.
+    pub fn takes(&mut self, class: usize, unit: Option<u64>) -> bool {
         match self {
             Self::Nothing => false,
             Self::Everything | Self::After(0) => true,
             Self::After(rows) => {
                 *rows -= 1;
                 false
+            }
+            Self::Units { fraction, seed } => {
+                unit.is_some_and(|key| draw(key, *seed, "table holdout") < *fraction)
             }
             Self::Stratified { fraction, stream, classes } => {
                 classes.resize(classes.len().max(class + 1), Block::default());

@@ -15,11 +15,12 @@ struct Rows {
     classes: Vec<u16>,
     targets: Vec<f32>,
     owners: Vec<u32>,
+    units: Vec<u64>,
 }
 
 impl Rows {
     fn into_samples(self, schema: &TableSchema, owners: &Counter) -> Samples {
-        let samples = schema.samples(self.features, self.classes, self.targets);
+        let samples = schema.samples(self.features, self.classes, self.targets).with_keys(self.units);
         if self.owners.is_empty() {
             samples
         } else {
@@ -89,9 +90,11 @@ impl Loader<'_> {
         let mut outputs = Outputs::new(file, part.outputs.clone(), &schema.reading, &schema.classes);
         let (mut encoder, classes) = (Encoder::new(schema, file)?, Lookup::new(&schema.classes));
         let (mut splits, mut respelled, mut buffer) = (part.splits.iter(), Tally::default(), String::new());
+        let mut units = part.units.iter();
         let irregular = file.rows(|record| {
             let Some(split) = *splits.next().ok_or_else(changed)? else { return Ok(()) };
             let to = if split == Split::Train { &mut self.train } else { &mut self.test };
+            to.units.extend(units.next());
             encoder.push(record, &mut to.features);
             if schema.label.is_some() {
                 let label = outputs.label(record).ok_or_else(changed)?;

@@ -40,6 +40,7 @@ mod profile;
 mod schema;
 mod summary;
 mod survey;
+mod units;
 mod vocabulary;
 
 pub use agree::{Agreement, agree};

@@ -3,6 +3,7 @@
 use super::number::Decimal;
 use super::schema::{Kind, TableSchema};
 use crate::dataset::DataSet;
+use crate::protection::Protection;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -27,6 +28,9 @@ pub struct TableOptions {
     pub(super) target: Option<Scalars>,
     /// The column that identifies each row's owner, for `partition: natural`.
     pub(super) owner: Option<Scalar>,
+    /// The column that names the person or thing that a row is about. Whole groups are held out for testing and validation,
+    /// and DP-SGD protects each group as one unit.
+    pub(super) group: Option<Scalar>,
     /// Columns to leave out.
     pub(super) skip: Option<Scalars>,
     /// Overrides by column: a type, or a mapping such as `{type: numeric, fill: 0}`. These columns are never left out.
@@ -57,6 +61,8 @@ pub struct TableOptions {
     pub(super) day_first: Option<bool>,
     /// The features, classes and scaling, written out. Nothing is then derived from the rows.
     pub schema: Option<TableSchema>,
+    #[serde(skip)]
+    pub(super) isolates_rows: bool,
 }
 
 /// A name or value. YAML reads some of them as numbers or booleans.
@@ -167,7 +173,8 @@ impl TableOptions {
     pub fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
         let (mut own, common) = (choice.clone(), crate::options::common::<DataSet>());
         own.options.retain(|key, _| !common.contains(key));
-        let mut options: Self = own.options()?;
+        let isolates_rows = Protection::take(&mut own).is_some_and(Protection::isolates_units);
+        let mut options = Self { isolates_rows, ..own.options()? };
         if let (None, None, Some(schema)) = (&options.label, &options.target, &options.schema) {
             options.label = schema.label.clone().map(Scalar::Text);
             let targets = schema.targets.iter().map(|target| Scalar::Text(target.name.clone()));
@@ -194,6 +201,7 @@ impl TableOptions {
             (fraction, test),
             (rows, test),
             (rows, fraction),
+            (rows, ("group", self.group.is_some())),
             (classes, target),
             (("relabel", !self.relabel.is_empty()), target),
             (("columns", !self.columns.is_empty()), schema),
@@ -214,6 +222,10 @@ impl TableOptions {
         OptionError::check((0.0..=0.9).contains(&fraction), "test_fraction", fraction, "0 to 0.9")?;
         OptionError::check(self.min_count != Some(0), "min_count", 0, "1 or more")?;
         OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
+    }
+
+    pub(super) fn has_units(&self) -> bool {
+        self.isolates_rows || self.group.is_some()
     }
 
     pub(super) fn fraction(&self) -> f64 {

@@ -11,6 +11,7 @@ use super::profile::Profile;
 use super::schema::{CLASSES_MAX, Kind};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
+use crate::unit::RecordKeys;
 use hcddl_domain::OptionError;
 use std::path::Path;
 
@@ -35,6 +36,9 @@ pub(super) struct Part {
     pub file: TableFile,
     pub outputs: Vec<usize>,
     pub owner: Option<usize>,
+    pub group: Option<usize>,
+    /// The unit of each row with a label; empty if rows have no units.
+    pub units: Vec<u64>,
     /// `None` for the rows without a label.
     pub splits: Vec<Option<Split>>,
     pub unlabelled: Tally,
@@ -60,6 +64,7 @@ impl TableData {
                 )?;
                 Holdout::After(all - rows)
             }
+            (None, None) if options.has_units() => Holdout::Units { fraction: options.fraction(), seed },
             (None, None) if options.fraction() > 0.0 => Holdout::stratified(options.fraction(), seed),
             _ => Holdout::Nothing,
         };
@@ -80,7 +85,8 @@ impl TableData {
         let origin = match (self.parts.get(1), self.options.test_rows) {
             (Some(test), _) => format!("from {}", quoted(&test.file.name())),
             (None, Some(_)) => "from the end".to_owned(),
-            (None, None) if self.options.label.is_some() => {
+            (None, None) if self.options.group.is_some() => "held out at random, in whole groups".to_owned(),
+            (None, None) if self.options.label.is_some() && !self.options.has_units() => {
                 "held out at random, stratified by class".to_owned()
             }
             (None, None) => "held out at random".to_owned(),
@@ -105,8 +111,24 @@ impl TableData {
 }
 
 impl Part {
-    fn new(file: TableFile, outputs: Vec<usize>, owner: Option<usize>) -> Self {
-        Self { file, outputs, owner, splits: Vec::new(), unlabelled: Tally::default() }
+    fn new(
+        mut file: TableFile,
+        outputs: Vec<usize>,
+        [owner, group]: [Option<usize>; 2],
+        options: &TableOptions,
+    ) -> Result<Self> {
+        if options.isolates_rows {
+            file.isolate_rows(options)?;
+        }
+        Ok(Self {
+            file,
+            outputs,
+            owner,
+            group,
+            units: Vec::new(),
+            splits: Vec::new(),
+            unlabelled: Tally::default(),
+        })
     }
 
     fn training(options: &TableOptions) -> Result<Self> {
@@ -118,7 +140,8 @@ impl Part {
         let key = if options.label.is_some() { "label" } else { "target" };
         let outputs = wanted.iter().map(|name| find(key, name)).collect::<Result<_>>()?;
         let owner = options.owner.as_ref().map(Scalar::text).map(|name| find("owner", &name)).transpose()?;
-        Ok(Self::new(file, outputs, owner))
+        let group = options.group.as_ref().map(|name| find("group", &name.text())).transpose()?;
+        Self::new(file, outputs, [owner, group], options)
     }
 
     fn test_file(&self, path: &Path, options: &TableOptions) -> Result<Self> {
@@ -136,7 +159,8 @@ impl Part {
         }
         let outputs = wanted.iter().map(|name| file.require(name)).collect::<Result<_>>()?;
         let owner = self.owner.and_then(|at| file.columns.find(&names[at]));
-        let mut test = Self::new(file, outputs, owner);
+        let group = self.group.map(|at| file.require(&names[at])).transpose()?;
+        let mut test = Self::new(file, outputs, [owner, group], options)?;
         test.survey(options, Holdout::Everything, &mut [])?;
         Ok(test)
     }
@@ -160,8 +184,11 @@ impl Part {
                 profiles[at] = new(at, column.settings().kind, true);
             }
         }
-        for at in
-            texts(options.skip.as_ref()).iter().filter_map(|name| file.columns.column(name)).chain(self.owner)
+        for at in texts(options.skip.as_ref())
+            .iter()
+            .filter_map(|name| file.columns.column(name))
+            .chain(self.owner)
+            .chain(self.group)
         {
             profiles[at] = None;
         }
@@ -180,17 +207,19 @@ impl Part {
         let mut outputs = Outputs::new(&self.file, self.outputs.clone(), &reading, &listed);
         let (missing, mut labels) = (Missing::new(&reading.missing), Counter::default());
         let (mut splits, mut unlabelled) = (Vec::new(), Tally::default());
-        let mut strata = Strata::default();
+        let (mut strata, mut records, mut units) = (Strata::default(), RecordKeys::default(), Vec::new());
         let label_at = options.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
             let class = match label_at {
                 Some(_) => outputs.label(record).map(|label| labels.add(label)),
                 None => outputs.has_targets(record)?.then_some(0),
             };
-            let split =
-                class.map(
-                    |class| if holdout.takes(strata.of(class, &labels)) { Split::Test } else { Split::Train },
-                );
+            let has_unit = class.is_some() && options.has_units();
+            let unit = has_unit.then(|| self.unit_of(record, &missing, &mut records)).transpose()?;
+            units.extend(unit);
+            let split = class.map(|class| {
+                if holdout.takes(strata.of(class, &labels), unit) { Split::Test } else { Split::Train }
+            });
             splits.push(split);
             match class {
                 None => unlabelled.add(record.row, ""),
@@ -221,7 +250,7 @@ impl Part {
         if !profiles.is_empty() && listed.is_empty() && are_measurements(&labels, splits.len()) {
             return Err(self.not_classes(labels.len()));
         }
-        (self.splits, self.unlabelled) = (splits, unlabelled);
+        (self.splits, self.unlabelled, self.units) = (splits, unlabelled, units);
         Ok(())
     }
 
