@@ -7,7 +7,7 @@ use crate::environment::Body;
 pub use crate::frozen::FrozenWeights;
 use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
-use crate::tally::{Statistics, Tally, Task};
+use crate::tally::{ClippedSums, Statistics, Tally, Task};
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
 use hcddl_domain::NodeId;
 use hcddl_domain::digest::Digest;
@@ -97,6 +97,18 @@ pub trait Scoring {
     fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally;
     /// Number of a node's own test samples that this process holds.
     fn test_len(&self, node: NodeId) -> usize;
+    /// The sums of a private evaluation before their noise, on a site's test or validation samples.
+    #[doc(hidden)]
+    fn clipped_sums(
+        &self,
+        _model: &[f32],
+        _node: NodeId,
+        _split: Split,
+        _wanted: Statistics,
+    ) -> Option<ClippedSums> {
+        None
+    }
+
     /// The name of a node's site, if it is one.
     fn site_name(&self, _node: NodeId) -> Option<&str> {
         None
@@ -148,6 +160,12 @@ pub trait Overlap {
 
 /// DP-SGD with noise that the scenario's seeds do not reveal.
 pub trait PrivateTraining {
+    /// Whether its own code draws privacy noise, as with Opacus. A deployed node then uses a secret source without
+    /// `training.privacy`.
+    fn adds_own_noise(&self) -> bool {
+        false
+    }
+
     /// As [`crate::Learner::train_while`], with noise and batches drawn from this source.
     ///
     /// # Errors

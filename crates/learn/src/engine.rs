@@ -425,7 +425,7 @@ impl Learner for Engine {
         let (params, steps) = (self.params_len(), self.data.train.mean_steps().round() as usize);
         let mut all = match self.rule.privacy {
             None => self.network.operations(batch, steps),
-            Some(_) => private::alone(self.network.operations(1, steps), batch, params),
+            Some(_) => private::alone(self.network.operations(1, steps), self.samples_in(batch), params),
         };
         all.working_set = self.peak_working_set(batch).unwrap_or(all.working_set);
         let row_len = self.data.shape.row_len();

@@ -45,9 +45,9 @@ pub mod team;
 
 use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};
-#[doc(hidden)]
-pub use hcddl_data::sites;
 pub use hcddl_data::{DataSource, Look, augment, batch, dataset as data, memory, partition};
+#[doc(hidden)]
+pub use hcddl_data::{protection, sites};
 use hcddl_domain::NodeId;
 pub use hcddl_domain::operation::Operations;
 pub use hcddl_domain::work::{Cost, Train, Trained};

@@ -49,39 +49,68 @@ impl Privacy {
 }
 
 /// With which probability a sample is in a batch.
-pub(super) fn rate(batch: usize, samples: usize) -> f64 {
+#[doc(hidden)]
+#[must_use]
+pub fn rate(batch: usize, samples: usize) -> f64 {
     (batch as f64 / samples.max(1) as f64).min(1.0)
 }
+
+/// The units of a Poisson batch.
+#[doc(hidden)]
+pub fn sample(batch: usize, units: usize, generator: &mut Generator) -> Vec<usize> {
+    let rate = rate(batch, units);
+    (0..units).filter(|_| generator.uniform() < rate).collect()
+}
+
+/// The units of a batch in order, each as the time steps of its samples.
+pub(super) type BatchUnits = Vec<Vec<usize>>;
 
 /// Working memory of [`Privacy::gradient`].
 #[derive(Default)]
 pub(super) struct Alone {
     sample: Batch,
     gradient: Vec<f32>,
+    further: Vec<f32>,
 }
 
 impl Privacy {
-    /// Writes the private mean gradient of a batch, which has `expected` samples on average; `gradient` writes that of one sample.
+    /// Writes the private mean gradient of a batch, which has `expected` units on average; `gradient` writes that of one sample.
+    /// The gradient of a unit is the mean over its samples.
     pub(super) fn gradient(
         &self,
         isa: Isa,
-        (batch, expected): (&Batch, usize),
+        (batch, units, expected): (&Batch, &BatchUnits, usize),
         alone: &mut Alone,
         generator: &mut Generator,
         out: &mut [f32],
         mut gradient: impl FnMut(&Batch, &mut [f32]) -> BatchLoss,
     ) -> BatchLoss {
         let mut all = BatchLoss::default();
-        let Alone { sample, gradient: own } = alone;
+        let Alone { sample, gradient: own, further } = alone;
         own.resize(out.len(), 0.0);
         out.fill(0.0);
         let share = 1.0 / expected as f64;
-        for i in 0..batch.samples {
-            batch.pick(i, sample);
-            let loss = gradient(sample, own);
+        let mut next = 0;
+        let mut of_next = |steps: usize, to: &mut [f32]| {
+            batch.pick(next, sample);
+            next += 1;
+            // Padding would let the longest sequence of the batch change the gradients of the others.
+            sample.shorten(steps);
+            let loss = gradient(sample, to);
             all.sum += loss.sum;
             all.correct += loss.correct;
             all.count += loss.count;
+        };
+        for unit in units {
+            of_next(unit[0], own);
+            for steps in &unit[1..] {
+                further.resize(out.len(), 0.0);
+                of_next(*steps, further);
+                elementwise::add_scaled(isa, own, 1.0, further);
+            }
+            if unit.len() > 1 {
+                elementwise::scale(isa, own, 1.0 / unit.len() as f32);
+            }
             let norm = elementwise::sum_squares(isa, own).sqrt();
             let factor = if norm > self.clip { self.clip / norm } else { 1.0 };
             elementwise::add_scaled(isa, out, (share * factor) as f32, own);
@@ -111,7 +140,14 @@ mod tests {
             BatchLoss { sum: 1.0, correct: 1, count: 1 }
         };
         let isa = Isa::Portable;
-        let loss = privacy.gradient(isa, (&batch, 4), &mut Alone::default(), &mut stream, &mut out, copy);
+        let loss = privacy.gradient(
+            isa,
+            (&batch, &vec![vec![1]; batch.samples], 4),
+            &mut Alone::default(),
+            &mut stream,
+            &mut out,
+            copy,
+        );
         assert!((out[0] - 0.15).abs() < 1e-6 && (out[1] - 0.325).abs() < 1e-6, "{out:?}");
         assert_eq!((loss.count, loss.mean()), (2, 1.0));
     }

@@ -99,6 +99,20 @@ pub fn model_to_bytes(learner: &dyn Learner, values: &[f32]) -> Result<Vec<u8>, 
     }
 }
 
+/// A file with one more entry in its metadata; `None` if it is damaged. The header is edited as text, because the library
+/// writes several entries in a random order.
+#[doc(hidden)]
+#[must_use]
+pub fn with_metadata(bytes: &[u8], key: &str, text: &str) -> Option<Vec<u8>> {
+    let (len, _) = SafeTensors::read_metadata(bytes).ok()?;
+    let (header, tensors) = bytes[size_of::<u64>()..].split_at(len);
+    let mut header: serde_json::Value = serde_json::from_slice(header).ok()?;
+    header["__metadata__"][key] = text.into();
+    let mut header = header.to_string().into_bytes();
+    header.resize(header.len().next_multiple_of(8), b' ');
+    Some([&(header.len() as u64).to_le_bytes()[..], &header, tensors].concat())
+}
+
 /// The trainable values in a file with a learner's whole model.
 ///
 /// # Errors

@@ -1,6 +1,11 @@
 //! Sums and histograms of a model's predictions. Tallies of disjoint samples add up to the tally of their union, so sites
 //! can be evaluated together without sharing a sample. The metrics follow scikit-learn's definitions.
 
+mod clipped;
+
+#[doc(hidden)]
+pub use clipped::ClippedSums;
+
 use crate::EvalPart;
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};
@@ -47,6 +52,9 @@ pub struct Tally {
     histograms: BTreeMap<u32, [u64; 2]>,
     /// One for each target.
     residuals: Vec<Residuals>,
+    /// Of the privacy noise on `loss_sum` and on `correct`.
+    #[serde(default)]
+    variances: [f64; 2],
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -92,12 +100,20 @@ impl Tally {
         EvalPart { loss_sum: self.loss_sum, correct: self.correct, count: self.count }
     }
 
+    /// The standard deviations of the privacy noise on the mean loss and on the accuracy, if there is any.
+    #[must_use]
+    pub fn noise(&self) -> Option<[f64; 2]> {
+        (self.variances != [0.0; 2])
+            .then(|| self.variances.map(|variance| variance.sqrt() / self.count.max(1) as f64))
+    }
+
     /// Adds the tally of other samples. Counts saturate, because they may come from another device.
     pub fn merge(&mut self, other: &Self) {
         let add = |to: &mut u64, count: u64| *to = to.saturating_add(count);
         self.loss_sum += other.loss_sum;
         self.correct += other.correct;
         add(&mut self.count, other.count);
+        self.variances = [0, 1].map(|sum| self.variances[sum] + other.variances[sum]);
         for (key, count) in &other.confusion {
             add(self.confusion.entry(*key).or_default(), *count);
         }
@@ -171,7 +187,9 @@ impl Tally {
     #[must_use]
     pub fn fits(&self, task: Task) -> bool {
         let (classes, targets) = task.sizes();
-        (0.0..=self.count as f64).contains(&self.correct)
+        let margin = 10.0 * self.variances[1].sqrt();
+        (-margin..=self.count as f64 + margin).contains(&self.correct)
+            && self.variances.iter().all(|variance| (0.0..f64::INFINITY).contains(variance))
             && self.cells().all(|(truth, predicted, _)| truth.max(predicted) < classes)
             && self.histograms.keys().all(|key| (*key as usize) < classes * BINS)
             && self.residuals.len() <= targets
@@ -253,7 +271,7 @@ impl Task {
     #[must_use]
     pub fn tally_bytes_max(self) -> u64 {
         let (classes, targets) = self.sizes();
-        (48 + 12 * classes * classes + 20 * classes * BINS + size_of::<Residuals>() * targets) as u64
+        (64 + 12 * classes * classes + 20 * classes * BINS + size_of::<Residuals>() * targets) as u64
     }
 }
 

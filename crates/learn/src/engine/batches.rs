@@ -3,7 +3,7 @@
 use super::Engine;
 use crate::batch::Batch;
 use crate::poison;
-use crate::privacy;
+use crate::privacy::{self, BatchUnits};
 use hcddl_data::DataSource;
 use hcddl_domain::Stream;
 use hcddl_domain::noise::NoiseSource;
@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 
 impl Engine {
     /// Makes batch `cursor` of a shard as it is trained on from a model of this version: augmented, and spoiled if a liar holds it.
+    /// Returns its units under DP-SGD.
     pub(super) fn prepare(
         &self,
         isa: Isa,
@@ -21,14 +22,17 @@ impl Engine {
         source: &NoiseSource,
         batch: &mut Batch,
         image: &mut Vec<f32>,
-    ) {
-        let mut seed = self.data_seed;
+    ) -> BatchUnits {
+        let (mut seed, mut units) = (self.data_seed, BatchUnits::new());
         if self.rule.privacy.is_some() {
             // The accountant counts on samples that are drawn each by itself, not on passes over all.
-            let rate = privacy::rate(self.batches[index as usize], shard.local_size());
             let mut generator = source.fresh(Stream::new(seed, "sample", u64::from(index), cursor));
-            let drawn: Vec<usize> = (0..shard.local_size()).filter(|_| generator.uniform() < rate).collect();
-            shard.gather(isa, drawn.iter().copied(), batch);
+            let drawn = privacy::sample(self.batches[index as usize], shard.size(), &mut generator);
+            let drawn: Vec<Vec<u32>> = drawn.into_iter().map(|unit| shard.unit(unit)).collect();
+            shard.gather(isa, drawn.concat().iter().map(|position| *position as usize), batch);
+            units.extend(
+                drawn.iter().map(|unit| unit.iter().map(|position| shard.steps(*position)).collect()),
+            );
             if source.is_secret() {
                 // Augmentation goes by position in the batch, so with a known seed one sample would affect all after it.
                 seed = generator.word();
@@ -43,6 +47,7 @@ impl Engine {
                 poison::spoil(lie.poison, &shard.schema().shape, batch, &mut stream);
             }
         }
+        units
     }
 
     /// Makes batch `cursor` of a shard's endless sequence.

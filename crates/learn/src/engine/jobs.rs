@@ -47,7 +47,7 @@ impl Engine {
         let threads = sharing.threads();
         let Work { network, buffers, batch, image, alone, members } = &mut work;
         let isa = network.isa;
-        let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.local_size()));
+        let (statistics, epoch) = (self.network.statistics(), self.epoch_batches(index, shard.size()));
         let site = Site { isa, params_len: self.params_len(), statistics, epoch, threads };
         let rule = self.own_rules.get(&index).unwrap_or(&self.rule);
         let trained = run(site, job, rule, buffers, go_on, |at, cursor, out| {
@@ -56,7 +56,7 @@ impl Engine {
                 let (loss, samples) = joint.gradient(isa, &self.dense, place, out);
                 return Ok(StepLoss { loss: loss.mean(), samples: samples as u64, empty: false });
             }
-            self.prepare(isa, (index, shard), (cursor, job.version), source, batch, image);
+            let units = self.prepare(isa, (index, shard), (cursor, job.version), source, batch, image);
             let key = source.fresh(Stream::new(self.data_seed, "batch", u64::from(index), cursor)).word();
             let mut gradient = |batch: &Batch, key: u64, out: &mut [f32]| {
                 sharing.step(batch.rows(), |threads| {
@@ -67,13 +67,13 @@ impl Engine {
             if let Some(privacy) = &self.rule.privacy {
                 let mut noise =
                     source.fresh(Stream::new(self.data_seed, "privacy", u64::from(index), cursor));
-                let expected = self.batches[index as usize].min(shard.local_size());
+                let expected = self.batches[index as usize].min(shard.size());
                 // Each sample has draws of its own, as rows of a batch have.
                 let mut keys = (0..).map(|i| derived(key, i));
                 let of_one = |one: &Batch, out: &mut [f32]| {
                     gradient(one, keys.next().expect("numbers do not end"), out)
                 };
-                let loss = privacy.gradient(isa, (&*batch, expected), alone, &mut noise, out, of_one);
+                let loss = privacy.gradient(isa, (&*batch, &units, expected), alone, &mut noise, out, of_one);
                 // How many there really were is private too.
                 return Ok(StepLoss { loss: loss.mean(), samples: expected as u64, empty: loss.count == 0 });
             }

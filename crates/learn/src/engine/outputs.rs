@@ -3,7 +3,7 @@
 use super::{EVAL_BATCH_SAMPLES, Engine, WORK, Work};
 use crate::augment::ImageShape;
 use crate::batch::{Batch, IGNORE, Targets};
-use crate::data::Average;
+use crate::data::{Average, Samples};
 use crate::poison;
 use crate::{EvalPart, Learner, Split};
 use hcddl_domain::poison::Poison;
@@ -15,9 +15,19 @@ impl Engine {
         model: &[f32],
         split: Split,
         part: usize,
+        inspect: impl FnMut(&[f32], &Targets),
+    ) -> EvalPart {
+        self.evaluated_on(model, self.split(split), part, inspect)
+    }
+
+    /// The same on some samples of a set, or on all.
+    pub(super) fn evaluated_on(
+        &self,
+        model: &[f32],
+        (samples, own): (&Samples, Option<&[u32]>),
+        part: usize,
         mut inspect: impl FnMut(&[f32], &Targets),
     ) -> EvalPart {
-        let (samples, own) = self.split(split);
         let len = own.map_or(samples.len(), <[u32]>::len);
         let (size, by_batch) = match self.data.average {
             Average::Rows => (EVAL_BATCH_SAMPLES, false),

@@ -4,13 +4,29 @@ use super::Engine;
 use crate::Split;
 use crate::batch::{IGNORE, Targets};
 use crate::capability::{PooledTrainer, Scoring};
+use crate::data::Samples;
 use crate::model::Output;
-use crate::tally::{Statistics, Tally, Task};
+use crate::tally::{ClippedSums, Statistics, Tally, Task};
 use hcddl_data::DataSource;
 use hcddl_domain::NodeId;
 use hcddl_domain::noise::NoiseSource;
 
 impl Engine {
+    fn tally_of(
+        &self,
+        model: &[f32],
+        samples: (&Samples, Option<&[u32]>),
+        part: usize,
+        wanted: Statistics,
+    ) -> Tally {
+        let mut tally = Tally::default();
+        let sums = self.evaluated_on(model, samples, part, |outputs, targets| {
+            self.count_batch(&mut tally, wanted, outputs, targets);
+        });
+        tally.merge(&sums.into());
+        tally
+    }
+
     fn count_batch(&self, tally: &mut Tally, wanted: Statistics, outputs: &[f32], targets: &Targets) {
         let width = self.data.shape.output_len();
         match (targets, self.task()) {
@@ -49,12 +65,37 @@ impl Scoring for Engine {
     }
 
     fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally {
-        let mut tally = Tally::default();
-        let sums = self.evaluated(model, split, part, |outputs, targets| {
-            self.count_batch(&mut tally, wanted, outputs, targets);
-        });
-        tally.merge(&sums.into());
-        tally
+        self.tally_of(model, self.split(split), part, wanted)
+    }
+
+    fn clipped_sums(
+        &self,
+        model: &[f32],
+        node: NodeId,
+        split: Split,
+        wanted: Statistics,
+    ) -> Option<ClippedSums> {
+        let (shard, source) = self.shard(node)?;
+        let (samples, indexes) = if split == Split::Validation {
+            let samples = self.data.validation.as_ref()?;
+            (samples, samples.of_sites(&[shard]).unwrap_or_else(|| (0..samples.len() as u32).collect()))
+        } else {
+            (&self.data.test, source.test_indexes().to_vec())
+        };
+        let scales = self
+            .data
+            .table_schema()
+            .iter()
+            .flat_map(|schema| &schema.targets)
+            .map(|target| target.std)
+            .collect();
+        let mut sums = ClippedSums::new(self.task(), wanted, scales);
+        for unit in samples.by_unit(&indexes) {
+            let own: Vec<u32> = unit.iter().map(|at| indexes[*at as usize]).collect();
+            let parts = 0..own.len().div_ceil(self.eval_part());
+            sums.add_unit(&parts.map(|part| self.tally_of(model, (samples, Some(&own)), part, wanted)).sum());
+        }
+        Some(sums)
     }
 
     fn test_len(&self, node: NodeId) -> usize {
