@@ -1,7 +1,7 @@
 //! Simulates a variant of a deployed run, with another order, other durations or other settings.
 
 use crate::app::replay::{Replay, ReplayClock, ReplayOptions, ReplayOrder, parse_event};
-use crate::app::{Context, Ending, Overrides, Usage, session, simulate};
+use crate::app::{Context, Ending, Overrides, session, simulate};
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_plan::measure::outcome::{Observer, RunnerKind, Silent, SimOptions};
 use hcddl_plan::plan::Plan;
@@ -21,7 +21,7 @@ pub(super) fn execute(
     let changed =
         (!options.sets.is_empty()).then(|| session::of_run(&options.dir, &other, cx)).transpose()?;
     let plan = &session.plan;
-    hcddl_replay::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
+    super::replay::check_replayable(&options.dir, plan)?;
     let until = options.from.as_deref().map(|text| parse_event("--from", text, plan)).transpose()?;
     let order = options.order.unwrap_or(ReplayOrder::Kept) == ReplayOrder::Kept;
     let clock = options.clock.unwrap_or(if order { ReplayClock::Modelled } else { ReplayClock::Recorded });

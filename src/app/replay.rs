@@ -4,6 +4,7 @@ use crate::app::error::check_threads;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Error, Overrides, Usage};
 use anyhow::Context as _;
+use hcddl_deploy::deploy::result::NodeResult;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
@@ -161,7 +162,7 @@ fn execute(options: &ReplayOptions, cx: &Context<'_>) -> anyhow::Result<Replay> 
     }
     let session = session::of_run(&options.dir, &scenario, cx)?;
     let plan = &session.plan;
-    hcddl_replay::replay::check_replayable(plan).map_err(|error| Usage(error.to_string()))?;
+    check_replayable(&options.dir, plan)?;
     let until = options.until.as_deref().map(|text| parse_event("--until", text, plan)).transpose()?;
     let logs = Logs::read(&options.dir, plan)?;
     let learner = session.learner()?;
@@ -280,4 +281,13 @@ fn summary(path: &Path) -> anyhow::Result<Summary> {
     let text = std::fs::read_to_string(path)
         .with_context(|| format!("cannot read `{}`: the run has not ended", path.display()))?;
     serde_json::from_str(&text).with_context(|| format!("`{}` is damaged", path.display()))
+}
+
+/// Refuses a deployment with secret noise. Only its nodes know whether a user's code drew any.
+pub(super) fn check_replayable(dir: &Path, plan: &Plan) -> anyhow::Result<()> {
+    let is_secret = |node: &NodeResult| node.metrics.get(NodeResult::SECRET_GENERATORS) == Some(&1.0);
+    let mut as_run = plan.clone();
+    as_run.evaluation.privacy.has_secret_generators |=
+        hcddl_deploy::deploy::gather::results(dir, plan)?.iter().any(is_secret);
+    Ok(hcddl_replay::replay::check_replayable(&as_run).map_err(|error| Usage(error.to_string()))?)
 }

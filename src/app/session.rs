@@ -127,6 +127,7 @@ impl Session<'_> {
         let defaults: ScenarioFile = serde_json::from_value(bare)?;
         let mut value = serde_json::to_value(&file)?;
         leave_out_defaults(&mut value, &serde_json::to_value(&defaults)?, &|path| self.has(path));
+        self.written.source.put_added_keys(&mut value);
         Ok(hcddl_yaml::block::block(&value))
     }
 

@@ -324,7 +324,7 @@ pub(super) fn finish(
 ) -> anyhow::Result<Vec<String>> {
     let save = |file: &str, values: &[f32]| -> anyhow::Result<()> {
         let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
-        Ok(dir.write(file, &bytes)?)
+        Ok(dir.write(file, &result.summary.label_model(&bytes).unwrap_or(bytes))?)
     };
     let _running = recorder.take_monitor();
     let mut warnings = recorder.finish(&result.summary)?;

@@ -75,8 +75,13 @@ fn deployed_sites_keep_their_schema_and_the_privacy_that_they_spent() {
             (&today["weight_digest"], &today["accuracy"]),
             (&then["weight_digest"], &then["accuracy"])
         );
-        let [today, then] =
-            resume_deployment(release, "ledger").map(|run| run["metrics"]["epsilon"].as_f64().unwrap());
+        let runs = resume_deployment(release, "ledger");
+        for run in &runs {
+            let terms: hcddl::measure::outcome::PrivacyTerms =
+                serde_json::from_value(run["privacy"]["epsilon"].clone()).unwrap();
+            assert_eq!(terms.phrases().concat().contains("may be too low"), *release == "0.2.0");
+        }
+        let [today, then] = runs.map(|run| run["metrics"]["epsilon"].as_f64().unwrap());
         assert_eq!(today, then);
     }
 }

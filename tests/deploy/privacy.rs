@@ -145,7 +145,10 @@ fn a_killed_node_is_counted_and_does_not_restart_without_its_ledger() {
             assert!(!end_of(&mut run.start(node)).unwrap().success());
             assert!(read(&run, &format!("{node}.txt")).contains("ledger.json"), "{}", run.logs());
             assert!(
-                gather().warnings.iter().any(|warning| warning.contains("too low") && warning.contains(node))
+                gather()
+                    .warnings
+                    .iter()
+                    .any(|warning| warning.contains("may have done") && warning.contains(node))
             );
         }
     }

@@ -16,7 +16,7 @@ fn adapters_learn_and_resume_under_policies_codecs_and_privacy() {
             [..],
         &["tiers.global.policy=fedbuff(2)", "tiers.global.compression.up=top_k(0.5)"],
         &["tiers.global.policy=scaffold", "training.optimizer={name: sgd, learning_rate: 0.05}"],
-        &["training.privacy={clip: 1, noise: 0.01}"],
+        &["data.train=pets.jsonl", "training.privacy={clip: 1, noise: 0.01}"],
         &["topology=ring(3)", "tiers={}", "training={rounds: 3, batch_size: 2}"],
         &["model.train=all", "training.optimizer.learning_rate=0.002"],
     ] {

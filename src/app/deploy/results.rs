@@ -3,7 +3,10 @@
 use crate::app::{Context, Overrides, collapse, session};
 use anyhow::Context as _;
 use hcddl_deploy::deploy::gather::{self, Gathered};
+use hcddl_deploy::deploy::result::NodeResult;
 use hcddl_deploy::deploy::{block, interim, node_file};
+use hcddl_plan::measure::outcome::Summary;
+use hcddl_runtime::record::rundir::file;
 use std::path::Path;
 
 /// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
@@ -27,6 +30,8 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     interim::complete(dir, plan, &mut gathered, is_running, || {
         learner.clone().or_else(|| session.learner().ok())
     })?;
+    label_models(dir, &gathered.summary)?;
+    note_generators(&gathered, cx);
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
@@ -35,6 +40,32 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))?;
     Ok(gathered)
+}
+
+/// No node knows the epsilon of the whole run.
+fn label_models(dir: &Path, summary: &Summary) -> anyhow::Result<()> {
+    for path in
+        [file::MODEL, file::BEST].map(|name| dir.join(name)).iter().filter(|_| !summary.privacy.is_empty())
+    {
+        if let Some(bytes) = std::fs::read(path).ok().and_then(|bytes| summary.label_model(&bytes)) {
+            hcddl_files::atomic::replace(path, &bytes)
+                .with_context(|| format!("cannot write `{}`", path.display()))?;
+        }
+    }
+    Ok(())
+}
+
+fn note_generators(gathered: &Gathered, cx: &Context<'_>) {
+    let secret =
+        gathered.nodes.iter().flatten().filter_map(|node| node.metrics.get(NodeResult::SECRET_GENERATORS));
+    let text = match secret.copied().reduce(f64::min) {
+        None => return,
+        Some(1.0) => "keyed by each device's operating system, so the run cannot be repeated",
+        Some(_) => {
+            "seeded, so any noise that your code adds can be drawn again; `deploy.noise: secret` prevents that"
+        }
+    };
+    cx.note("random generators", text);
 }
 
 /// Frees the directory of a run that could not be started for another try, unless a node has said something.

@@ -3,6 +3,7 @@
 //! of peers are each by its own.
 
 pub(super) mod peers;
+mod privacy;
 mod sites;
 mod tables;
 
@@ -18,7 +19,6 @@ use hcddl_domain::{NodeId, Strange, digest};
 use hcddl_learn::Learner;
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::{Summary, TimeSplit};
-use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
 use hcddl_runtime::record::rundir::file;
@@ -97,8 +97,8 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let bytes_by_tier = traces::bytes_by_tier(plan, &links);
     let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
     at_peers.complete(&mut told);
-    add_former_lives(&mut told, plan, learner, &observed, &bytes_by_tier);
-    warnings.extend(super::ledger::report(run, plan, &mut told));
+    add_former_lives(&mut told, &observed, &bytes_by_tier);
+    warnings.extend(privacy::report(run, plan, learner, &nodes, &mut told));
     let summary = Summary {
         bytes_by_tier,
         energy_j: hosts.iter().map(|host| host.joules).sum(),
@@ -275,22 +275,11 @@ fn summary(
     })
 }
 
-/// A process that was killed has left no result, but a trace: what it has done counts, and so does the privacy that it has spent.
-fn add_former_lives(
-    summary: &mut Summary,
-    plan: &Plan,
-    learner: Option<&dyn Learner>,
-    observed: &Observed,
-    tiers: &BTreeMap<String, u64>,
-) {
-    let mut steps: BTreeMap<NodeId, u64> = BTreeMap::new();
-    let mut fits = 0;
-    for job in observed.jobs.iter().filter(|job| job.label == "train") {
-        fits += 1;
-        let own = steps.entry(job.node).or_insert(0);
-        *own = own.saturating_add(job.count);
-    }
-    let all = steps.values().fold(0u64, |sum, steps| sum.saturating_add(*steps));
+/// A process that was killed has left no result, but a trace: what it has done counts.
+fn add_former_lives(summary: &mut Summary, observed: &Observed, tiers: &BTreeMap<String, u64>) {
+    let trained = observed.jobs.iter().filter(|job| job.label == "train");
+    let (fits, all) =
+        trained.fold((0, 0u64), |(fits, steps), job| (fits + 1, steps.saturating_add(job.count)));
     summary.client_fits = summary.client_fits.max(fits);
     summary.gradient_steps = summary.gradient_steps.max(all);
     let bytes = |is_up: bool| {
@@ -299,14 +288,6 @@ fn add_former_lives(
     };
     summary.bytes_up = summary.bytes_up.max(bytes(true));
     summary.bytes_down = summary.bytes_down.max(bytes(false));
-    let asked = plan.evaluation.metrics.iter().any(|metric| metric == "epsilon");
-    if let Some(learner) = learner.filter(|_| asked && !steps.is_empty())
-        && let Some(spent) = privacy::of_samples(plan, learner, steps.into_iter())
-    {
-        // A job that was killed with its process is in the node's own count alone.
-        let told = summary.metrics.entry("epsilon".to_owned()).or_insert(spent);
-        *told = told.max(spent);
-    }
 }
 
 /// The mean over peers; a root's own.

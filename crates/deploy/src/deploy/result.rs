@@ -85,6 +85,10 @@ pub struct NodeResult {
 }
 
 impl NodeResult {
+    /// The metric of a node that trains with a user's code: 1 if the operating system keyed its generators, and 0 otherwise.
+    #[doc(hidden)]
+    pub const SECRET_GENERATORS: &str = "secret_generators";
+
     /// Its file name.
     pub const FILE: &'static str = "result.json";
 

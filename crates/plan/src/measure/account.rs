@@ -66,6 +66,10 @@ pub struct Account {
     #[doc(hidden)]
     #[serde(default)]
     pub ledgers: BTreeMap<NodeId, Ledger>,
+    /// The evaluations that each private site has answered with noise.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub evaluations: BTreeMap<NodeId, u64>,
     /// How often something was strange about what a node sent, by node and counter.
     strange: BTreeMap<String, u64>,
     /// Counters that nodes keep themselves, such as resends.

@@ -1,9 +1,9 @@
 //! Turns tallies into named metrics, overall and for each site.
 
-use super::metrics::Values;
+use super::metrics::{Metric, Values};
 use crate::plan::Plan;
 use hcddl_domain::text::in_cell;
-use hcddl_domain::{NodeId, Version};
+use hcddl_domain::{NodeId, Table, Version};
 use hcddl_learn::tally::{CLASSES_MAX, Statistics, Tally, Task};
 use hcddl_learn::{EvalPart, Learner};
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,9 @@ pub struct EvaluationSummary {
     pub version: Version,
     /// Test samples of all sites that answered; `None` for a central test set.
     pub samples: Option<u64>,
+    /// Whether the sites added privacy noise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_noisy: bool,
     /// The classes, in the order of the confusion matrix.
     pub classes: Vec<String>,
     /// A row for each true class and a column for each predicted one.
@@ -87,11 +90,16 @@ impl EvaluationSummary {
         for (text, names) in [
             ("the metrics leave out sites that did not answer", self.missing.clone()),
             ("the metrics leave out sites without test samples", with(0..1)),
-            (few.as_str(), with(1..DETAILED_SAMPLES_MIN)),
+            (few.as_str(), if self.is_noisy { Vec::new() } else { with(1..DETAILED_SAMPLES_MIN) }),
         ] {
             if !names.is_empty() {
                 caveats.push(format!("{text}: {}", in_cell(&names.join(", "), 200)));
             }
+        }
+        if self.is_noisy {
+            let text = "the scores have privacy noise, whose size is in the metrics ending in `_noise_std`; other metrics than \
+                        accuracy and loss are noisier, and large losses and errors are clipped";
+            caveats.push(text.to_owned());
         }
         if self.version.0 < commits {
             caveats.push(format!(
@@ -167,7 +175,9 @@ impl<'a> Scorer<'a> {
 
     /// Whether a report from another device is well-formed.
     pub fn accepts(&self, report: &SiteReport) -> bool {
-        self.task.is_some_and(|task| report.test.fits(task) && report.validation.fits(task))
+        let may_have_noise = self.plan.privacy().site_scores.multiplier().is_some();
+        (may_have_noise || report.test.noise().or(report.validation.noise()).is_none())
+            && self.task.is_some_and(|task| report.test.fits(task) && report.validation.fits(task))
     }
 
     fn classes(&self) -> usize {
@@ -177,8 +187,16 @@ impl<'a> Scorer<'a> {
     pub fn values(&self, tally: &Tally) -> Values {
         let EvalPart { loss_sum, correct, count } = tally.sums();
         let count = count.max(1) as f64;
-        let mut values = Values::from([("loss".to_owned(), loss_sum / count)]);
-        values.extend(self.learner.score().map(|score| (score.to_owned(), correct / count)));
+        let named = |[loss, score]: [f64; 2], suffix: &str| -> Values {
+            let both = [("loss", loss)].into_iter().chain(self.learner.score().zip(Some(score)));
+            both.map(|(name, value)| (format!("{name}{suffix}"), value)).collect()
+        };
+        let (loss, score) = (loss_sum / count, correct / count);
+        let mut values = named([loss, score], "");
+        if let Some(deviations) = tally.noise() {
+            values.extend(named([loss.max(0.0), score.clamp(0.0, 1.0)], ""));
+            values.extend(named(deviations, "_noise_std"));
+        }
         for metric in self.metrics.iter().filter(|_| !loss_sum.is_nan()) {
             let value = match *metric {
                 "auroc" => tally.auroc(),
@@ -237,6 +255,7 @@ impl<'a> Scorer<'a> {
         let validation: Tally = reports.values().map(|report| &report.validation).sum();
         let summary = EvaluationSummary {
             samples: Some(reports.values().fold(0u64, |sum, report| sum.saturating_add(report.samples))),
+            is_noisy: test.noise().is_some(),
             sites: reports.iter().map(|(node, report)| self.site(*node, report)).collect(),
             missing: clients(self.plan)
                 .filter(|node| !reports.contains_key(node))
@@ -287,6 +306,17 @@ impl<'a> Scorer<'a> {
         }
         values
     }
+}
+
+/// Whether a plan evaluates models at all.
+#[doc(hidden)]
+#[must_use]
+pub fn evaluates(plan: &Plan, metrics: &Table<Metric>) -> bool {
+    let is_evaluated = |name: &String| {
+        metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated | Metric::Clients))
+    };
+    let is_asked = plan.evaluation.metrics.iter().any(is_evaluated);
+    !plan.timing_only && (is_asked || plan.evaluation.baselines || plan.stop.target_accuracy.is_some())
 }
 
 /// The nodes that hold data.

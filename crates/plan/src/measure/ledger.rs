@@ -141,6 +141,31 @@ impl Ledger {
         })
     }
 
+    /// The ledger of a server that cannot be asked, had each client's `jobs` gone into releases of their own. Without that
+    /// number, or if one release can hold several updates of a client, nothing bounds its epsilon.
+    #[must_use]
+    pub fn worst_case(
+        plan: &Plan,
+        server: NodeId,
+        jobs: impl Fn(NodeId) -> Option<u64>,
+        is_secret: bool,
+    ) -> Option<Self> {
+        let node = &plan.nodes[server.index()];
+        let tier = &plan.tiers[node.role.tier()?];
+        let known = node.children.iter().map(|child| Some((*child, jobs(*child).filter(|_| tier.sampled)?)));
+        let (privacy, participations) = match known.collect::<Option<BTreeMap<_, _>>>() {
+            Some(participations) => (tier.private?, participations),
+            None => (ClientPrivacy { noise: 0.0, ..tier.private? }, [(server, 1)].into()),
+        };
+        Some(Self {
+            privacy: Some(privacy),
+            seeded: !is_secret,
+            sensitivity: node.children.iter().map(|child| reach(plan, *child)).max()?,
+            periods: vec![Period { incarnation: 0, releases: participations.values().sum(), participations }],
+            ..Self::default()
+        })
+    }
+
     /// What has been spent; `None` if no noise was added.
     #[must_use]
     pub fn spent(&self) -> Option<Spent> {

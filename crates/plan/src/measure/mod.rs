@@ -13,3 +13,4 @@ pub mod presence;
 pub mod privacy;
 #[doc(hidden)]
 pub mod snapshot;
+mod terms;

@@ -1,5 +1,7 @@
 //! What a run reports, while it runs and at its end. Pure data: the record and report modules take it.
 
+pub use super::terms::PrivacyTerms;
+
 use super::evaluation::EvaluationSummary;
 use super::snapshot::{NextFrame, Snapshot};
 use crate::plan::{Fault, Plan};
@@ -231,34 +233,6 @@ pub struct Summary {
     /// The confusion matrix, the results of each site and the baselines, where the run has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evaluation: Option<EvaluationSummary>,
-}
-
-/// The conditions under which an epsilon holds.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct PrivacyTerms {
-    /// The delta of differential privacy.
-    pub delta: f64,
-    /// How two datasets differ that the results must not tell apart.
-    pub neighbouring_relation: String,
-    /// Whether all noise and sampling were secret. Otherwise the epsilon is no guarantee.
-    pub secret_noise: bool,
-    /// Clients that the epsilon says nothing about.
-    pub clients_not_covered: usize,
-}
-
-impl PrivacyTerms {
-    /// The conditions as short phrases.
-    #[must_use]
-    pub fn phrases(&self) -> Vec<String> {
-        let noise = if self.secret_noise { "secret noise" } else { "no guarantee: the noise is seeded" };
-        let mut phrases =
-            vec![format!("at delta {:e}", self.delta), self.neighbouring_relation.clone(), noise.to_owned()];
-        if self.clients_not_covered > 0 {
-            phrases.push(format!("clients not covered: {}", self.clients_not_covered));
-        }
-        phrases
-    }
 }
 
 impl Summary {

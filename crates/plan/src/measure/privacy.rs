@@ -7,8 +7,9 @@ use super::outcome::{PrivacyTerms, Summary};
 use crate::plan::{NodePlan, Plan};
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
-use hcddl_learn::privacy::Privacy;
+use hcddl_learn::privacy::{Privacy, rate};
 use hcddl_stats::privacy::Accountant;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
@@ -26,21 +27,67 @@ pub fn of_samples(
     learner: &dyn Learner,
     steps: impl Iterator<Item = (NodeId, u64)>,
 ) -> Option<f64> {
-    let own = plan.learning.rule.privacy.as_ref()?;
-    let mut most: BTreeMap<(usize, usize), u64> = BTreeMap::new();
-    for (node, steps) in steps {
-        let entry = most.entry((learner.batch_of(node), learner.shard_len(node))).or_default();
+    largest(plan, steps.map(|(node, steps)| Usage::of(learner, node, steps, 0)))
+}
+
+/// What one node has done with its records under DP-SGD.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Usage {
+    pub steps: u64,
+    pub batch_size: usize,
+    /// The number of its units.
+    pub samples: usize,
+    #[serde(default)]
+    pub evaluations: u64,
+}
+
+impl Usage {
+    pub fn of(learner: &dyn Learner, node: NodeId, steps: u64, evaluations: u64) -> Self {
+        Self { steps, batch_size: learner.batch_of(node), samples: learner.shard_len(node), evaluations }
+    }
+
+    /// What a run has counted of a node.
+    pub fn counted(learner: &dyn Learner, node: NodeId, account: &Account) -> Self {
+        Self::of(
+            learner,
+            node,
+            account.batches[node.index()],
+            account.evaluations.get(&node).copied().unwrap_or(0),
+        )
+    }
+}
+
+/// The largest epsilon of some nodes. Training and evaluation add up, since a record may be in both files.
+#[doc(hidden)]
+pub fn largest(plan: &Plan, nodes: impl Iterator<Item = Usage>) -> Option<f64> {
+    let Privacy { noise, delta, accountant, .. } = plan.learning.rule.privacy?;
+    // The most steps of nodes that are alike otherwise, since an accountant can take seconds.
+    let mut most: BTreeMap<(usize, usize, u64), u64> = BTreeMap::new();
+    for Usage { steps, batch_size, samples, evaluations } in nodes {
+        let entry = most.entry((batch_size, samples, evaluations)).or_default();
         *entry = (*entry).max(steps);
     }
-    let spent = most.into_iter().map(|((batch, samples), steps)| own.spent(batch, samples, steps));
+    let spent = most.into_iter().map(|((batch, samples, evaluations), steps)| {
+        accountant.composed(
+            rate(batch, samples),
+            noise,
+            steps,
+            plan.privacy().site_scores.precision(evaluations),
+            delta,
+        )
+    });
     Some(spent.fold(0.0, f64::max))
 }
 
 /// The same by the steps that a run has counted. A deployed server does not know those of its clients.
 #[must_use]
 pub fn spent(plan: &Plan, learner: &dyn Learner, account: &Account) -> Option<f64> {
-    let steps = || (0..).map(NodeId).zip(account.batches.iter().copied()).filter(|(_, steps)| *steps > 0);
-    of_samples(plan, learner, steps()).filter(|_| account.commits == 0 || steps().next().is_some())
+    let trained =
+        || (0..).map(NodeId).zip(&account.batches).filter(|(_, steps)| **steps > 0).map(|(node, _)| node);
+    let nodes = trained().chain(account.evaluations.keys().copied());
+    largest(plan, nodes.map(|node| Usage::counted(learner, node, account)))
+        .filter(|_| account.commits == 0 || trained().next().is_some())
 }
 
 fn of_clients(ledgers: &BTreeMap<NodeId, Ledger>) -> Option<Spent> {
@@ -59,9 +106,10 @@ pub(super) fn epsilon(view: &MetricView<'_>) -> Values {
 
 /// Adds the epsilon of DP-SGD to a summary, whether or not the scenario asks for the metric.
 #[doc(hidden)]
-pub fn report_samples(summary: &mut Summary, privacy: &Privacy, epsilon: f64, is_secret: bool) {
-    let spent = Spent { epsilon, delta: privacy.delta, relation: "add or remove one sample", is_secret };
-    report(summary, "epsilon", spent, 0);
+pub fn report_samples(summary: &mut Summary, plan: &Plan, epsilon: f64, is_secret: bool) {
+    if let Some(privacy) = plan.learning.rule.privacy {
+        report(summary, "epsilon", epsilon, PrivacyTerms::of_records(plan, privacy.delta, is_secret));
+    }
 }
 
 /// Adds the epsilon of the servers' ledgers to a summary, whether or not the scenario asks for the metric.
@@ -72,21 +120,16 @@ pub fn report_clients(summary: &mut Summary, plan: &Plan, ledgers: &BTreeMap<Nod
         let mut above = std::iter::successors(node.parent, |server| plan.nodes[server.index()].parent);
         node.shard.is_some() && !above.any(|server| ledgers.contains_key(&server))
     };
-    report(summary, "epsilon_clients", spent, plan.nodes.iter().filter(is_uncovered).count());
+    let terms = PrivacyTerms::of_clients(plan, spent, plan.nodes.iter().filter(is_uncovered).count());
+    report(summary, "epsilon_clients", spent.epsilon, terms);
 }
 
-fn report(summary: &mut Summary, name: &str, spent: Spent, clients_not_covered: usize) {
+fn report(summary: &mut Summary, name: &str, epsilon: f64, terms: PrivacyTerms) {
     // Clipping without noise is used as a defence, and claims no privacy.
-    if spent.epsilon.is_infinite() && !summary.metrics.contains_key(name) {
+    if epsilon.is_infinite() && !summary.metrics.contains_key(name) {
         return;
     }
-    summary.metrics.insert(name.to_owned(), spent.epsilon);
-    let terms = PrivacyTerms {
-        delta: spent.delta,
-        neighbouring_relation: spent.relation.to_owned(),
-        secret_noise: spent.is_secret,
-        clients_not_covered,
-    };
+    summary.metrics.insert(name.to_owned(), epsilon);
     summary.privacy.insert(name.to_owned(), terms);
 }
 
@@ -96,6 +139,8 @@ pub struct Budget {
     /// Each node that trains, with the place of its limit.
     nodes: Vec<(NodeId, usize)>,
     limits: Vec<Limit>,
+    /// What the evaluations take, as [`Accountant::composed`] counts it.
+    reserved: f64,
 }
 
 /// Of nodes with so many samples, and so many of them in a batch.
@@ -110,6 +155,10 @@ struct Limit {
     most: OnceLock<u64>,
 }
 
+fn steps_within(Privacy { noise, delta, epsilon, accountant, .. }: Privacy, rate: f64, reserved: f64) -> u64 {
+    epsilon.map_or(u64::MAX, |budget| accountant.steps_beside(budget, rate, noise, reserved, delta))
+}
+
 impl Budget {
     /// That of a plan; without one nothing is ever spent.
     #[must_use]
@@ -118,14 +167,15 @@ impl Budget {
             return Self::default();
         };
         let mut known: BTreeMap<(usize, usize), usize> = BTreeMap::new();
-        let mut budget = Self::default();
+        let reserved = plan.privacy().site_scores.precision(plan.reserved_evaluations().unwrap_or(0));
+        let mut budget = Self { reserved, ..Self::default() };
         for (i, _) in plan.nodes.iter().enumerate().filter(|(_, node)| node.shard.is_some()) {
             let node = NodeId(i as u32);
             let (batch, samples) = (learner.batch_of(node), learner.shard_len(node));
             let limits = &mut budget.limits;
             let limit = *known.entry((batch, samples)).or_insert_with(|| {
                 let loose = Privacy { accountant: Accountant::Rdp, ..own };
-                let least = loose.steps(batch, samples).unwrap_or(u64::MAX);
+                let least = steps_within(loose, rate(batch, samples), reserved);
                 limits.push(Limit { own, batch, samples, least, most: OnceLock::new() });
                 limits.len() - 1
             });
@@ -139,7 +189,8 @@ impl Budget {
     pub fn allows(&self, node: NodeId, steps: u64) -> bool {
         let Ok(own) = self.nodes.binary_search_by_key(&node, |(node, _)| *node) else { return true };
         let Limit { own, batch, samples, least, most } = &self.limits[self.nodes[own].1];
-        let most = || *most.get_or_init(|| own.steps(*batch, *samples).unwrap_or(u64::MAX).max(*least));
+        let most =
+            || *most.get_or_init(|| steps_within(*own, rate(*batch, *samples), self.reserved).max(*least));
         steps <= *least || own.accountant != Accountant::Rdp && steps <= most()
     }
 }

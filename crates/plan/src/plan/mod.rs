@@ -5,6 +5,8 @@ mod deploy;
 mod faults;
 mod holders;
 mod pace;
+#[doc(hidden)]
+pub mod privacy;
 pub mod schedule;
 mod traces;
 
@@ -286,6 +288,9 @@ pub struct EvaluationPlan {
     #[doc(hidden)]
     #[serde(skip)]
     pub on_validation: bool,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub privacy: privacy::PrivacyPlan,
 }
 
 /// Which model counts as the best one of a run.

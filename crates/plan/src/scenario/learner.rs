@@ -2,6 +2,7 @@
 
 use super::Written;
 use crate::measure::evaluation::misfit;
+use crate::plan::privacy::SiteScores;
 use crate::plan::{BestBy, Plan, TierPlan};
 use crate::registry::Registry;
 use hcddl_domain::error::UserError;
@@ -97,6 +98,12 @@ impl Written {
                 return Err(self.source.error(&format!("evaluation.metrics.{i}"), message, "", "remove it"));
             }
         }
+        if plan.privacy().site_scores == SiteScores::Undeclared {
+            let message =
+                "client-level privacy cannot hide the scores that each site reports of its own test samples";
+            let next = "set it to 0 to send exact scores outside the epsilon, or send none with `evaluation.metrics: []`";
+            return Err(self.source.error("evaluation.noise_multiplier", message, "", next));
+        }
         if plan.evaluation.baselines && learner.capabilities().scoring.is_none() {
             let message = "baselines need a `model` and a `dataset`";
             return Err(self.source.error("evaluation.baselines", message, "", "remove it"));
@@ -137,6 +144,15 @@ impl Written {
         if plan.evaluation.best == BestBy::ValAccuracy && learner.score().is_none() {
             let message = "a regression model has no accuracy";
             return Err(self.source.error("evaluation.best", message, "val_loss", ""));
+        }
+        if plan.learning.rule.privacy.is_some() && learner.capabilities().private_training.is_none() {
+            let message = "this learner does not clip per-sample gradients";
+            return Err(self.source.error(
+                "training.privacy",
+                message,
+                "",
+                "remove it, or use `model` and `dataset`",
+            ));
         }
         let is_private = |tier: &&TierPlan| tier.private.is_some() && !learner.statistics().is_empty();
         match plan.tiers.iter().find(is_private) {

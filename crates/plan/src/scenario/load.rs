@@ -192,6 +192,7 @@ fn elsewhere(mut error: UserError) -> UserError {
     let name = error.message.strip_prefix("unknown key `").and_then(|rest| rest.strip_suffix('`'));
     let Some(name) = name else { return error };
     error.allowed = aliases::standard_siblings(&error.path, &error.allowed);
+    error.allowed.extend(super::added::beside(&error.path).map(|key| format!(", {key}")));
     if let Some(near) = nearest(name, error.allowed.split(", ")) {
         error.next_step = format!("did you mean `{near}`?");
     }
@@ -234,6 +235,7 @@ fn interpret(
     }
     aliases::translate(&mut source, &mut value)?;
     prepare(&source, &mut value)?;
+    source.take_added_keys(&mut value)?;
     let file = typed(&source, value)?;
     Ok(Written { file, source, topology: None, schedule: None, notes })
 }

@@ -2,6 +2,7 @@
 //! the other with all checks. [`load`] and `laid_in` are
 //! the files here that read files.
 
+mod added;
 #[doc(hidden)]
 pub mod aliases;
 mod assignment;
@@ -75,7 +76,10 @@ impl Written {
         }
         let init_from = &mut file.training.init_from;
         *init_from = init_from.as_ref().and_then(|path| path.file_name()).map(Into::into);
-        let text = serde_json::to_string(&file).expect("what was read can be written");
+        let mut text = serde_json::to_string(&file).expect("what was read can be written");
+        let mut added = Value::Null;
+        self.source.put_added_keys(&mut added);
+        text.extend(added.is_object().then(|| added.to_string()));
         let mut hasher = embedded::Hasher::default();
         hasher.scenario(&text);
         hasher.finish().to_string()

@@ -6,7 +6,7 @@ mod aliases;
 mod check;
 mod choices;
 
-use super::file::ScenarioFile;
+use super::added;
 use crate::registry::Registry;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
@@ -18,7 +18,7 @@ use std::fmt::Write;
 pub fn schema(registry: &Registry) -> Value {
     let mut generator = SchemaGenerator::default();
     let choices = choices::definitions(registry, &mut generator);
-    let mut schema = generator.into_root_schema_for::<ScenarioFile>().to_value();
+    let mut schema = added::schema(generator);
     aliases::add_to_sections(&mut schema);
     schema["title"] = "hcddl scenario".into();
     if let Some(definitions) = schema["$defs"].as_object_mut() {
@@ -29,7 +29,7 @@ pub fn schema(registry: &Registry) -> Value {
 
 /// The same without what can be chosen by name.
 fn of_keys() -> Value {
-    let mut schema = SchemaGenerator::default().into_root_schema_for::<ScenarioFile>().to_value();
+    let mut schema = added::schema(SchemaGenerator::default());
     aliases::add_to_sections(&mut schema);
     schema
 }

@@ -29,6 +29,8 @@ pub struct Source {
     set_as: BTreeMap<String, String>,
     /// The aliases that were translated. Callers name stored paths; the maps above hold written ones.
     pub(super) spellings: Spellings,
+    #[serde(default)]
+    pub(super) added: super::added::AddedKeys,
 }
 
 impl Source {

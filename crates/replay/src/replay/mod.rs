@@ -55,7 +55,8 @@ pub enum ReplayError {
 /// # Errors
 /// [`ReplayError::Cannot`] if its privacy noise was secret.
 pub fn check_replayable(plan: &Plan) -> Result<(), ReplayError> {
-    if plan.deploy.settings.noise == NoiseMode::Seeded || !hcddl_plan::measure::privacy::adds_noise(plan) {
+    let draws_noise = plan.trains_secretly() || hcddl_plan::measure::privacy::adds_noise(plan);
+    if plan.deploy.settings.noise == NoiseMode::Seeded || !draws_noise {
         return Ok(());
     }
     Err(ReplayError::Cannot(

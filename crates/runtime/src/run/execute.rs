@@ -7,6 +7,7 @@ use hcddl_domain::work::{
     Activations, Around, HalfMade, HalfStep, Honest, Passed, SliceMade, SliceStep, SliceWay, UpdateKind,
 };
 use hcddl_domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream};
+use hcddl_learn::capability::PrivateTraining;
 use hcddl_learn::group::{Groups, Member};
 use hcddl_learn::{GoOn, Learner, Made};
 use hcddl_plan::factory::codecs;
@@ -46,6 +47,8 @@ pub struct Tools {
     host: Option<Arc<dyn Host>>,
     /// Where DP-SGD draws from, on nodes that do not use the plain seeds.
     pub(super) noise: BTreeMap<NodeId, NoiseSource>,
+    /// Whether `noise` applies whatever the learner says.
+    trains_secretly: bool,
 }
 
 impl Tools {
@@ -77,7 +80,14 @@ impl Tools {
             timing_only: plan.timing_only,
             host: registry.host.clone(),
             noise: BTreeMap::new(),
+            trains_secretly: plan.trains_secretly(),
         })
+    }
+
+    /// The learner and its source, if the jobs of a node do not draw from the plain seeds.
+    pub fn private_training(&self, node: NodeId) -> Option<(&dyn PrivateTraining, &NoiseSource)> {
+        let (noise, learner) = (self.noise.get(&node)?, self.learner.capabilities().private_training?);
+        (self.trains_secretly || learner.adds_own_noise()).then_some((learner, noise))
     }
 
     /// What broke in a thing of the host's: nothing that follows means anything.
@@ -144,13 +154,16 @@ impl Tools {
                 })
             }
             Work::Train(job) => {
-                let private = self
-                    .noise
-                    .get(&node)
-                    .and_then(|noise| Some((self.learner.capabilities().private_training?, noise)));
-                let train = |job: &Train| match private {
-                    Some((learner, noise)) => learner.train_with_noise(node, job, go_on, noise),
-                    None => self.learner.train_while(node, job, go_on),
+                let train = |job: &Train| {
+                    let privately = || {
+                        self.private_training(node)
+                            .map(|(learner, noise)| learner.train_with_noise(node, job, go_on, noise))
+                    };
+                    privately().unwrap_or_else(|| {
+                        let seeded = self.learner.train_while(node, job, go_on);
+                        // A user's code may import Opacus in its first job, which is then done again.
+                        privately().unwrap_or(seeded)
+                    })
                 };
                 let trained = match self.method(node) {
                     Some(method) => {

@@ -1,6 +1,7 @@
 //! Gives jobs their privacy noise and keeps the servers' ledgers, alike in simulations, deployments and replays.
 
 use super::carrier::{Core, Runner};
+use hcddl_domain::rng::derived;
 use hcddl_domain::{NodeId, digest};
 use hcddl_plan::measure::ledger::{Cohorts, Counts, Ledger, Release};
 use hcddl_plan::plan::Role;
@@ -18,10 +19,10 @@ impl<R: Runner> Core<'_, R> {
                 let absent = node.children.iter().copied().filter(|child| down.contains(child));
                 self.account.ledgers.entry(id).or_default().start(absent.collect());
             }
-        } else if self.plan.learning.rule.privacy.is_some() {
-            let source = self.factory.noise();
+        } else if self.plan.learning.rule.privacy.is_some() || self.plan.learning.learner.is_some() {
+            let (source, is_dp_sgd) = (self.factory.noise(), self.plan.learning.rule.privacy.is_some());
             // Seeded noise is named by the batch number. A restarted worker skips ahead, but a peer goes back.
-            if source.is_secret() || node.role == Role::Peer && incarnation > 0 {
+            if source.is_secret() || is_dp_sgd && node.role == Role::Peer && incarnation > 0 {
                 Arc::make_mut(&mut self.tools).noise.insert(id, source.in_incarnation(incarnation));
             }
         }
@@ -41,7 +42,17 @@ impl<R: Runner> Core<'_, R> {
         let (incarnation, cohorts) = self.servers.get(&server).copied().unwrap_or_default();
         let ledger = self.account.ledgers.entry(server).or_default();
         let model = digest::of_values(fold.base.values().unwrap_or_default()).0 as u64;
-        let source = self.factory.noise().in_incarnation(incarnation).repeated(ledger.repetition(model));
+        // The model alone would name the same noise for all seeds that start from one file.
+        let salt = if self.plan.privacy().is_former {
+            0
+        } else {
+            derived(self.plan.seeds.data, self.plan.seeds.init)
+        };
+        let source = self
+            .factory
+            .noise()
+            .in_incarnation(incarnation)
+            .repeated(salt.wrapping_add(ledger.repetition(model)));
         let expected = if let Cohorts::Poisson { expected } = cohorts { Some(expected) } else { None };
         let (cohorts, is_secret) = match fold.rule.with_noise(source, expected) {
             Some(rule) => {

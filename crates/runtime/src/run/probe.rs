@@ -7,16 +7,16 @@ use super::execute::Tools;
 use super::pool::{Handle, Pool};
 use super::scoring::Evaluator;
 use hcddl_domain::{NodeId, Params, Table, Time, Version};
+use hcddl_learn::Split;
 use hcddl_learn::local::NotFinite;
 use hcddl_learn::tally::Tally;
-use hcddl_learn::{Learner, Split};
 use hcddl_plan::measure::account::Account;
-use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport};
+use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, evaluates};
 use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::{MOVING_DECAY, Metric, MetricView, Values};
 use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
 use hcddl_plan::measure::privacy::Budget;
-use hcddl_plan::plan::{BestBy, Plan};
+use hcddl_plan::plan::{BestBy, EvaluationPlan, Plan};
 use hcddl_protocol::node::Commit;
 use hcddl_protocol::node::work::Trained;
 use serde::{Deserialize, Serialize};
@@ -61,7 +61,7 @@ pub struct ProbeState {
 pub struct Probe<'a> {
     plan: &'a Plan,
     tools: Tools,
-    evaluator: Evaluator,
+    pub evaluator: Evaluator,
     own_reports: Vec<(Version, SiteReport)>,
     metrics: Vec<Metric>,
     evaluates: bool,
@@ -117,9 +117,7 @@ impl<'a> Probe<'a> {
     pub fn new(plan: &'a Plan, table: &Table<Metric>, tools: Tools) -> Self {
         let metric = |name: &String| table.get(name).ok().map(|row| row.build);
         let metrics: Vec<Metric> = plan.evaluation.metrics.iter().filter_map(metric).collect();
-        let evaluated = metrics.iter().any(|m| matches!(m, Metric::Evaluated | Metric::Clients));
-        let evaluates = !plan.timing_only
-            && (evaluated || plan.evaluation.baselines || plan.stop.target_accuracy.is_some());
+        let evaluates = evaluates(plan, table);
         let (running, state) = (VecDeque::new(), ProbeState::default());
         let asks_clients = evaluates && metrics.iter().any(|metric| matches!(metric, Metric::Clients));
         let moves = plan.evaluation.metrics.iter().any(|name| name == "moving_loss");
@@ -180,7 +178,7 @@ impl<'a> Probe<'a> {
         self.state.evaluated == Some(version)
     }
 
-    /// Takes the training loss since the last evaluation and starts another one.
+    /// Takes the training loss since the last evaluation and starts another one. `charged` is from [`Probe::charge_sites`].
     pub fn begin(
         &mut self,
         pool: &mut Pool,
@@ -188,16 +186,25 @@ impl<'a> Probe<'a> {
         models: &BTreeMap<NodeId, Params>,
         account: &Account,
         now: Time,
-        learner: &dyn Learner,
+        charged: &[NodeId],
     ) {
+        let learner = std::sync::Arc::clone(&self.tools.learner);
         let train_loss = self.take_train_loss();
         let moving = std::mem::take(&mut self.state.moving_loss);
         let (sum, jobs) = self.state.lost;
         let regret = (jobs > 0).then(|| sum / jobs as f64);
         let plan = self.plan;
-        let view =
-            MetricView { plan, learner, account, now, models, train_loss, moving_loss: &moving, regret };
-        self.start(pool, version, models, &view);
+        let view = MetricView {
+            plan,
+            learner: learner.as_ref(),
+            account,
+            now,
+            models,
+            train_loss,
+            moving_loss: &moving,
+            regret,
+        };
+        self.start(pool, version, models, &view, charged);
         self.state.moving_loss = moving;
     }
 
@@ -208,6 +215,7 @@ impl<'a> Probe<'a> {
         version: Version,
         models: &BTreeMap<NodeId, Params>,
         view: &MetricView<'_>,
+        charged: &[NodeId],
     ) {
         let mut values = BTreeMap::new();
         for metric in &self.metrics {
@@ -224,7 +232,7 @@ impl<'a> Probe<'a> {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
                 let asks_sites = self.plan.learning.sites.is_some() && !self.plan.evaluation.on_validation;
-                sites = asks_sites.then(|| self.start_sites(pool, models, &model));
+                sites = asks_sites.then(|| self.start_sites(pool, (version, charged), models, &model));
                 candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
@@ -248,6 +256,10 @@ impl<'a> Probe<'a> {
         if self.plan.evaluation.on_validation {
             let handles = self.parts(pool, model, Split::Validation);
             return to.push(Measured { prefix: "", suffix: suffix.to_owned(), handles });
+        }
+        if self.evaluator.is_noisy() && suffix.is_empty() {
+            // Private sites report on their validation samples themselves.
+            return;
         }
         let validation = self.tools.learner.has_validation().then_some(("val_", Split::Validation));
         let is_central = self.plan.learning.sites.is_none() || !suffix.is_empty();
@@ -395,7 +407,11 @@ impl<'a> Probe<'a> {
     /// Whether a version is to be evaluated. Version k is what round k, counted from 0, begins with; so a run that is
     /// evaluated before its rounds is once more when the last one begins.
     pub fn is_due(&self, version: u64) -> bool {
-        let regular = self.plan.evaluation.every > 0 && version.is_multiple_of(self.plan.evaluation.every);
+        let EvaluationPlan { every, at_start, .. } = self.plan.evaluation;
+        let spares_the_last = |most: u64| version / every + u64::from(at_start) < most;
+        let regular = every > 0
+            && version.is_multiple_of(every)
+            && self.plan.reserved_evaluations().is_none_or(spares_the_last);
         match self.plan.stop.rounds.filter(|_| self.plan.evaluation.before_round) {
             Some(rounds) => regular || version + 1 == rounds,
             None => regular,

@@ -1,6 +1,7 @@
 //! Evaluation jobs. Like training jobs they are pure functions, so a simulation and a device give the same bits.
 
-use hcddl_domain::{NodeId, Params};
+use hcddl_domain::noise::NoiseSource;
+use hcddl_domain::{NodeId, Params, Stream, Version};
 use hcddl_learn::tally::{Statistics, Tally};
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, Scorer, SiteReport};
@@ -12,11 +13,21 @@ use std::sync::Arc;
 pub struct Evaluator {
     pub learner: Arc<dyn Learner>,
     wanted: Statistics,
+    /// The noise multiplier of private sites.
+    multiplier: Option<f64>,
+    seed: u64,
+    pub noise: NoiseSource,
 }
 
 impl Evaluator {
     pub fn new(plan: &Plan, learner: &Arc<dyn Learner>) -> Self {
-        Self { wanted: Scorer::new(plan, learner.as_ref()).statistics(), learner: Arc::clone(learner) }
+        Self {
+            wanted: Scorer::new(plan, learner.as_ref()).statistics(),
+            learner: Arc::clone(learner),
+            multiplier: plan.privacy().site_scores.multiplier(),
+            seed: plan.seeds.data,
+            noise: NoiseSource::default(),
+        }
     }
 
     pub(super) fn part(&self, model: &Params, split: Split, part: usize) -> Tally {
@@ -43,8 +54,36 @@ impl Evaluator {
         SiteReport { samples, test, validation: Tally::default() }
     }
 
-    /// Evaluates on the test and validation samples of the one site that this process holds.
-    pub fn own_site(&self, node: NodeId, model: &Params) -> SiteReport {
+    pub fn is_noisy(&self) -> bool {
+        self.multiplier.is_some()
+    }
+
+    fn noisy_site(
+        &self,
+        node: NodeId,
+        version: Version,
+        model: &Params,
+        multiplier: f64,
+    ) -> Option<SiteReport> {
+        let (scoring, model) = (self.learner.capabilities().scoring?, model.values()?);
+        let mut generator =
+            self.noise.fresh(Stream::new(self.seed, "evaluation noise", node.0.into(), version.0));
+        // A record may be in the test file and among the validation samples.
+        let multiplier =
+            multiplier * if self.learner.has_validation() { std::f64::consts::SQRT_2 } else { 1.0 };
+        let [test, validation] = [(Split::Test, self.wanted), (Split::Validation, Statistics::default())]
+            .map(|(split, wanted)| {
+                let sums = scoring.clipped_sums(model, node, split, wanted);
+                sums.map(|sums| sums.release(multiplier, &mut generator)).unwrap_or_default()
+            });
+        Some(SiteReport { samples: scoring.test_len(node) as u64, test, validation })
+    }
+
+    /// What a site sends about its test and validation samples. Without noise, it must be the only site of this process.
+    pub fn own_site(&self, node: NodeId, version: Version, model: &Params) -> SiteReport {
+        if let Some(multiplier) = self.multiplier {
+            return self.noisy_site(node, version, model, multiplier).unwrap_or_default();
+        }
         let validation = self.learner.has_validation().then(|| self.split(model, Split::Validation));
         SiteReport { validation: validation.unwrap_or_default(), ..self.site(node, model) }
     }

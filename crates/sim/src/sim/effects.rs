@@ -299,8 +299,8 @@ impl<R: Runner> Conductor<'_, R> {
                 models.iter().map(|(node, model)| (*node, whole(model).unwrap_or_else(|| model.clone())));
             self.observer.models(version, &kept.collect());
         }
-        let learner = Arc::clone(&self.core.tools.learner);
-        self.probe.begin(&mut self.pool, version, models, &self.core.account, at, learner.as_ref());
+        let charged = self.probe.charge_sites(models, &mut self.core.account);
+        self.probe.begin(&mut self.pool, version, models, &self.core.account, at, &charged);
         let wait = self.plan.stop.target_accuracy.is_some();
         let is_watched = self.core.tools.stops_on_evaluations();
         self.probe.collect(&mut self.pool, self.observer, wait || is_watched);

@@ -384,8 +384,8 @@ impl<'a, R: Runner> Conductor<'a, R> {
         };
         // Jobs after the last evaluation count too.
         let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);
-        if let Some((settings, epsilon)) = self.plan.learning.rule.privacy.zip(spent) {
-            privacy::report_samples(&mut summary, &settings, epsilon, false);
+        if let Some(epsilon) = spent {
+            privacy::report_samples(&mut summary, self.plan, epsilon, false);
         }
         privacy::report_clients(&mut summary, self.plan, &self.core.account.ledgers);
         let best = self.probe.state.best.take().map(|(_, model)| model);

@@ -107,6 +107,7 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
 /// A scenario and its topology as a revision serialised them.
 fn serialised(file: &ScenarioFile, written: &Written, revision: Revision) -> Value {
     let mut file = json!(file);
+    written.source.put_added_keys(&mut file);
     for (_, default, paths) in ADDED.iter().filter(|(after, ..)| revision <= *after) {
         let default: Value = default.parse().expect("the table holds JSON");
         paths.iter().for_each(|path| remove(&mut file, path, &default));

@@ -30,7 +30,6 @@ use hcddl_runtime::run::execute::Tools;
 use hcddl_runtime::run::pool::Pool;
 use hcddl_runtime::run::probe::Probe;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// See the module.
@@ -118,11 +117,18 @@ impl<'a> Books<'a> {
                 Params::absent(0)
             });
         }
+        saved.state
+    }
+
+    /// The evaluation with which an incarnation begins. It must follow the restoring of the privacy ledger.
+    pub fn evaluate_first(&mut self, account: &mut Account) {
+        let is_new = super::evaluates(self.plan, self.place.me)
+            && self.plan.evaluation.at_start
+            && self.place.life == 0;
         // A checkpoint does not wait for the evaluation of its version, so the metrics and the best model may be older.
-        if self.probe.has_evaluated(self.version) {
+        if is_new || self.probe.has_evaluated(self.version) {
             self.evaluate(self.probe.state.committed, account);
         }
-        saved.state
     }
 
     fn save_model(&self, name: &str, values: &[f32]) -> anyhow::Result<()> {
@@ -153,11 +159,17 @@ impl<'a> Books<'a> {
     /// With what the training of this node has cost of the privacy of its samples.
     fn with_privacy(&self, mut result: NodeResult, account: &Account) -> NodeResult {
         let me = self.place.me;
-        let steps = account.batches[me.index()];
+        let learner = self.tools.learner.as_ref();
         let asked = self.plan.evaluation.metrics.iter().any(|metric| metric == "epsilon");
-        let spent = privacy::of_samples(self.plan, self.tools.learner.as_ref(), [(me, steps)].into_iter());
+        let spent = privacy::largest(self.plan, [privacy::Usage::counted(learner, me, account)].into_iter());
         if let Some(spent) = spent.filter(|_| asked && self.plan.nodes[me.index()].shard.is_some()) {
             result.metrics.insert("epsilon".to_owned(), spent);
+        }
+        let is_users = self.plan.learning.learner.is_some() && self.plan.nodes[me.index()].shard.is_some();
+        if let Some(code) = learner.capabilities().private_training.filter(|_| is_users) {
+            let is_secret = self.probe.evaluator.noise.is_secret()
+                && (self.plan.trains_secretly() || code.adds_own_noise());
+            result.metrics.insert(NodeResult::SECRET_GENERATORS.to_owned(), f64::from(is_secret));
         }
         result
     }
@@ -245,20 +257,21 @@ impl<'a> Books<'a> {
     }
 
     /// Evaluates the last model; waits for the result only if a target hangs on it.
-    pub fn evaluate(&mut self, now: Time, account: &Account) -> bool {
+    pub fn evaluate(&mut self, now: Time, account: &mut Account) -> bool {
         if self.model.is_empty() {
             return false;
         }
         let models = BTreeMap::from([(self.place.me, self.model.clone())]);
-        let learner = Arc::clone(&self.tools.learner);
-        self.probe.begin(&mut self.pool, self.version, &models, account, now, learner.as_ref());
+        let mut charged = self.probe.charge_sites(&models, account);
+        charged.retain(|_| self.record_evaluation());
+        self.probe.begin(&mut self.pool, self.version, &models, account, now, &charged);
         let wait = self.plan.stop.target_accuracy.is_some();
         self.probe.collect(&mut self.pool, &mut self.recorder, wait);
         wait && self.probe.state.target_reached.is_some()
     }
 
     /// Evaluates the last whole model unless that has begun, and returns its version.
-    pub fn evaluate_last(&mut self, account: &Account) -> Version {
+    pub fn evaluate_last(&mut self, account: &mut Account) -> Version {
         let last = self.version;
         self.version = self.plan.last_whole(last);
         if !self.probe.has_evaluated(self.version) {
@@ -306,7 +319,8 @@ impl<'a> Books<'a> {
     ) -> anyhow::Result<()> {
         let top = super::evaluates(self.plan, self.place.me);
         let now = self.training_ended.unwrap_or(now);
-        if top && over.is_good {
+        // A private site keeps its last evaluation for the end of the run.
+        if top && over.is_good && (over.reason.is_complete() || !self.probe.evaluator.is_noisy()) {
             self.evaluate_last(account);
         }
         self.probe.abandon();

@@ -3,6 +3,7 @@
 use super::{Place, read_count};
 use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
+use hcddl_plan::measure::privacy::Usage;
 use hcddl_protocol::node::Work;
 use hcddl_runtime::record::order::{self, What};
 use hcddl_runtime::run::carrier::{Core, Runner};
@@ -11,12 +12,13 @@ use hcddl_runtime::run::carrier::{Core, Runner};
 pub(super) fn restore<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Result<()> {
     let (me, is_secret) = (place.me, core.factory.noise().is_secret());
     match NodeLedger::read(&place.own)? {
-        Some(NodeLedger::DpSgd { steps, seeded, .. }) => {
+        Some(NodeLedger::DpSgd { usage, seeded }) => {
             anyhow::ensure!(
                 !(seeded && is_secret),
                 "this run began with seeded noise; start a new run for `deploy.noise: secret`"
             );
-            core.account.batches[me.index()] = steps;
+            core.account.batches[me.index()] = usage.steps;
+            core.account.evaluations.extend((usage.evaluations > 0).then_some((me, usage.evaluations)));
         }
         Some(NodeLedger::Aggregator(ledger)) => _ = core.account.ledgers.insert(me, ledger),
         None if is_kept_by(core.plan, core.node(me)) => {
@@ -58,16 +60,24 @@ pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) 
     }
 }
 
+/// Makes the cost of an evaluation durable. The file keeps its steps, which include those of a job that is still running.
+pub(super) fn record_evaluation(place: &Place) -> anyhow::Result<()> {
+    let Some(NodeLedger::DpSgd { usage, seeded }) = NodeLedger::read(&place.own)? else {
+        anyhow::bail!("the privacy ledger `{}` is missing", place.own.join(node_file::LEDGER).display());
+    };
+    NodeLedger::DpSgd { usage: Usage { evaluations: usage.evaluations + 1, ..usage }, seeded }
+        .write(&place.own)
+}
+
 fn write<R: Runner>(place: &Place, core: &Core<'_, R>, next_steps: u64) -> anyhow::Result<()> {
     let (me, learner) = (place.me, &core.tools.learner);
     let ledger = match core.node(me).role.tier() {
         Some(_) => NodeLedger::Aggregator(core.account.ledgers.get(&me).cloned().unwrap_or_default()),
-        None => NodeLedger::DpSgd {
-            steps: core.account.batches[me.index()].saturating_add(next_steps),
-            batch_size: learner.batch_of(me),
-            samples: learner.shard_len(me),
-            seeded: !core.factory.noise().is_secret(),
-        },
+        None => {
+            let mut usage = Usage::counted(learner.as_ref(), me, &core.account);
+            usage.steps = usage.steps.saturating_add(next_steps);
+            NodeLedger::DpSgd { usage, seeded: !core.factory.noise().is_secret() }
+        }
     };
     ledger.write(&place.own)
 }

@@ -10,7 +10,7 @@ use super::jobs::Jobs;
 use super::late::Late;
 use super::timers::Timers;
 use super::world::{Done, Happening, World};
-use super::{Place, evaluates, limits};
+use super::{Place, limits};
 use crate::deploy::agent::restart::ORPHANED;
 use crate::deploy::deployment::NodeState;
 use crate::transport::links::Input;
@@ -122,9 +122,7 @@ impl<'a, W: World> Stage<'a, W> {
         };
         let factory = factory.with_secret(world.secret()).with_noise(noise);
         let mut core = Core::new(plan, factory, runner, tools);
-        if evaluates(plan, me) && plan.evaluation.at_start && life == 0 {
-            books.evaluate(Time::ZERO, &core.account);
-        }
+        books.probe.evaluator.noise = core.factory.noise().in_incarnation(life);
         let begin = match saved {
             Some(saved) => Begin::Restart(Some(books.resume(saved, &mut core.account))),
             None if life == 0 => Begin::New,
@@ -132,6 +130,7 @@ impl<'a, W: World> Stage<'a, W> {
         };
         core.account.presence.all_there();
         super::privacy::restore(&place, &mut core)?;
+        books.evaluate_first(&mut core.account);
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
         let over = super::ending::ended_before(plan, me, books.progress.commits);

@@ -14,6 +14,21 @@ struct Correction {
 
 const CORRECTIONS: &[Correction] = &[
     Correction {
+        until: Revision::THIRD,
+        affects: |plan| {
+            plan.tiers.iter().any(|tier| tier.private.is_some() && tier.fold.options.contains_key("quantile"))
+        },
+        text: "adaptive clipping counts an update of zero as one half",
+    },
+    Correction {
+        until: Revision::THIRD,
+        affects: |plan| {
+            plan.learning.rule.privacy.is_some()
+                && ["conllu", "ud_english_ewt", "documents"].contains(&plan.learning.data.name.as_str())
+        },
+        text: "DP-SGD takes the gradient of a sequence without the padding of its batch",
+    },
+    Correction {
         until: Revision::SECOND,
         affects: crate::measure::privacy::adds_noise,
         text: "privacy noise is fresh after a restart and when a server aggregates twice on one model, and \

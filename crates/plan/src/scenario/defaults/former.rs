@@ -2,6 +2,8 @@
 
 use super::Revision;
 use super::derived::component;
+use crate::measure::evaluation::DETAILED;
+use crate::plan::privacy::PrivacyPlan;
 use crate::plan::{NodePlan, NoiseMode, Plan, Role, TierPlan, UplinkPlan};
 use crate::registry::Registry;
 use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
@@ -9,13 +11,14 @@ use crate::scenario::{Written, resolve};
 use hcddl_domain::Pick;
 use hcddl_domain::error::UserError;
 use hcddl_domain::work::UpdateKind;
+use hcddl_learn::protection::Protection;
 use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Writes a former default into a scenario that leaves the setting open. The plan is that of the scenario so far.
 type RestoreSetting = fn(&mut Written, &Plan, &Registry);
 /// Restores a former default that no setting can express.
-type RestorePlan = fn(&ScenarioFile, &mut Plan);
+type RestorePlan = fn(&Written, &mut Plan);
 
 /// Each former default with the last revision that had it, in the order in which they are restored.
 const SETTINGS: &[(Revision, RestoreSetting)] = &[
@@ -31,6 +34,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::FIRST, wan_bypasses_the_shared_lan),
     (Revision::SECOND, seeded_noise),
     (Revision::SECOND, whole_modules),
+    (Revision::THIRD, privacy_of_samples),
 ];
 
 pub(super) fn restore_settings(
@@ -46,8 +50,8 @@ pub(super) fn restore_settings(
     Ok(plan)
 }
 
-pub(super) fn restore_plan(revision: Revision, file: &ScenarioFile, plan: &mut Plan) {
-    PLANS.iter().filter(|(last, _)| revision <= *last).for_each(|(_, restore)| restore(file, plan));
+pub(super) fn restore_plan(revision: Revision, written: &Written, plan: &mut Plan) {
+    PLANS.iter().filter(|(last, _)| revision <= *last).for_each(|(_, restore)| restore(written, plan));
 }
 
 fn fair_share_contention(written: &mut Written, _: &Plan, _: &Registry) {
@@ -124,22 +128,35 @@ fn weak_feddyn_regulariser(written: &mut Written, _: &Plan, registry: &Registry)
 }
 
 /// Any setting below `wan` took the links between servers off `lan.shared`.
-fn wan_bypasses_the_shared_lan(file: &ScenarioFile, plan: &mut Plan) {
-    let wan = &file.network.wan;
+fn wan_bypasses_the_shared_lan(written: &Written, plan: &mut Plan) {
+    let wan = &written.file.network.wan;
     if *wan != LinkFile::default() && wan.shared.is_none() {
         let links: Vec<u16> = local_servers(plan).map(|(_, node, _)| node.link).collect();
         links.into_iter().for_each(|link| plan.network.links[usize::from(link)].segments.clear());
     }
 }
 
-fn seeded_noise(_: &ScenarioFile, plan: &mut Plan) {
+fn seeded_noise(_: &Written, plan: &mut Plan) {
     plan.deploy.settings.noise = NoiseMode::Seeded;
 }
 
 /// Checkpoints hold the frozen parameters and constant buffers of PyTorch modules too.
-fn whole_modules(_: &ScenarioFile, plan: &mut Plan) {
+fn whole_modules(_: &Written, plan: &mut Plan) {
     plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
         && hcddl_learn::model::table().get(&plan.learning.model.name).is_err();
+}
+
+/// Records were split by position, and sites sent exact scores.
+fn privacy_of_samples(written: &Written, plan: &mut Plan) {
+    Protection::take(&mut plan.learning.data);
+    let (evaluation, file) = (&mut plan.evaluation, &written.file.evaluation);
+    if evaluation.privacy.site_scores.multiplier().is_some() {
+        (evaluation.every, evaluation.at_start) = (file.every, file.at_start);
+        if !written.source.has("evaluation.metrics") {
+            evaluation.detailed = DETAILED.to_vec();
+        }
+    }
+    evaluation.privacy = PrivacyPlan { is_former: true, ..PrivacyPlan::default() };
 }
 
 fn local_servers(plan: &Plan) -> impl DoubleEndedIterator<Item = (usize, &NodePlan, &TierPlan)> {

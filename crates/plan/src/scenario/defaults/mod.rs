@@ -29,8 +29,10 @@ impl Revision {
     pub const FIRST: Self = Self(1);
     /// Version 0.1.0 at commit 8a7e745.
     pub const SECOND: Self = Self(2);
+    /// Version 0.2.0.
+    pub const THIRD: Self = Self(3);
     /// This release. Raise it with the first former default or correction that a release adds.
-    pub const CURRENT: Self = Self(3);
+    pub const CURRENT: Self = Self(4);
 }
 
 /// Default values by key path. A component has its name and the options that were not written.
@@ -83,7 +85,7 @@ impl Defaults {
             put(written, &setting.path, setting.complete)?;
             plan = resolve(written, registry)?;
         }
-        former::restore_plan(self.revision, &written.file, &mut plan);
+        former::restore_plan(self.revision, written, &mut plan);
         Ok((plan, Self::new(self.revision, restored)))
     }
 

@@ -15,11 +15,6 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     let is_built_in =
         |name: &&str| cx.registry.metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated));
     plan.evaluation.detailed = DETAILED.into_iter().filter(is_wanted).filter(is_built_in).collect();
-    if plan.learning.sites.is_some() && adds_noise(plan) && wants_all {
-        let text = "differential privacy does not cover the sums and histograms that sites report of their test samples; \
-                    choose them with `evaluation.metrics`, or send none with `[]`";
-        cx.warnings.push(text.to_owned());
-    }
     if plan.evaluation.baselines {
         check_baselines(cx, plan)?;
     }

@@ -15,6 +15,7 @@ mod names;
 mod network;
 mod peers;
 mod platform;
+mod privacy;
 mod schedule;
 mod servers;
 mod sites;
@@ -108,6 +109,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     };
     plan.learning.sites = sites::resolve(&mut cx, &plan)?;
     evaluation::complete(&mut cx, &mut plan)?;
+    privacy::complete(&mut cx, &mut plan)?;
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;
     unused::warn(&mut cx, &plan, &servers)?;

@@ -17,11 +17,6 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites
         return Ok(None);
     }
     if !cx.file.has_sites() {
-        if plan.is_private() && learning.data.name == "table" && missing_schema(&learning.data).is_some() {
-            let text = "the table's scaling and categories are computed without noise and stored in the model, so \
-                        epsilon does not cover them; write them in `dataset.schema`";
-            cx.warnings.push(text.to_owned());
-        }
         return Ok(None);
     }
     SiteReader::new(&learning.data, plan.seeds.data, None, cx.registry)

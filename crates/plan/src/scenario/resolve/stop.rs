@@ -99,6 +99,7 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         baselines: file.baselines && !cx.file.timing_only,
         best: file.best,
         on_validation: false,
+        privacy: Default::default(),
     })
 }
 

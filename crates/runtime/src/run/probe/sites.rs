@@ -3,6 +3,7 @@
 use super::Probe;
 use crate::run::pool::{Handle, Pool};
 use hcddl_domain::{NodeId, Params, Version};
+use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::evaluation::{SiteReport, SiteReports, clients};
 use std::collections::BTreeMap;
 
@@ -32,10 +33,31 @@ impl Reports {
 }
 
 impl Probe<'_> {
+    /// Counts an evaluation towards a site's epsilon. Returns false, and counts nothing, if its budget has none left.
+    pub fn charge(&self, site: NodeId, account: &mut Account) -> bool {
+        if !self.evaluator.is_noisy() {
+            return true;
+        }
+        let answered = account.evaluations.entry(site).or_default();
+        let is_allowed = self.plan.reserved_evaluations().is_none_or(|most| *answered < most);
+        *answered += u64::from(is_allowed);
+        is_allowed
+    }
+
+    /// Charges the sites of this process that evaluate these models, and returns them.
+    pub fn charge_sites(&self, models: &BTreeMap<NodeId, Params>, account: &mut Account) -> Vec<NodeId> {
+        if !self.evaluates || self.plan.learning.sites.is_none() {
+            return Vec::new();
+        }
+        let is_here = |node: &NodeId| models.contains_key(node) || self.plan.peers.is_none() && self.sees_all;
+        clients(self.plan).filter(is_here).filter(|node| self.charge(*node, account)).collect()
+    }
+
     /// Workers evaluate the root's model, and each peer its own.
     pub(super) fn start_sites(
         &self,
         pool: &mut Pool,
+        (version, charged): (Version, &[NodeId]),
         models: &BTreeMap<NodeId, Params>,
         common: &Params,
     ) -> Reports {
@@ -47,11 +69,15 @@ impl Probe<'_> {
             let model = models.get(&node).or(has_root.then_some(common))?.clone();
             let evaluator = self.evaluator.clone();
             let job = move || {
-                if is_simulated { evaluator.site(node, &model) } else { evaluator.own_site(node, &model) }
+                if is_simulated && !evaluator.is_noisy() {
+                    evaluator.site(node, &model)
+                } else {
+                    evaluator.own_site(node, version, &model)
+                }
             };
             Some((node, pool.start(job)))
         };
-        Reports::Local(clients(self.plan).filter_map(start).collect())
+        Reports::Local(charged.iter().copied().filter_map(start).collect())
     }
 
     /// Whether the plan evaluates models at all.

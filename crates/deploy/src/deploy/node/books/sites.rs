@@ -1,6 +1,7 @@
 //! Records the results of evaluations at the sites.
 
 use super::Books;
+use crate::deploy::node::privacy;
 use crate::deploy::result::{PEER_REPORTS, PeerReport};
 use anyhow::Context;
 use hcddl_domain::Version;
@@ -13,6 +14,12 @@ use std::io::Write;
 const BACKLOG_BYTES: u64 = 64 << 20;
 
 impl Books<'_> {
+    /// Enters an evaluation of this site in its privacy ledger, if it is noisy. Returns whether it may begin.
+    pub fn record_evaluation(&self) -> bool {
+        let warn = |error: &anyhow::Error| tracing::warn!("this site does not evaluate: {error:#}");
+        !self.probe.evaluator.is_noisy() || privacy::record_evaluation(&self.place).inspect_err(warn).is_ok()
+    }
+
     /// Whether the sites are so far behind that a periodic evaluation is skipped.
     pub(super) fn sites_lag(&self) -> bool {
         self.probe.awaited() as u64 >= (BACKLOG_BYTES / self.model.bytes().max(1)).clamp(2, 32)

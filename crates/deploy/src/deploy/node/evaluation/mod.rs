@@ -8,20 +8,24 @@ use super::ending::End;
 use super::stage::Stage;
 use super::world::{Happening, World};
 use crate::transport::links::{Credit, Input, Stamp};
-use hcddl_domain::{Message, NodeId, Span, Time};
+use hcddl_domain::digest::{Digest, of_values};
+use hcddl_domain::{Message, NodeId, Params, Span, Time, Version};
 use hcddl_plan::measure::evaluation::{Scorer, SiteReport};
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_protocol::node::{Event, Reason};
 use hcddl_runtime::record::order::What;
 use hcddl_runtime::run::baselines::Baseline;
 use hcddl_runtime::run::pool::Handle;
-use hcddl_runtime::run::scoring::Evaluator;
 use message::{REQUEST, RESULT, RequestId};
 use relay::Relay;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, OnceLock};
 
 /// How long a connected site may take to evaluate a model.
 const TIMEOUT: Span = Span::from_millis(600_000);
+/// No root waits for more evaluations at once.
+const ANSWERS_MAX: usize = 40;
 /// Time between two checks of a running evaluation.
 const POLL: Span = Span::from_millis(5);
 
@@ -30,6 +34,8 @@ pub(super) struct SiteEvaluation {
     relay: Relay,
     /// What a worker is computing.
     jobs: BTreeMap<RequestId, Handle<Option<SiteReport>>>,
+    /// The latest noisy answers, by the version and digest of their model.
+    answers: BTreeMap<(Version, Digest), Arc<OnceLock<Option<SiteReport>>>>,
     /// What happened while the root's node was paused.
     deferred: VecDeque<Happening>,
     is_stopping: bool,
@@ -40,6 +46,7 @@ impl SiteEvaluation {
         Self {
             relay: Relay::new(plan, me),
             jobs: BTreeMap::new(),
+            answers: BTreeMap::new(),
             deferred: VecDeque::new(),
             is_stopping: false,
         }
@@ -137,18 +144,37 @@ impl<W: World> Stage<'_, W> {
     /// The site's own scenario decides what it computes and reveals; the request cannot ask for more.
     fn evaluate_here(&mut self, id: RequestId, request: &Message) {
         let (me, learner) = (self.me, &self.core.tools.learner);
-        let evaluator = Evaluator::new(self.plan, learner);
+        if self.evaluation.jobs.contains_key(&id) {
+            return;
+        }
+        let evaluator = self.books.probe.evaluator.clone();
         let model = request
             .params()
             .filter(|model| self.books.probe.evaluates() && model.len() == learner.params_len())
             .cloned();
         let baseline = (id.is_baseline && self.plan.evaluation.baselines)
             .then(|| Baseline::new(self.plan, learner.as_ref(), me, id.version.0));
+        // A request is repeated after a lost connection. The same answer costs no more privacy.
+        let question = model.as_ref().and_then(Params::values).filter(|_| evaluator.is_noisy());
+        let answer = Arc::new(OnceLock::new());
+        let (answer, is_new) =
+            match question.map(|values| self.evaluation.answers.entry((id.version, of_values(values)))) {
+                Some(Entry::Occupied(known)) => (Arc::clone(known.get()), false),
+                Some(Entry::Vacant(free)) => (Arc::clone(free.insert(answer)), true),
+                None => (answer, false),
+            };
+        if is_new && !(self.books.probe.charge(me, &mut self.core.account) && self.books.record_evaluation())
+        {
+            answer.get_or_init(|| None);
+        }
+        if self.evaluation.answers.len() > ANSWERS_MAX {
+            self.evaluation.answers.pop_first();
+        }
         let job = move || match baseline {
             Some(baseline) => baseline.at_site(&evaluator, me),
-            None => Some(evaluator.own_site(me, &model?)),
+            None => answer.get_or_init(|| Some(evaluator.own_site(me, id.version, &model?))).clone(),
         };
-        self.evaluation.jobs.entry(id).or_insert_with(|| self.books.pool.start(job));
+        self.evaluation.jobs.insert(id, self.books.pool.start(job));
     }
 
     /// Sends new requests and finished results, and records what is complete.
@@ -184,7 +210,7 @@ impl<W: World> Stage<'_, W> {
         }
         if self.books.training_ended.is_none() {
             self.books.training_ended = Some(self.now());
-            let version = self.books.evaluate_last(&self.core.account);
+            let version = self.books.evaluate_last(&mut self.core.account);
             self.advance_evaluations();
             if self.plan.evaluation.baselines {
                 self.ask_sites(

@@ -94,7 +94,9 @@ pub(super) fn of_training(cx: &Resolver<'_>, plan: &Plan, trains_here: bool) -> 
             .needs(&[WholeGradients])
     };
     let is_several = |work: LocalWork| work != LocalWork::Steps(1);
-    let privacy = [Samples, UnsplitModel, WholeGradients, AccountedGradients, PrivateLosses];
+    let has_datasets =
+        learning.learner.is_some() && cx.registry.learner_reads_data(learning.learner.as_ref());
+    let privacy = [UnsplitModel, WholeGradients, AccountedGradients, PrivateLosses];
     let all = [
         (learning.overlap && trains_here).then(|| {
             declare("training.overlap")
@@ -104,7 +106,9 @@ pub(super) fn of_training(cx: &Resolver<'_>, plan: &Plan, trains_here: bool) -> 
         learning
             .split
             .map(|_| declare("training.split").needs(&[Samples]).consumes(&[UnsplitModel], "splits it")),
-        rule.privacy.is_some().then(|| declare("training.privacy").needs(&privacy)),
+        rule.privacy
+            .is_some()
+            .then(|| declare("training.privacy").needs_if(!has_datasets, &[Samples]).needs(&privacy)),
         rule.clip_norm.map(|_| declare("training.clip_norm").needs(&[UnsplitModel, WholeGradients])),
         (!learning.freeze.is_empty())
             .then(|| declare("training.freeze").needs(&[Samples, UnsplitModel, WholeGradients])),

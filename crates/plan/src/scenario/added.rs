@@ -1,0 +1,81 @@
+//! Keys that are newer than the closed struct of their section. They are taken out before a scenario is read, travel in its
+//! [`Source`], and are put back wherever it is written.
+
+use super::Source;
+use super::file::ScenarioFile;
+use hcddl_domain::error::UserError;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// A field for each section. Every key is optional.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct AddedKeys {
+    pub evaluation: EvaluationFile,
+}
+
+/// Named as the closed struct, whose schema it extends.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct EvaluationFile {
+    /// Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's largest effect.
+    /// 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the square root of the number of
+    /// evaluations, divided by `training.privacy.epsilon` if that is set.
+    pub noise_multiplier: Option<f64>,
+}
+
+impl AddedKeys {
+    /// Each key with its section and value.
+    fn entries(&self) -> Vec<(String, String, Value)> {
+        let pairs = |map: Value| map.as_object().cloned().unwrap_or_default().into_iter();
+        pairs(json!(self))
+            .flat_map(|(section, keys)| pairs(keys).map(move |(key, value)| (section.clone(), key, value)))
+            .collect()
+    }
+}
+
+impl Source {
+    pub(super) fn take_added_keys(&mut self, scenario: &mut Value) -> Result<(), UserError> {
+        let mut taken = json!({});
+        for (section, key, _) in self.added.entries() {
+            if let Some(value) =
+                scenario.get_mut(&section).and_then(|keys| keys.as_object_mut()?.shift_remove(&key))
+            {
+                taken[section][key] = value;
+            }
+        }
+        self.added = self.typed(taken)?;
+        Ok(())
+    }
+
+    /// Adds the written keys that a serialised [`ScenarioFile`] lacks.
+    #[doc(hidden)]
+    pub fn put_added_keys(&self, scenario: &mut Value) {
+        for (section, key, value) in self.added.entries().into_iter().filter(|(.., value)| !value.is_null()) {
+            scenario[section][key] = value;
+        }
+    }
+}
+
+/// The added keys of the section that a key path is in.
+pub(super) fn beside(path: &str) -> impl Iterator<Item = String> {
+    let own = path.rsplit_once('.').map(|(section, _)| section);
+    AddedKeys::default()
+        .entries()
+        .into_iter()
+        .filter(move |(section, ..)| Some(section.as_str()) == own)
+        .map(|(_, key, _)| key)
+}
+
+/// The schema of a scenario with the added keys.
+pub(super) fn schema(generator: SchemaGenerator) -> Value {
+    let mut schema = generator.into_root_schema_for::<ScenarioFile>().to_value();
+    let added = SchemaGenerator::default().into_root_schema_for::<AddedKeys>().to_value();
+    for (section, definition) in added["$defs"].as_object().into_iter().flatten() {
+        for (key, property) in definition["properties"].as_object().into_iter().flatten() {
+            schema["$defs"][section]["properties"][key] = property.clone();
+        }
+    }
+    schema
+}

@@ -1,0 +1,96 @@
+//! What differential privacy changes about reading the data and about evaluation at the sites.
+//!
+//! Whatever 0.2.0 accepted is refused only when the learner is built, so that its stored runs still resolve.
+
+use super::Resolver;
+use crate::measure::evaluation::evaluates;
+use crate::measure::privacy::adds_noise;
+use crate::plan::privacy::SiteScores;
+use crate::plan::{NoiseMode, Plan};
+use hcddl_domain::error::UserError;
+use hcddl_learn::privacy::Privacy;
+use hcddl_learn::protection::Protection;
+use hcddl_stats::privacy::gaussian_epsilon;
+
+const KEY: &str = "evaluation.noise_multiplier";
+/// For one evaluation and a budget of 1. That leaves about 85 % of the steps that the budget would allow without it.
+const MULTIPLIER: f64 = 10.0;
+/// The periodic evaluations that are planned for a run without `training.rounds`.
+const OPEN_ENDED_EVALUATIONS: u64 = 20;
+
+pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+    if let Some(protection) = protection(plan) {
+        protection.demand(&mut plan.learning.data);
+    }
+    let asks_for_secrecy = cx.source.has("deploy.noise") && plan.deploy.settings.noise == NoiseMode::Secret;
+    plan.evaluation.privacy.has_secret_generators = asks_for_secrecy && plan.learning.learner.is_some();
+    plan.evaluation.privacy.site_scores = site_scores(cx, plan)?;
+    Ok(())
+}
+
+fn protection(plan: &Plan) -> Option<Protection> {
+    let learning = &plan.learning;
+    match learning.rule.privacy {
+        _ if !adds_noise(plan) || learning.learner.is_some() => None,
+        Some(_) => Some(Protection::Records),
+        None if learning.sites.is_some() => None,
+        None if learning.partition.name == "natural" => Some(Protection::Owners),
+        None => Some(Protection::Shards),
+    }
+}
+
+fn site_scores(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<SiteScores, UserError> {
+    let written = cx.source.added.evaluation.noise_multiplier;
+    let is_valid = |noise: f64| noise == 0.0 || (1e-6..=1e9).contains(&noise);
+    cx.check(written.is_none_or(is_valid), KEY, written.unwrap_or_default(), "0, or 0.000001 to 1000000000")?;
+    let dp_sgd = plan.learning.rule.privacy.filter(|privacy| privacy.noise > 0.0);
+    let hides_clients = plan.tiers.iter().any(|tier| tier.private.is_some_and(|privacy| privacy.noise > 0.0));
+    if plan.learning.sites.is_none()
+        || !evaluates(plan, &cx.registry.metrics)
+        || dp_sgd.is_none() && !hides_clients
+    {
+        cx.without_effect(KEY, "no private site evaluates a model in this scenario");
+        return Ok(SiteScores::Exact);
+    }
+    match dp_sgd {
+        _ if written == Some(0.0) => Ok(SiteScores::Exact),
+        Some(privacy) => noisy(cx, plan, privacy, written),
+        None => Ok(SiteScores::Undeclared),
+    }
+}
+
+fn noisy(
+    cx: &mut Resolver<'_>,
+    plan: &mut Plan,
+    privacy: Privacy,
+    written: Option<f64>,
+) -> Result<SiteScores, UserError> {
+    // Every evaluation and every statistic makes the others noisier, so only those that the scenario needs remain.
+    let evaluation = &mut plan.evaluation;
+    evaluation.at_start &= cx.source.has("evaluation.at_start");
+    evaluation.detailed.retain(|_| cx.source.has("evaluation.metrics"));
+    let has_validation = plan.learning.data.options.get("validation").is_some_and(|share| !share.is_null());
+    if !cx.source.has("evaluation.every") && plan.stop.target_accuracy.is_none() && !has_validation {
+        evaluation.every = 0;
+    }
+    let periodic = match (evaluation.every, plan.stop.rounds) {
+        (0, _) => 0,
+        (every, Some(rounds)) => rounds / every,
+        (_, None) => OPEN_ENDED_EVALUATIONS,
+    };
+    let evaluations =
+        periodic.saturating_add(1 + u64::from(evaluation.at_start) + u64::from(evaluation.before_round));
+    let multiplier =
+        written.unwrap_or(MULTIPLIER * (evaluations as f64).sqrt() / privacy.epsilon.unwrap_or(1.0));
+    let cost = gaussian_epsilon(multiplier, evaluations as f64, privacy.delta);
+    if let Some(budget) = privacy.epsilon.filter(|budget| written.is_some() && cost >= *budget) {
+        let message = format!(
+            "{evaluations} evaluations at {multiplier} cost an epsilon of {cost:.2}, and the budget is {budget}"
+        );
+        return Err(cx.source.error(KEY, message, "", "raise it, remove it, or evaluate less often"));
+    }
+    if privacy.epsilon.is_some() && periodic > 0 && plan.stop.rounds.is_none() {
+        cx.warnings.push(format!("the privacy budget covers the first {periodic} periodic evaluations and the last one; set `training.rounds` to plan others"));
+    }
+    Ok(SiteScores::Noisy { multiplier, evaluations })
+}
