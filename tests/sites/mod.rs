@@ -1,6 +1,7 @@
 //! Sites: workers with tables or images of their own. Tests over SSH are in `lab/sites.rs`.
 
 mod deployed;
+mod private;
 mod simulated;
 
 use serde_json::Value;

@@ -161,5 +161,5 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize
     if with_predictions {
         header.push("test samples classified differently");
     }
-    section.table("Runs that differ only in the interleaving.", &header, 1, rows);
+    cx.table(section, "Runs that differ only in the interleaving.", &header, 1, rows);
 }

@@ -12,6 +12,7 @@
 
 mod curves;
 mod divergence;
+mod privacy;
 mod results;
 mod spent;
 mod staleness;

@@ -29,7 +29,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Section {
         .collect();
     let header: Vec<&str> = header.iter().map(String::as_str).collect();
     let caption = format!("Means of final values for each setting. {}", cx.intervals());
-    section.table(&caption, &header, 1, rows);
+    cx.table(&mut section, &caption, &header, 1, rows);
     sheet(cx, &columns);
     section
 }
@@ -113,6 +113,9 @@ fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, &str)]) {
         };
         sheet = sheet.float(&format!("{column}_mean_low"), end(|i| i.low));
         sheet = sheet.float(&format!("{column}_mean_high"), end(|i| i.high));
+    }
+    for (name, cells) in cx.epsilons() {
+        sheet = sheet.text(&format!("{name}_max"), settings.iter().map(|setting| cells[*setting].clone()));
     }
     cx.sheet(sheet);
 }

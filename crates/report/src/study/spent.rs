@@ -170,7 +170,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
     );
     section.figure(&cx.name("energy"), drawing, caption);
     let header = ["setting", "energy [95 %]", "above idle [95 %]", "CO2", "CO2 above idle"];
-    section.table("Energy and carbon of a run.", &header, 1, table);
+    cx.table(&mut section, "Energy and carbon of a run.", &header, 1, table);
     let settings = cx.settings();
     let mut sheet = Sheet::new("energy").text("setting", settings.iter().map(|setting| cx.label(*setting)));
     for (i, name) in ["energy_j", "energy_marginal_j", "co2_g", "co2_marginal_g"].into_iter().enumerate() {

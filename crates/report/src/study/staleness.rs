@@ -125,7 +125,8 @@ fn table(cx: &mut Cx<'_>, section: &mut Section) {
             count.push(n);
         }
     }
-    section.table(
+    cx.table(
+        section,
         "Staleness over all updates and runs of a setting.",
         &["setting", "updates", "mean", "median", "90 %", "99 %", "99.9 %", "largest"],
         1,

@@ -163,7 +163,8 @@ fn summary(cx: &mut Cx<'_>, section: &mut Section) {
         row.extend([1, 3, 0, 4].map(|at| times.text(at, None)));
         row
     };
-    section.table(
+    cx.table(
+        section,
         "Time to the target accuracy. ≈ marks a quantile that too few runs reached; its estimate assumes \
          that censored runs would have continued like the others.",
         &[

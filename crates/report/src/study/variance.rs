@@ -132,7 +132,8 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, found: &[(usize, Decomposition)
             numbers.push([split.variance, index.first, a, b, index.total, c, d]);
         }
     }
-    section.table(
+    cx.table(
+        section,
         &format!("Sobol indices of the {what}."),
         &[
             "setting",

@@ -110,6 +110,20 @@ impl Finished {
         self.curve.iter().find(|point| point.accuracy.is_some_and(|accuracy| accuracy >= target))
     }
 
+    /// The delta and the unit of each epsilon, by the names of their columns.
+    pub(super) fn privacy_cells(&self) -> BTreeMap<String, String> {
+        let all = self.summary.iter().flat_map(|summary| &summary.privacy);
+        let known = all.filter(|(name, _)| self.measured.contains_key(*name));
+        let cells = known.flat_map(|(name, terms)| {
+            let unit = if terms.may_be_too_low { "may be too low: begun before 0.3.0" } else { &terms.unit };
+            [
+                (format!("{name}_delta"), format!("{:e}", terms.delta)),
+                (format!("{name}_unit"), unit.to_owned()),
+            ]
+        });
+        cells.collect()
+    }
+
     /// The highest accuracy of any evaluation.
     #[must_use]
     pub fn best_accuracy(&self) -> Option<f64> {

@@ -137,6 +137,10 @@ pub fn simulate(
         return Ok(None);
     }
     let Some((status, reason)) = ended(&ran.summary.reason) else { return Ok(None) };
+    for name in super::trial::EPSILONS {
+        let epsilon = ran.summary.metrics.get(name).filter(|epsilon| epsilon.is_finite());
+        watch.measured.extend(epsilon.map(|epsilon| (name.to_owned(), *epsilon)));
+    }
     let model = ran.model.values().filter(|_| keep.contains(&Keep::Predictions));
     Ok(Some(Finished {
         run: number,

@@ -23,6 +23,8 @@ struct Row {
     scores: [Vec<f64>; SCORES.len()],
     /// The loss, and what else was measured, by name.
     measured: BTreeMap<String, Vec<f64>>,
+    /// As [`Finished::privacy_cells`].
+    terms: BTreeMap<String, String>,
     /// Virtual seconds of each run.
     durations: Vec<f64>,
     /// Virtual seconds to the target; infinite for runs that did not reach it.
@@ -30,6 +32,17 @@ struct Row {
 }
 
 impl Row {
+    /// The largest of any run, since a median would promise too much.
+    fn epsilon(&self, name: &str) -> Option<String> {
+        let largest = quantile(self.measured.get(name)?, 1.0)?;
+        let [delta, unit] = ["delta", "unit"].map(|term| self.terms.get(&format!("{name}_{term}")));
+        Some(
+            delta.zip(unit).map_or(format!("{largest:.4}"), |(delta, unit)| {
+                format!("{largest:.4} (delta {delta}, {unit})")
+            }),
+        )
+    }
+
     fn add(&mut self, finished: &Finished, target: Option<f64>) {
         self.runs += 1;
         self.failed += u64::from(finished.status == Status::Failed);
@@ -42,6 +55,7 @@ impl Row {
         for (name, value) in finished.measured.clone().into_iter().chain(loss) {
             self.measured.entry(name).or_default().push(value);
         }
+        self.terms.extend(finished.privacy_cells());
         self.durations.push(summary.virtual_time_s);
         if target.is_some() {
             let reached = finished.reached(target);
@@ -79,7 +93,9 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let score = score.unwrap_or_default();
     let names = rows.iter().flat_map(|row| row.measured.keys());
     let names: BTreeSet<String> = names.filter(|name| *name != SCORES[score]).cloned().collect();
-    let names: Vec<String> = names.into_iter().take(MEASURES).collect();
+    let (epsilons, mut names): (Vec<String>, Vec<String>) =
+        names.into_iter().partition(|name| super::trial::EPSILONS.contains(&name.as_str()));
+    names.truncate(MEASURES);
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     let mut header: Vec<String> = json.axes.iter().map(|axis| axis.name.clone()).collect();
@@ -91,6 +107,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
         header.extend([format!("reached {target}"), "time to target".to_owned()]);
     }
     header.extend(names.iter().cloned());
+    header.extend(epsilons.iter().map(|name| format!("largest {name}")));
     header.push("virtual time".to_owned());
     table.set_header(&header);
     for (combination, row) in rows.iter().enumerate() {
@@ -100,6 +117,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
         cells.extend(
             names.iter().map(|name| median(name).map_or(String::new(), |value| format!("{value:.4}"))),
         );
+        cells.extend(epsilons.iter().map(|name| row.epsilon(name).unwrap_or_default()));
         cells.push(time);
         table.add_row(cells);
     }

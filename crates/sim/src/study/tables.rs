@@ -89,6 +89,7 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let axes = json.axes.iter().map(|axis| axis.name.as_str());
     let mut measured = BTreeSet::new();
     dir.each(|finished| {
+        measured.extend(finished.privacy_cells().into_keys());
         measured.extend(finished.measured.into_keys());
         Ok(())
     })?;
@@ -104,7 +105,15 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let mut predictions = json.predictions.then(|| kept(file::PREDICTIONS)).transpose()?;
     dir.each(|finished| {
         let run = finished.run.to_string();
-        let cell = |name| finished.measured.get(name).map_or(String::new(), f64::to_string);
+        let terms = finished.privacy_cells();
+        let cell = |name| {
+            finished
+                .measured
+                .get(name)
+                .map(f64::to_string)
+                .or_else(|| terms.get(name).cloned())
+                .unwrap_or_default()
+        };
         runs.row(run_row(json, &finished).into_iter().chain(measured.iter().map(cell)))?;
         for point in &finished.curve {
             curves.row(curve_row(&run, point))?;

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(super) const KEY: &str = "trial";
-/// The measures of differential privacy, which a trial keeps whatever its metrics.
+/// The measures of differential privacy, which every run keeps whatever its metrics.
 pub const EPSILONS: [&str; 2] = ["epsilon", "epsilon_clients"];
 
 /// How a run is judged, and where it is stopped.
@@ -67,10 +67,6 @@ impl Trial {
         let mut ran = ran.map_err(|error| error.to_string())?;
         if ran.summary.reason == Reason::Interrupted && !interrupt.load(Ordering::SeqCst) {
             ran.summary.reason = Reason::TimeLimit;
-        }
-        for name in EPSILONS {
-            let epsilon = ran.summary.metrics.get(name).filter(|epsilon| epsilon.is_finite());
-            watch.measured.extend(epsilon.map(|epsilon| (name.to_owned(), *epsilon)));
         }
         Ok(ran)
     }
