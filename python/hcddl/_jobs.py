@@ -28,9 +28,14 @@ _generators = threading.RLock()
 _SPAWNED = "import sys; sys.path[:] = sys.argv[2:]; from hcddl._jobs import _spawned; _spawned(int(sys.argv[1]))"
 
 
+class SecretSeed(int):
+    """Stands for the operating system's randomness, which a job gets in place of a seed."""
+
+
 def seed_of(*name: int | str) -> int:
-    """A 63-bit seed that depends only on the name."""
-    return int.from_bytes(hashlib.blake2b(repr(name).encode(), digest_size=8).digest(), "little") >> 1
+    """A 63-bit seed that depends only on the name. It is secret if a part of the name is."""
+    seed = int.from_bytes(hashlib.blake2b(repr(name).encode(), digest_size=8).digest(), "little") >> 1
+    return SecretSeed(seed) if any(isinstance(part, SecretSeed) for part in name) else seed
 
 
 def _torch_generators() -> list[Any]:
@@ -41,7 +46,22 @@ def _torch_generators() -> list[Any]:
     return [torch.default_generator, *torch.cuda.default_generators]
 
 
+def _key_secretly() -> None:
+    random.seed()
+    np.random.seed(np.frombuffer(os.urandom(64), np.uint32))
+    for generator in _torch_generators():
+        generator.manual_seed(int.from_bytes(os.urandom(8), "little"))
+        # The CPU generator keeps 32 bits of a seed, which can be searched. So its 624 words are replaced too.
+        if generator.device.type == "cpu":
+            state = generator.get_state()
+            state.numpy()[24 : 24 + 8 * 624].view(np.uint64)[:] = np.frombuffer(os.urandom(4 * 624), np.uint32)
+            generator.set_state(state)
+
+
 def _seed(seed: int) -> None:
+    if isinstance(seed, SecretSeed):
+        _key_secretly()
+        return
     random.seed(seed)
     # NumPy and PyTorch use the same algorithm, so equal seeds would correlate their draws.
     np.random.seed(random.getrandbits(32))

@@ -15,6 +15,7 @@ from typing import Any
 
 from ._errors import HcddlError, HcddlWarning
 from ._extend import _COLUMNS, Learner
+from ._jobs import SecretSeed
 from ._state import State, Vector, from_floats, to_floats
 
 
@@ -116,12 +117,17 @@ class _Job:
     learner: Any
     client: Client
     watch: _ResumeWatch
+    seed: type[int]
 
     def gradient(self, batch: int, params: Vector, key: int) -> Any:
-        return run_as(self.client, self.learner.gradient, self.client.id, batch, params, key)
+        return run_as(self.client, self.learner.gradient, self.client.id, batch, params, self.seed(key))
+
+    def clipped_sum(self, indices: list[int], params: Vector, clip: float, key: int) -> Any:
+        return run_as(self.client, self.learner.clipped_sum, indices, params, clip, self.seed(key))
 
     def train(self, params: Vector, steps: int, key: int) -> Any:
-        return run_as(self.client, self.learner.train, self.client.id, self.client.version, params, steps, key)
+        client = self.client
+        return run_as(client, self.learner.train, client.id, client.version, params, steps, self.seed(key))
 
     def finish(self) -> Vector | None:
         self.watch.finished()
@@ -155,9 +161,10 @@ class Adapter:
     def first(self, seed: int) -> Any:
         return self._learner.first(seed)
 
-    def start(self, shard: int, version: int, step: int, state: Vector | None) -> _Job:
+    def start(self, shard: int, version: int, step: int, state: Vector | None, is_secret: bool) -> _Job:
         self._watch.started(shard, step)
-        return _Job(self._learner, Client(shard, version, step, from_floats(state)), self._watch)
+        client = Client(shard, version, step, from_floats(state))
+        return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int)
 
     def evaluate(
         self, params: Vector, shard: int | None, on_validation: bool = False

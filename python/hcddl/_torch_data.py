@@ -34,6 +34,7 @@ class Settings:
     data_seed: int
     lr: float
     is_plain_sgd: bool
+    is_private: bool
 
 
 def _is_dataset(value: Any) -> bool:
@@ -187,6 +188,11 @@ class Data:
         source = functools.partial(self._train.get, client)
         steps = range(first, first + count)
         return Batches([(source, self._indices(client, step)) for step in steps], self._collate, self._device)
+
+    def singly(self, client: int, indices: Sequence[int]) -> Batches:
+        """A batch for each of these training samples."""
+        source = functools.partial(self._train.get, client)
+        return Batches([(source, [index]) for index in indices], self._collate, self._device)
 
     def _indices(self, client: int, step: int) -> Sequence[int]:
         settings = self._settings

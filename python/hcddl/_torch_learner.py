@@ -13,6 +13,7 @@ from ._jobs import Workers, seed_of, seeded
 from ._learner import Client, current_client, run_as
 from ._state import Vector
 from ._torch_data import Data, Settings, checked, class_labels, hold_out, is_per_client, subsets
+from ._torch_private import check_module
 from ._torch_replica import Replica, build, use_threads
 from ._torch_step import Trial
 from ._torch_trainer import Task, Trainer
@@ -38,6 +39,8 @@ class _TorchLearner:
         """Receives the scenario's settings. Returns the number of samples to partition, if there are any."""
         settings = self._settings = Settings(**given)
         self._notes: list[str] = []
+        if settings.is_private:
+            self._check_private()
         if self.task.fit and not settings.is_plain_sgd:
             self._notes.append(
                 "`fit` replaces `training.optimizer` and `training.schedule`; it sees only `client().lr`"
@@ -47,6 +50,18 @@ class _TorchLearner:
         if settings.partition != "iid" or settings.test_fraction is not None or self.labels is not None:
             self._notes.append("`partition` and `labels` have no effect: `data` has a dataset for each client")
         return None
+
+    def _check_private(self) -> None:
+        settings, is_central = self._settings, not is_per_client(self.data)
+        if self.task.fit:
+            raise ValueError("`training.privacy` cannot clip the steps of `fit`; pass `loss=`, or use Opacus in `fit`")
+        if self.test is None and not (is_central and settings.test_fraction is not None):
+            raise ValueError("`training.privacy`: exact scores on the training data would reveal them; pass `test=`")
+        if is_central and settings.partition not in ("iid", "slices", "quantity", "file"):
+            raise ValueError(
+                f"`training.privacy`: with `partition: {settings.partition}`, one label changes where other samples "
+                "go; use `iid`, or pass a dataset for each client"
+            )
 
     def _labels(self) -> list[int] | None:
         if self._settings.partition == "iid":
@@ -69,6 +84,8 @@ class _TorchLearner:
             use_threads(self.task.threads)
             trainer = self._trainer = self._new_trainer()
             self._try_step(trainer)
+            if self._settings.is_private:
+                check_module(trainer.replica, bool(trainer.payloads))
             self._first = trainer.first()
             self._try_evaluation(trainer)
             self._data_fingerprint = f"{trainer.data.sizes} {_frozen_checksum(trainer.replica)}"
@@ -173,6 +190,10 @@ class GradientLearner(_TorchLearner):
 
     def gradient(self, shard: int, batch: int, params: Vector, key: int) -> tuple[Vector, float, int]:
         return self._run(params, batch, 1, key)
+
+    def clipped_sum(self, indices: list[int], params: Vector, clip: float, key: int) -> Any:
+        client = current_client()
+        return self._workers.call(key, "clipped_sum", (client.id, client.version, client.step), params, indices, clip)
 
 
 class LoopLearner(_TorchLearner):

@@ -11,6 +11,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
+from . import _torch_private as private
 from ._learner import Client, run_as
 from ._state import Vector, from_bytes, to_bytes
 from ._torch_data import Batches, Data
@@ -82,6 +83,27 @@ class Trainer:
             tensors = self.replica.parameter_values() if self._task.fit else self.replica.gradients()
             values = flatten([*tensors, *self.replica.buffer_values(), *self._sent_payloads(client)])
             return values, loss, sum(batches.sizes), to_bytes(client.state)
+
+    def clipped_sum(
+        self, job: tuple[int, int, int], params: Vector, indices: list[int], clip: float
+    ) -> tuple[Vector, float]:
+        """The sum of the clipped gradients of some samples, and their mean loss."""
+        client, replica = self.load(params, Client(*job)), self.replica
+        batches = run_as(client, list, self.data.singly(job[0], indices))
+        with replica.active(training=True):
+            total, loss = run_as(client, self._clip, batches, clip)
+        if client.state:
+            raise ValueError("`training.privacy`: `client().state` lets one sample affect others; keep no state")
+        return total.numpy(), loss / max(1, len(indices))
+
+    def _clip(self, batches: list[Any], clip: float) -> tuple[Tensor, float]:
+        replica, loss = self.replica, self._loss
+        # A function of the user's may hold parameters, to which `torch.func` would give no gradient.
+        if (loss is None or isinstance(loss, nn.modules.loss._Loss)) and not self._task.autocast:
+            with contextlib.suppress(RuntimeError, TypeError):
+                rows = private.vectorised(replica, loss or nn.functional.cross_entropy, batches)
+                return private.clipped_sum(rows, replica.size, clip)
+        return private.clipped_sum(private.one_by_one(replica, lambda one: self.run([one]), batches), replica.size, clip)
 
     def run(self, batches: Any) -> float:
         if self._task.fit:

@@ -5,6 +5,7 @@
 
 mod build;
 mod datasets;
+mod private;
 
 pub use build::build;
 
@@ -12,6 +13,7 @@ use crate::failure::Failure;
 use crate::fold::write;
 use crate::{cost, state};
 use hcddl::domain::digest::{Digest, of_bytes, of_values};
+use hcddl::domain::noise::NoiseSource;
 use hcddl::domain::operation::{Kind, Operation};
 use hcddl::domain::{NodeId, Params, Stream};
 use hcddl::learn::capability::{Capabilities, CustomMetrics, DataFingerprint, ReportedSizes};
@@ -78,6 +80,41 @@ impl InPython {
         })
     }
 
+    fn fit(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String> {
+        let shard = self.shard(node).ok_or_else(|| format!("{node} trains nothing"))?;
+        let mut job = job.clone();
+        let before = state::detach(&mut job.opt);
+        let doing = || format!("the learner `{}` kept the state of shard {shard}", self.name);
+        let running = self.failure.call(doing, |py| {
+            let encoded =
+                before.as_ref().and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
+            self.adapter.call_method1(
+                py,
+                intern!(py, "start"),
+                (shard, job.version, job.cursor, encoded, noise.is_secret()),
+            )
+        });
+        let running = running.ok_or_else(|| self.failed())?;
+        let mut trained = match self.gradients {
+            true => self.steps(&running, shard, &job, go_on, noise)?,
+            false => self.whole(&running, shard, &job, noise)?,
+        };
+        let after = self.failure.call(doing, |py| {
+            state::from_python(&running.into_bound(py).call_method0(intern!(py, "finish"))?)
+        });
+        let after = after.ok_or_else(|| self.failed())?;
+        if let Some(kept) = if trained.skipped.is_some() { before } else { after } {
+            state::attach(&mut trained.opt, kept);
+        }
+        Ok(trained)
+    }
+
     /// Gradients from Python, steps from here.
     fn steps(
         &self,
@@ -85,6 +122,7 @@ impl InPython {
         shard: u32,
         job: &Train,
         go_on: GoOn<'_>,
+        noise: &NoiseSource,
     ) -> Result<Trained, String> {
         let (epoch, statistics) = (self.sizes[shard as usize].epoch, &self.statistics);
         let site = Site { isa: Isa::best(), params_len: self.params_len(), statistics, epoch, threads: 1 };
@@ -92,7 +130,14 @@ impl InPython {
             let doing = || {
                 format!("the learner `{}` took the gradient of batch {cursor} of shard {shard}", self.name)
             };
-            let key = Stream::new(self.seed, "batch", u64::from(shard), cursor).word();
+            let key = noise.fresh(Stream::new(self.seed, "batch", u64::from(shard), cursor)).word();
+            if let Some(privacy) = self.rule.privacy {
+                let step = private::Step { privacy, noise, shard, cursor, key };
+                return self
+                    .failure
+                    .call(doing, |py| step.gradient(self, running.bind(py), at, out))
+                    .ok_or_else(|| self.failed());
+            }
             let taken = self.failure.call(doing, |py| {
                 let arguments = (cursor, PyArray1::from_slice(py, at), key);
                 let answer = running.bind(py).call_method1(intern!(py, "gradient"), arguments)?;
@@ -105,7 +150,13 @@ impl InPython {
     }
 
     /// Steps from Python.
-    fn whole(&self, running: &Py<PyAny>, shard: u32, job: &Train) -> Result<Trained, String> {
+    fn whole(
+        &self,
+        running: &Py<PyAny>,
+        shard: u32,
+        job: &Train,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String> {
         if job.terms.is_some() || !job.around.beside.is_empty() || !job.around.kept.is_empty() {
             return Err(format!(
                 "`{}` runs its own training loop, but this policy corrects each step: it needs a learner \
@@ -118,7 +169,7 @@ impl InPython {
         };
         let doing =
             || format!("the learner `{}` trained on shard {shard}, version {}", self.name, job.version);
-        let key = Stream::new(self.seed, "batch", u64::from(shard), job.cursor).word();
+        let key = noise.fresh(Stream::new(self.seed, "batch", u64::from(shard), job.cursor)).word();
         let trained = self.failure.call(doing, |py| {
             let arguments = (PyArray1::from_slice(py, model), job.steps, key);
             let answer = running.bind(py).call_method1(intern!(py, "train"), arguments)?;
@@ -185,28 +236,7 @@ impl Learner for InPython {
     }
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        let shard = self.shard(node).ok_or_else(|| format!("{node} trains nothing"))?;
-        let mut job = job.clone();
-        let before = state::detach(&mut job.opt);
-        let doing = || format!("the learner `{}` kept the state of shard {shard}", self.name);
-        let running = self.failure.call(doing, |py| {
-            let encoded =
-                before.as_ref().and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
-            self.adapter.call_method1(py, intern!(py, "start"), (shard, job.version, job.cursor, encoded))
-        });
-        let running = running.ok_or_else(|| self.failed())?;
-        let mut trained = match self.gradients {
-            true => self.steps(&running, shard, &job, go_on)?,
-            false => self.whole(&running, shard, &job)?,
-        };
-        let after = self.failure.call(doing, |py| {
-            state::from_python(&running.into_bound(py).call_method0(intern!(py, "finish"))?)
-        });
-        let after = after.ok_or_else(|| self.failed())?;
-        if let Some(kept) = if trained.skipped.is_some() { before } else { after } {
-            state::attach(&mut trained.opt, kept);
-        }
-        Ok(trained)
+        self.fit(node, job, go_on, &NoiseSource::default())
     }
 
     fn evaluate(&self, model: &[f32], split: Split, _: usize) -> EvalPart {
@@ -253,6 +283,7 @@ impl Learner for InPython {
         if self.fingerprint.is_some() {
             capabilities.data = Some(self);
         }
+        capabilities.private_training = Some(self);
         capabilities.custom_metrics = Some(self);
         capabilities.has_slow_jobs = self.has_slow_jobs;
         capabilities
@@ -275,6 +306,11 @@ impl Learner for InPython {
         if !all.is_empty() {
             let (factor, params) = (batch as f64 / self.cost.batch as f64, self.params_len());
             all.step.iter_mut().for_each(|operation| *operation = cost::scaled(operation, factor));
+            if self.rule.privacy.is_some() {
+                all.step.extend(
+                    [Kind::Copy, Kind::Sum, Kind::Add].map(|kind| Operation::new(kind, [params], batch)),
+                );
+            }
             // A training loop of the user's was counted with its optimiser.
             all.step
                 .extend(self.gradients.then(|| optimizer::operation(self.rule.optimizer.as_ref(), params)));

@@ -22,6 +22,7 @@ pub fn configure(
     let test_share = choice.options.shift_remove("test_share").filter(|share| !share.is_null());
     let given = PyDict::new(object.py());
     given.set_item("batch_sizes", (0..shards).map(|shard| plan.batch_of(shard)).collect::<Vec<_>>())?;
+    given.set_item("is_private", plan.rule.privacy.is_some())?;
     given.set_item("shuffle", plan.shuffle)?;
     given.set_item("drop_last", plan.drop_last)?;
     given.set_item("shard_limit", plan.shard_limit)?;
