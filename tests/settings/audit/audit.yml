@@ -31,7 +31,7 @@ features:
   - chance: 1
     of:
       digits: {input: digit.csv, sets: ['dataset={name: digits, limit_train: 150, limit_test: 30}']}
-      table: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>}']}
+      table: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>, group: <null|pet>}']}
       regression: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, target: <mass|[mass, tail]>}']}
       written schema:
         input: new.csv
@@ -50,7 +50,7 @@ features:
   - chance: 0.3
     of:
       DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1, epsilon: <null|12>}']}
-      client privacy: {sets: ['tiers.TIER.aggregator={name: <dp_fedavg|dp_ftrl>, clip: 1, noise_multiplier: 0.3}']}
+      client privacy: {sets: ['tiers.TIER.aggregator={name: <dp_fedavg|dp_ftrl>, clip: 1, noise_multiplier: 0.3}', evaluation.noise_multiplier=0]}
   - chance: 0.25
     of:
       secure aggregation: {sets: ['tiers.TIER.secure={scheme: <pairwise|coded>, threshold: 0.6}']}

@@ -1,12 +1,13 @@
 //! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
 //!
-//! A new feature is an entry in `audit.yml`, and a new invariant a file listed in [`INVARIANTS`].
+//! A new feature is an entry in `audit.yml` or `private.yml`, and a new invariant a file listed in [`INVARIANTS`].
 //! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one. The folder of a scenario that fails is kept.
 
 mod data;
 mod deployed;
 mod outputs;
 mod resume;
+mod sensitivity;
 
 use super::catalogue::{Catalogue, Setting, Shape, choose, seeds};
 use super::read;
@@ -26,6 +27,8 @@ const INVARIANTS: &[(&str, Invariant)] = &[
     ("outputs are read back", outputs::check),
     ("a resumed run is the same run", resume::check),
     ("a deployment finishes and is read back", deployed::check),
+    ("one record moves no sum beyond its bound", sensitivity::of_records),
+    ("one client moves no sum beyond its bound", sensitivity::of_clients),
 ];
 
 #[derive(Deserialize)]
@@ -81,10 +84,21 @@ impl Audit {
                 input = feature.input.as_deref().unwrap_or(input);
             }
         }
+        Case { features, input, ..self.case(seed, sets, &mut stream) }
+    }
+
+    fn case(&self, seed: u64, sets: Vec<String>, stream: &mut Stream) -> Case<'_> {
         let folder = tempfile::tempdir().unwrap();
-        data::write_all(folder.path(), &mut stream);
+        data::write_all(folder.path(), stream);
         std::fs::write(folder.path().join("scenario.yml"), &self.base).unwrap();
-        Case { seed, sets, features, input, is_deployed: seed.is_multiple_of(self.deployed), folder }
+        Case {
+            seed,
+            sets,
+            features: Vec::new(),
+            input: "",
+            is_deployed: seed.is_multiple_of(self.deployed),
+            folder,
+        }
     }
 }
 
@@ -136,7 +150,16 @@ impl<'a> Case<'a> {
 
 #[test]
 fn every_scenario_is_refused_or_keeps_all_invariants() {
-    let (audit, catalogue): (Audit, Catalogue) = (read("audit/audit.yml"), read("settings.yml"));
+    audit("audit/audit.yml");
+}
+
+#[test]
+fn every_private_scenario_is_refused_or_keeps_all_invariants() {
+    audit("audit/private.yml");
+}
+
+fn audit(file: &str) {
+    let (audit, catalogue): (Audit, Catalogue) = (read(file), read("settings.yml"));
     let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.scenarios));
     let run = |index: usize| {
         let case = audit.draw(&catalogue, seeds.start + index as u64);

@@ -36,6 +36,17 @@ pub fn read_back(case: &Case<'_>, dir: &Path) -> Result<()> {
     // A model that has diverged is rightly refused.
     let last = (!matches!(run.summary.reason, Reason::Failed(_))).then_some("model.safetensors");
     for name in last.into_iter().chain(run.summary.best.as_ref().map(|_| "best.safetensors")) {
+        let file = std::fs::read(dir.join(name))?;
+        for terms in run.summary.privacy.values() {
+            ensure!(
+                String::from_utf8_lossy(&file).contains(&terms.neighbouring_relation),
+                "{name} lacks its epsilon"
+            );
+        }
+        // A language model generates text instead.
+        if case.input.is_empty() {
+            continue;
+        }
         export(&dir.join(name), ExportFormat::Onnx)?;
         let options = PredictOptions::new(dir.join(name), case.path(case.input));
         let rows = app::predict(&cx, &options).with_context(|| format!("predict with {name}"))?.rows();
