@@ -60,6 +60,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "batch",
             "memory",
             "options",
+            "protection",
             "augment",
             "dataset",
             "partition",

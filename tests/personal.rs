@@ -60,7 +60,9 @@ fn clients_that_fare_badly_count_more() {
 
 #[test]
 fn a_layer_that_is_not_there_is_named() {
-    let case = clients("{name: fedper, own: [linear9]}", 1);
+    let mut case = clients("fedper", 1);
+    // `check` would refuse it in a scenario.
+    case.plan.tiers[0].policy.options.insert("own".to_owned(), ["linear9"].into());
     let error = case.try_run(&direct(), &mut Log::default(), None).unwrap_err().to_string();
     assert!(error.contains("no `linear9`") && error.contains("linear1, linear2"), "{error}");
 }

@@ -19,7 +19,9 @@ Rows = Iterator[tuple[Tensor, Tensor]]
 
 def check_module(replica: Replica, has_payloads: bool) -> None:
     """Refuses what per-sample clipping cannot protect."""
-    mixes_samples = any(isinstance(part, nn.modules.batchnorm._BatchNorm) and part.training for part in replica.module.modules())
+    mixes_samples = any(
+        isinstance(part, nn.modules.batchnorm._BatchNorm) and part.training for part in replica.module.modules()
+    )
     if mixes_samples or replica.changing or has_payloads:
         raise ValueError(
             "`training.privacy`: batch normalisation, changing buffers and payloads break per-sample privacy; "

@@ -103,7 +103,9 @@ class Trainer:
             with contextlib.suppress(RuntimeError, TypeError):
                 rows = private.vectorised(replica, loss or nn.functional.cross_entropy, batches)
                 return private.clipped_sum(rows, replica.size, clip)
-        return private.clipped_sum(private.one_by_one(replica, lambda one: self.run([one]), batches), replica.size, clip)
+        return private.clipped_sum(
+            private.one_by_one(replica, lambda one: self.run([one]), batches), replica.size, clip
+        )
 
     def run(self, batches: Any) -> float:
         if self._task.fit:

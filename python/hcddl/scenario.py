@@ -158,6 +158,10 @@ class Evaluation(TypedDict, total=False):
     best: str
     """How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
     `val_accuracy`."""
+    noise_multiplier: Union[float, None]
+    """Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's
+    largest effect. 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the
+    square root of the number of evaluations, divided by `training.privacy.epsilon` if that is set."""
 
 
 class Secure(TypedDict, total=False):

@@ -88,7 +88,7 @@ def test_a_secret_seed_determines_no_generator():
     for _ in range(2):
         with seeded(seed_of(SecretSeed(1), "derived")):
             again = torch.Generator().manual_seed(torch.initial_seed())
-            draws += [random.random(), np.random.random()]  # noqa: NPY002 (the global generator is under test)
+            draws += [random.random(), np.random.random()]
             draws += [float(torch.rand(1, dtype=torch.float64, generator=source)) for source in (None, again)]
     assert len(set(draws)) == 8
 
@@ -121,10 +121,15 @@ def test_deployed_generators_are_secret_where_noise_needs_it(tmp_path, opacus, d
 
     def call(line, opacus=""):
         command = [sys.executable, "-m", "hcddl", *line.split()]
-        done = subprocess.run(command, cwd=tmp_path, env=env | {"USES_OPACUS": opacus}, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            command, cwd=tmp_path, env=env | {"USES_OPACUS": opacus}, capture_output=True, text=True, check=False
+        )
         return done.stdout + done.stderr
 
-    said, is_secret = call("sim s.yml --out a") + call("deploy s.yml --local --out b", opacus), bool(opacus) or deploy != "{}"
+    said, is_secret = (
+        call("sim s.yml --out a") + call("deploy s.yml --local --out b", opacus),
+        bool(opacus) or deploy != "{}",
+    )
     assert ("operating system" if is_secret else "can be drawn again") in said, said
     simulated, deployed = (load_file(tmp_path / run / "model.safetensors")["w"] for run in "ab")
     assert torch.equal(simulated, deployed) != is_secret

@@ -18,7 +18,6 @@ pub mod protection;
 pub mod shape;
 pub mod sites;
 mod source;
-mod unit;
 
 pub use dataset::look::Look;
 pub use source::{DataSource, Partitioned, Schema};

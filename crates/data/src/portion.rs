@@ -4,10 +4,10 @@
 //! whole set.
 
 use super::dataset::table::TableSchema;
+use super::dataset::unit::Units;
 use super::dataset::{Average, DataSet, Names, Order, Samples};
 use super::shape::DataShape;
 use super::source::Partitioned;
-use super::unit::Units;
 use hcddl_files::bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::ops::Range;
@@ -115,8 +115,10 @@ impl Portion {
         let tokens = if evaluates { whole.names.tokens.clone() } else { Vec::new() };
         let names = Names { classes: whole.names.classes.clone(), tokens };
         let splits = [&data.train, &data.test].into_iter().chain(&data.validation);
-        let units =
-            splits.filter(|_| whole.train.has_private_units()).map(|samples| samples.units.clone()).collect();
+        let units = splits
+            .filter(|_| whole.train.private_keys().is_some())
+            .map(|samples| samples.units.clone())
+            .collect();
         let metadata = Metadata { names, table: whole.table_schema().cloned(), units };
         Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }

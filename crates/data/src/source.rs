@@ -6,6 +6,7 @@ use crate::order::{OrderCache, bucketed, shuffled};
 use crate::shape::DataShape;
 use hcddl_domain::Stream;
 use hcddl_kernels::Isa;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The samples of one node. They are addressed by position, so training does not depend on whether they are stored in a
@@ -28,8 +29,6 @@ pub struct DataSource {
     local_size: u32,
     size: u32,
     orders: OrderCache,
-    /// Under DP-SGD on a user's files, the positions of each unit's samples; otherwise empty.
-    units: Box<[Vec<u32>]>,
 }
 
 /// What sources must agree on to train one model.
@@ -72,11 +71,13 @@ impl DataSource {
 
     fn part(data: Arc<DataSet>, mut train: Vec<u32>, test: &[u32], size: u32) -> Self {
         let local_size = train.len() as u32;
-        let units =
-            if data.train.has_private_units() { data.train.by_unit(&train).into() } else { Box::default() };
+        if let Some(keys) = data.train.private_keys() {
+            // The samples of a unit are then adjacent.
+            train.sort_by_key(|index| keys[*index as usize]);
+        }
         train.reserve_exact(test.len());
         train.extend_from_slice(test);
-        Self { data, indexes: train.into(), local_size, size, orders: OrderCache::default(), units }
+        Self { data, indexes: train.into(), local_size, size, orders: OrderCache::default() }
     }
 
     /// Number of training samples, also if another process holds them: servers weight their clients by it. Under DP-SGD it
@@ -94,11 +95,14 @@ impl DataSource {
         self.local_size as usize
     }
 
-    /// The positions of the samples in one of the [`DataSource::size`] units that DP-SGD protects.
+    /// The positions of the samples in each of the [`DataSource::size`] units that DP-SGD protects.
     #[doc(hidden)]
-    #[must_use]
-    pub fn unit(&self, unit: usize) -> Vec<u32> {
-        self.units.get(unit).cloned().unwrap_or_else(|| vec![unit as u32])
+    pub fn units(&self) -> impl Iterator<Item = Range<u32>> {
+        let keys = self.data.train.private_keys();
+        let units = self
+            .train_indexes()
+            .chunk_by(move |a, b| keys.is_some_and(|keys| keys[*a as usize] == keys[*b as usize]));
+        units.scan(0, |end, unit| Some(std::mem::replace(end, *end + unit.len() as u32)..*end))
     }
 
     /// The length of the sequence at a position, or 1.

@@ -57,9 +57,8 @@ pub fn rate(batch: usize, samples: usize) -> f64 {
 
 /// The units of a Poisson batch.
 #[doc(hidden)]
-pub fn sample(batch: usize, units: usize, generator: &mut Generator) -> Vec<usize> {
-    let rate = rate(batch, units);
-    (0..units).filter(|_| generator.uniform() < rate).collect()
+pub fn sample<T>(units: impl Iterator<Item = T>, rate: f64, generator: &mut Generator) -> Vec<T> {
+    units.filter(|_| generator.uniform() < rate).collect()
 }
 
 /// The units of a batch in order, each as the time steps of its samples.

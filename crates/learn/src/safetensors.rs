@@ -99,6 +99,17 @@ pub fn model_to_bytes(learner: &dyn Learner, values: &[f32]) -> Result<Vec<u8>, 
     }
 }
 
+/// The metadata key of the epsilons of the run that trained a model.
+#[doc(hidden)]
+pub const PRIVACY: &str = "privacy";
+
+/// An entry of a file's metadata.
+#[doc(hidden)]
+#[must_use]
+pub fn metadata(bytes: &[u8], key: &str) -> Option<String> {
+    SafeTensors::read_metadata(bytes).ok()?.1.metadata().as_ref()?.get(key).cloned()
+}
+
 /// A file with one more entry in its metadata; `None` if it is damaged. The header is edited as text, because the library
 /// writes several entries in a random order.
 #[doc(hidden)]

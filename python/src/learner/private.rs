@@ -32,7 +32,11 @@ impl Step<'_> {
             (job.py(), learner.sizes[self.shard as usize], self.privacy);
         let generator =
             |purpose| self.noise.fresh(Stream::new(learner.seed, purpose, self.shard.into(), self.cursor));
-        let drawn = privacy::sample(size.batch, size.samples, &mut generator("sample"));
+        let drawn = privacy::sample(
+            0..size.samples,
+            privacy::rate(size.batch, size.samples),
+            &mut generator("sample"),
+        );
         let answer = job.call_method1(
             intern!(py, "clipped_sum"),
             (&drawn, PyArray1::from_slice(py, at), clip, self.key),

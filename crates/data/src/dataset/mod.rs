@@ -29,6 +29,7 @@ mod sources;
 mod synthetic;
 pub mod table;
 mod text;
+pub(crate) mod unit;
 
 pub(crate) use files::of_set;
 pub use normalise::{Normalise, Scale};

@@ -25,7 +25,7 @@ pub struct Samples {
     pub(super) origin: Option<std::sync::Arc<super::table::Origin>>,
     /// Set under differential privacy, and where records have groups.
     #[serde(skip)]
-    pub(crate) units: Option<crate::unit::Units>,
+    pub(crate) units: Option<crate::dataset::unit::Units>,
 }
 
 /// Input values of all rows.

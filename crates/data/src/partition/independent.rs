@@ -2,7 +2,7 @@
 
 use super::{Partitioner, enough};
 use crate::dataset::Samples;
-use crate::unit::draw;
+use crate::dataset::unit::draw;
 use hcddl_domain::{OptionError, Stream};
 
 /// As [`Partitioner::split`]. The first sample of a unit decides for all of it.

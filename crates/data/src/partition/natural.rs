@@ -3,8 +3,8 @@
 
 use super::{BuildPartition, Partitioner, enough};
 use crate::dataset::Overview;
+use crate::dataset::unit::{draw, group_key};
 use crate::protection::depends_on_others;
-use crate::unit::{draw, group_key};
 use hcddl_domain::{OptionError, Row, options};
 use serde::Deserialize;
 

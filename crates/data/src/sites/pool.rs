@@ -2,9 +2,9 @@
 
 use super::layout::{assign, name_of, subfolders};
 use super::{Description, Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
+use crate::dataset::unit::Units;
 use crate::dataset::{DataSet, Features, Labels, Samples};
 use crate::source::Partitioned;
-use crate::unit::Units;
 use hcddl_domain::OptionError;
 use std::path::{Path, PathBuf};
 

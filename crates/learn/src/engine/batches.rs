@@ -27,12 +27,11 @@ impl Engine {
         if self.rule.privacy.is_some() {
             // The accountant counts on samples that are drawn each by itself, not on passes over all.
             let mut generator = source.fresh(Stream::new(seed, "sample", u64::from(index), cursor));
-            let drawn = privacy::sample(self.batches[index as usize], shard.size(), &mut generator);
-            let drawn: Vec<Vec<u32>> = drawn.into_iter().map(|unit| shard.unit(unit)).collect();
-            shard.gather(isa, drawn.concat().iter().map(|position| *position as usize), batch);
-            units.extend(
-                drawn.iter().map(|unit| unit.iter().map(|position| shard.steps(*position)).collect()),
-            );
+            let rate = privacy::rate(self.batches[index as usize], shard.size());
+            let drawn = privacy::sample(shard.units(), rate, &mut generator);
+            let positions: Vec<u32> = drawn.iter().cloned().flatten().collect();
+            shard.gather(isa, positions.iter().map(|position| *position as usize), batch);
+            units.extend(drawn.into_iter().map(|unit| unit.map(|position| shard.steps(position)).collect()));
             if source.is_secret() {
                 // Augmentation goes by position in the batch, so with a known seed one sample would affect all after it.
                 seed = generator.word();

@@ -3,7 +3,7 @@
 use super::{Fields, refusal};
 use crate::dataset::files::{read_text, wrong};
 use crate::dataset::images::name;
-use crate::unit::{RecordKeys, group_key};
+use crate::dataset::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
 use serde_json::{Map, Value, json};
 use std::path::Path;

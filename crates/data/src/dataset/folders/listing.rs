@@ -2,7 +2,7 @@
 
 use crate::dataset::files::wrong;
 use crate::dataset::images::{is_image, name, select, skipped_note};
-use crate::unit::{draw, group_key};
+use crate::dataset::unit::{draw, group_key};
 use hcddl_domain::{OptionError, Stream};
 use std::path::{Path, PathBuf};
 

@@ -1,6 +1,6 @@
 //! Chooses test rows while the file streams by, so that they never enter the statistics.
 
-use crate::unit::draw;
+use crate::dataset::unit::draw;
 use hcddl_domain::Stream;
 
 #[derive(Debug)]

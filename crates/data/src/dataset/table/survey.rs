@@ -11,7 +11,7 @@ use super::profile::Profile;
 use super::schema::{CLASSES_MAX, Kind};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
-use crate::unit::RecordKeys;
+use crate::dataset::unit::RecordKeys;
 use hcddl_domain::OptionError;
 use std::path::Path;
 

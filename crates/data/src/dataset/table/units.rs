@@ -3,7 +3,7 @@
 use super::cell::{Missing, Record};
 use super::error::{Result, TableError, quoted};
 use super::survey::Part;
-use crate::unit::{RecordKeys, group_key};
+use crate::dataset::unit::{RecordKeys, group_key};
 
 impl Part {
     pub(super) fn unit_of(

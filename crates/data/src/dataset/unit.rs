@@ -126,13 +126,13 @@ impl Samples {
         members.into_values().collect()
     }
 
-    pub(crate) fn has_private_units(&self) -> bool {
-        self.units.as_ref().is_some_and(|units| units.are_private)
+    pub(crate) fn private_keys(&self) -> Option<&[u64]> {
+        self.units.as_ref().filter(|units| units.are_private).map(|units| &units.keys[..])
     }
 
     /// The size of a shard of these samples, which counts units under DP-SGD.
     pub(crate) fn size_of(&self, indexes: &[u32]) -> u32 {
-        (if self.has_private_units() { self.by_unit(indexes).len() } else { indexes.len() }) as u32
+        (if self.private_keys().is_some() { self.by_unit(indexes).len() } else { indexes.len() }) as u32
     }
 
     /// The samples of some sites in a validation set; `None` unless it joins private sites.
