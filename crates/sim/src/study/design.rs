@@ -53,6 +53,8 @@ pub struct Study<'a> {
     inputs: Vec<Inputs>,
     /// For each level combination, the defaults that have changed since the study began; empty if none has.
     restored: Vec<Defaults>,
+    /// A setting that breaks privacy. It is refused unless an earlier release began the study.
+    refusal: Option<UserError>,
     provenance: Provenance,
     /// Where runs in progress are shown.
     pub(super) live: std::sync::OnceLock<std::path::PathBuf>,
@@ -130,6 +132,7 @@ impl<'a> Study<'a> {
             seeded: BTreeSet::new(),
             inputs: Vec::new(),
             restored: Vec::new(),
+            refusal: None,
             live: std::sync::OnceLock::new(),
             provenance: Provenance::current(),
             trial: Trial::of(&written)?,
@@ -146,7 +149,7 @@ impl<'a> Study<'a> {
         let (mut warnings, mut hasher, mut targets) = (BTreeSet::new(), Hasher::default(), BTreeSet::new());
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
-        let mut plans = Vec::new();
+        let (mut plans, mut refusal) = (Vec::new(), None);
         let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
@@ -163,7 +166,10 @@ impl<'a> Study<'a> {
                 prints.extend(prints.first().cloned());
                 seeded.insert(class);
             } else if class == next {
-                let learner = written.learner(&plan, self.registry).map_err(|e| self.at(&cell, e))?;
+                let learner = written.learner(&plan, self.registry).or_else(|error| {
+                    let error = refusal.insert(self.at(&cell, error)).clone();
+                    self.former_learner(&written, &plan).ok_or(error)
+                })?;
                 self.check_keep(learner.as_ref())?;
                 // A learner that loads a module draws its frozen weights from the init seed too.
                 let has_module = self.registry.learner_reads_data(plan.learning.learner.as_ref());
@@ -197,7 +203,7 @@ impl<'a> Study<'a> {
         self.timing_only = timing_only;
         (self.classes, self.seeded) = (classes, seeded);
         self.warnings = warnings.into_iter().collect();
-        self.inputs = inputs;
+        (self.inputs, self.refusal) = (inputs, refusal);
         self.digest = self.digest_of(hasher);
         Ok(())
     }

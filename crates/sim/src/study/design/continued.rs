@@ -5,13 +5,17 @@ use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::identity_in_first_release;
 use hcddl_domain::error::UserError;
+use hcddl_learn::Learner;
+use hcddl_plan::plan::Plan;
 use hcddl_plan::release;
+use hcddl_plan::scenario::Written;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
 use hcddl_runtime::record::provenance::{self, Provenance};
 use hcddl_yaml as yaml;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 
 /// The provenance of a study's directory of any release, for readers that lack the study's own files.
 ///
@@ -30,8 +34,22 @@ impl Study<'_> {
     /// Adopts the defaults of the runs in `dir`, if it holds this study. Call it before [`StudyDir::open`].
     ///
     /// # Errors
-    /// When the directory is damaged or from a newer release, or the data have changed.
+    /// When the directory is damaged or from a newer release, the data have changed, or a new study has a setting
+    /// that breaks privacy.
     pub fn continue_in(&mut self, dir: &Path) -> Result<(), StudyError> {
+        self.adopt(dir)?;
+        self.refusal.clone().map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+
+    /// The learner of a private scenario as 0.2.0 built it.
+    pub(super) fn former_learner(&self, written: &Written, plan: &Plan) -> Option<Arc<dyn Learner>> {
+        let mut written = plan.is_private().then(|| written.clone())?;
+        let (plan, _) =
+            Defaults::new(Revision::THIRD, Default::default()).resolve(&mut written, self.registry).ok()?;
+        written.learner(&plan, self.registry).ok()
+    }
+
+    fn adopt(&mut self, dir: &Path) -> Result<(), StudyError> {
         let Some(json) = dir.is_dir().then(|| read_json(dir)).transpose()?.flatten() else { return Ok(()) };
         let revision = if json.digest == self.digest {
             Revision::SECOND
