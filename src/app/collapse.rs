@@ -31,7 +31,7 @@ pub(super) fn of_run(
     classes: impl FnOnce() -> Option<usize>,
 ) -> Option<String> {
     // Other endings are reported already. The loss of reinforcement learning does not measure progress.
-    if !summary.reason.is_complete() || summary.metrics.contains_key("reward") {
+    if !summary.reason.is_complete() || summary.metrics.contains_key("reward") || is_noisy(summary) {
         return None;
     }
     let text = std::fs::read_to_string(dir.join(file::METRICS)).ok()?;
@@ -40,6 +40,11 @@ pub(super) fn of_run(
         rows.filter_map(|[version, value]| Some((version.parse().ok()?, value.parse().ok()?))).collect()
     };
     diagnose(&curve("accuracy"), &curve("loss"), classes)
+}
+
+/// Privacy noise on the scores would look like a collapse.
+fn is_noisy(summary: &Summary) -> bool {
+    summary.evaluation.as_ref().is_some_and(|evaluation| evaluation.is_noisy)
 }
 
 /// The warnings about a study's finished runs, one for each combination of levels.
@@ -60,7 +65,9 @@ pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>,
         let points = || run.curve.iter().filter(|point| point.reward.is_none());
         let accuracy: Vec<_> = points().filter_map(|point| Some((point.version, point.accuracy?))).collect();
         let loss: Vec<_> = points().filter_map(|point| Some((point.version, point.loss?))).collect();
-        if let Some(text) = diagnose(&accuracy, &loss, classes) {
+        if let Some(text) =
+            diagnose(&accuracy, &loss, classes).filter(|_| !run.summary.as_ref().is_some_and(is_noisy))
+        {
             let first = format!("run {} ({}): {text}", run.run, study.levels(&cell));
             found.entry(cell.combination).or_insert((first, 0)).1 += 1;
         }

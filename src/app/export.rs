@@ -2,6 +2,7 @@
 
 use crate::app::{Context, Error, Usage, model};
 use anyhow::Context as _;
+use hcddl_learn::safetensors;
 use hcddl_report::export::{jsonl, npz, onnx, parquet, tensorboard};
 use hcddl_report::read::csv::Csv;
 use hcddl_report::read::{Run, Source};
@@ -100,7 +101,8 @@ fn convert(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<(Str
         let model = model::load(cx, &options.dir)?;
         let refusal = "a pretrained model has no ONNX export; use --format peft, or `hcddl predict`";
         anyhow::ensure!(model.network.pretrained().is_none(), Usage(refusal.to_owned()));
-        let bytes = onnx::file(&model).map_err(|error| Usage(error.to_string()))?;
+        let privacy = safetensors::metadata(&std::fs::read(model::path(&options.dir))?, safetensors::PRIVACY);
+        let bytes = onnx::file(&model, privacy).map_err(|error| Usage(error.to_string()))?;
         // best.safetensors must not replace the export of the final model.
         let name = model::path(&options.dir).with_extension("onnx");
         return Ok(vec![(name.file_name().unwrap_or_default().to_string_lossy().into_owned(), bytes)]);

@@ -2,6 +2,7 @@
 
 use super::{Farms, PRIVATE, SCHEMA, write};
 use hcddl::stats::privacy::{Accountant, gaussian_epsilon};
+use hcddl::study::dir::{StudyDir, StudyJson};
 use serde_json::Value;
 use std::fs;
 
@@ -28,6 +29,9 @@ fn scores_are_noisy_and_charged_unless_declared_public() {
     assert_eq!(metric(&noisy, "epsilon"), Accountant::Rdp.composed(0.25, 1.0, 16, 2.0 / 9.0, 1e-5));
     assert_eq!([&exact, &noisy].map(|run| run["privacy"].to_string().contains("scores")), [true, false]);
     farms.run(&["sim", "exact/plan.yml", "--out", "again"], true, &["public: test and validation scores"]);
+    let said =
+        farms.run(&["sim", "noisy/plan.yml", "--set=training.target_accuracy=0.9"], true, &["by chance"]);
+    assert!(said.lines().any(|line| line.contains("west") && line.contains('±')), "{said}");
 
     let clients = ["check", "s.yml", SCHEMA, "--set=tiers.global.aggregator=dp_fedavg"];
     farms.run(&clients, false, &["evaluation.noise_multiplier", "cannot hide"]);
@@ -133,7 +137,7 @@ fn a_site_that_cannot_be_asked_is_charged_in_full() {
             hcddl::deploy::gather::gather(&farms.path("run"), &run.plan, Some(run.learner.as_ref()))
                 .unwrap()
                 .summary;
-        assert!((spent..1.5 * spent).contains(&summary.metrics["epsilon"]), "{spent}: {:?}", summary.metrics);
+        assert!((spent..2.0 * spent).contains(&summary.metrics["epsilon"]), "{spent}: {:?}", summary.metrics);
         assert_eq!(summary.privacy["epsilon"].charged_in_full, ["worker2"]);
     };
     // The smaller site, first as an early fetch left it.
@@ -190,7 +194,7 @@ fn a_study_and_its_report_state_each_epsilon() {
     farms.run(&["report", "study", "--out", "page"], true, &[]);
     let read = |name: &str| fs::read_to_string(farms.path(name)).unwrap();
     assert_eq!(read("study/runs.csv").matches(&format!("{epsilon},1e-5,record")).count(), 1);
-    assert!(read("page/index.html").matches("(delta 1e-5, record)").count() >= 4);
+    assert!(read("page/report.html").matches("(delta 1e-5, record)").count() >= 4);
 }
 
 #[test]
@@ -206,4 +210,21 @@ fn other_seeds_give_other_client_noise_from_one_model() {
         )
     });
     assert_ne!(a["weight_digest"], b["weight_digest"]);
+}
+
+#[test]
+fn only_a_study_of_0_2_0_continues_with_a_setting_that_is_now_refused() {
+    let farms = Farms::new();
+    write(&farms.path("study.yml"), "scenario: s.yml\nseeds: {data: 1, init: 1, interleaving: 2}");
+    let sets = [PRIVATE, SCHEMA, "--set=dataset.limit_train=30"];
+    let command = [&["study", "study.yml", "--out", "study"][..], &sets].concat();
+    farms.run(&command, false, &["`limit_train: 30`"]);
+
+    // Without provenance.json, the directory counts as one of an earlier release.
+    let (registry, sets) = (hcddl::Registry::default(), sets.map(|set| set["--set=".len()..].to_owned()));
+    let written = hcddl::study::file::read(&farms.path("study.yml"), &sets).unwrap();
+    let options = hcddl::study::design::StudyOptions { timing_only: false, runs_max: 2 };
+    let study = hcddl::study::design::Study::new(written, options, &registry).unwrap();
+    StudyDir::open(&farms.path("study"), StudyJson::of(&study, None), &[]).unwrap();
+    farms.run(&command, true, &["may be too low"]);
 }

@@ -37,7 +37,14 @@ fn grid(
 }
 
 fn cell(values: &Values, metric: &str) -> Option<String> {
-    values.get(metric).map(|value| format!("{value:.4}"))
+    values.get(metric).map(|value| format!("{value:.4}{}", noise(values, metric)))
+}
+
+/// What follows a score that has privacy noise: its standard deviation.
+pub(crate) fn noise(values: &Values, metric: &str) -> String {
+    values
+        .get(&format!("{metric}_noise_std"))
+        .map_or_else(String::new, |deviation| format!(" ± {deviation:.4}"))
 }
 
 pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {

@@ -48,15 +48,15 @@ fn results(summary: &Summary) -> Table {
     let mut rows: Vec<(String, String)> = Vec::new();
     let mut row = |name: &str, value: String| rows.push((name.to_owned(), value));
     if let Some(accuracy) = summary.accuracy {
-        row("accuracy", format!("{accuracy:.4}"));
+        row("accuracy", format!("{accuracy:.4}{}", scores::noise(&summary.metrics, "accuracy")));
     }
     if let Some(loss) = summary.loss {
-        row("loss", format!("{loss:.4}"));
+        row("loss", format!("{loss:.4}{}", scores::noise(&summary.metrics, "loss")));
     }
     for (name, value) in &summary.metrics {
         // Values of single nodes are in metrics.csv: a table of a thousand peers helps nobody.
-        if name != "accuracy" && name != "loss" && !name.contains('[') {
-            row(name, number(*value));
+        if name != "accuracy" && name != "loss" && !name.ends_with("_noise_std") && !name.contains('[') {
+            row(name, number(*value) + &scores::noise(&summary.metrics, name));
         }
         if let Some(terms) = summary.privacy.get(name) {
             terms.phrases().into_iter().for_each(|phrase| row("", phrase));

@@ -48,6 +48,11 @@ pub fn read_back(case: &Case<'_>, dir: &Path) -> Result<()> {
             continue;
         }
         export(&dir.join(name), ExportFormat::Onnx)?;
+        let onnx = std::fs::read(case.path("exported").join(name).with_extension("onnx"))?;
+        ensure!(
+            String::from_utf8_lossy(&onnx).contains("neighbouring_relation")
+                != run.summary.privacy.is_empty()
+        );
         let options = PredictOptions::new(dir.join(name), case.path(case.input));
         let rows = app::predict(&cx, &options).with_context(|| format!("predict with {name}"))?.rows();
         ensure!(rows == NEW_SAMPLES, "{rows} predictions for {NEW_SAMPLES} samples");

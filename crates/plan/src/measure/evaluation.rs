@@ -97,7 +97,7 @@ impl EvaluationSummary {
             }
         }
         if self.is_noisy {
-            let text = "the scores have privacy noise, whose size is in the metrics ending in `_noise_std`; other metrics than \
+            let text = "the scores have privacy noise, whose standard deviation follows ±; metrics other than \
                         accuracy and loss are noisier, and large losses and errors are clipped";
             caveats.push(text.to_owned());
         }

@@ -5,7 +5,7 @@ use super::outcome::Summary;
 use crate::plan::Plan;
 use hcddl_domain::text::in_cell;
 use hcddl_learn::protection::Protection;
-use hcddl_learn::safetensors::with_metadata;
+use hcddl_learn::safetensors::{PRIVACY, with_metadata};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -140,6 +140,6 @@ impl Summary {
             label[name] = json!(terms);
             label[name]["epsilon"] = json!(self.metrics.get(name));
         }
-        label.is_object().then(|| with_metadata(file, "privacy", &label.to_string()))?
+        label.is_object().then(|| with_metadata(file, PRIVACY, &label.to_string()))?
     }
 }

@@ -58,9 +58,18 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     let summary = &cx.run.summary;
     let mut facts: Vec<(String, String)> = Vec::new();
     let mut say = |subject: &str, text: String| facts.push((subject.to_owned(), text));
+    let noise = |metric: &str, quantity: Quantity| {
+        summary
+            .metrics
+            .get(metric)
+            .map_or_else(String::new, |deviation| format!(" ± {}", quantity.text(*deviation)))
+    };
     let last = if cx.run.unfinished().is_some() { "latest" } else { "final" };
     if let Some(accuracy) = summary.accuracy {
-        say(&format!("{last} accuracy"), Quantity::Share.text(accuracy));
+        say(
+            &format!("{last} accuracy"),
+            Quantity::Share.text(accuracy) + &noise("accuracy_noise_std", Quantity::Share),
+        );
     }
     for (metric, label) in [
         ("auroc", "AUROC"),
@@ -77,11 +86,13 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
         say(&format!("{last} reward"), Quantity::Plain.text(*reward));
     }
     if let Some(loss) = summary.loss {
-        say(&format!("{last} loss"), Quantity::Plain.text(loss));
+        say(&format!("{last} loss"), Quantity::Plain.text(loss) + &noise("loss_noise_std", Quantity::Plain));
     }
     for (name, terms) in &summary.privacy {
         if let Some(epsilon) = summary.metrics.get(name) {
-            say(name, format!("{} {}", Quantity::Plain.text(*epsilon), terms.phrases().join("; ")));
+            let epsilon =
+                if epsilon.is_finite() { Quantity::Plain.text(*epsilon) } else { "unbounded".to_owned() };
+            say(name, format!("{epsilon} {}", terms.phrases().join("; ")));
         }
     }
     if let Some(time) = summary.time_to_target_s {

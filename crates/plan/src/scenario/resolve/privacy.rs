@@ -92,5 +92,11 @@ fn noisy(
     if privacy.epsilon.is_some() && periodic > 0 && plan.stop.rounds.is_none() {
         cx.warnings.push(format!("the privacy budget covers the first {periodic} periodic evaluations and the last one; set `training.rounds` to plan others"));
     }
+    if plan.stop.target_accuracy.is_some() {
+        cx.warnings.push(
+            "the sites' scores have privacy noise, so `training.target_accuracy` may be reached by chance"
+                .to_owned(),
+        );
+    }
     Ok(SiteScores::Noisy { multiplier, evaluations })
 }

@@ -21,11 +21,11 @@ pub enum OnnxError {
     TooLarge,
 }
 
-/// The bytes of the file.
+/// The bytes of the file. `privacy` is that entry of the model file's metadata.
 ///
 /// # Errors
 /// [`OnnxError`].
-pub fn file(model: &SavedModel) -> Result<Vec<u8>, OnnxError> {
+pub fn file(model: &SavedModel, privacy: Option<String>) -> Result<Vec<u8>, OnnxError> {
     let mut graph = Graph::default();
     let x = inputs::add(&mut graph, &model.signature);
     let mut layers = layers::Layers { graph: &mut graph, weights: &model.weights };
@@ -43,7 +43,13 @@ pub fn file(model: &SavedModel) -> Result<Vec<u8>, OnnxError> {
         producer_version: hcddl_plan::release::VERSION.to_owned(),
         graph: Some(proto::Graph { name: "model".to_owned(), ..graph.proto }),
         opset_import: [opset("", 17)].into_iter().chain(has_ml.then(|| opset(graph::ML, 2))).collect(),
-        metadata_props: vec![names],
+        metadata_props: [names]
+            .into_iter()
+            .chain(
+                privacy
+                    .map(|value| proto::Entry { key: hcddl_learn::safetensors::PRIVACY.to_owned(), value }),
+            )
+            .collect(),
     };
     if i32::try_from(file.encoded_len()).is_ok() {
         Ok(file.encode_to_vec())
