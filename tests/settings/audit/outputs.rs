@@ -54,7 +54,16 @@ pub fn read_back(case: &Case<'_>, dir: &Path) -> Result<()> {
                 != run.summary.privacy.is_empty()
         );
         let options = PredictOptions::new(dir.join(name), case.path(case.input));
-        let rows = app::predict(&cx, &options).with_context(|| format!("predict with {name}"))?.rows();
+        let rows = match app::predict(&cx, &options) {
+            // `not_finite: skip` lets a diverged run finish.
+            Err(error)
+                if case.features.contains(&"huge learning rate")
+                    && error.to_string().contains("not finite") =>
+            {
+                continue;
+            }
+            predicted => predicted.with_context(|| format!("predict with {name}"))?.rows(),
+        };
         ensure!(rows == NEW_SAMPLES, "{rows} predictions for {NEW_SAMPLES} samples");
     }
     Ok(())
