@@ -25,7 +25,7 @@ _KINDS = {"tiers.global.policy": "policies", "model": "models", "dataset": "data
 
 
 class Failure(AssertionError):
-    """A run missed an expectation, violated an invariant, stalled or raised. An exception is its `__cause__`.
+    """A simulated run failed its test. If your code raised an exception, that is the `__cause__` of this error.
 
     Attributes:
         reasons: What went wrong, a sentence each.
