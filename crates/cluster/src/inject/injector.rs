@@ -3,7 +3,7 @@
 use super::{Amount, Bursts, Change, Hop, Injection};
 use crate::device::SlowPhases;
 use hcddl_domain::rng::derived;
-use hcddl_domain::{NodeId, Span, Stream, Time};
+use hcddl_domain::{NodeId, Span, Stream, Time, math};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -23,8 +23,9 @@ pub struct Injector<'a> {
 /// What an injector remembers of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct InjectState {
-    /// The last deviation from the mean in seconds, by injection and directed link.
-    deviations: BTreeMap<(u32, u64), f64>,
+    /// The last value of the copula's standard normal process, by injection and directed link.
+    #[serde(default)]
+    latent: BTreeMap<(u32, u64), f64>,
 }
 
 impl<'a> Injector<'a> {
@@ -110,15 +111,20 @@ impl<'a> Injector<'a> {
         };
         let link = (u64::from(hop.from.0) << 32) | u64::from(hop.to.0);
         let mut stream = Stream::new(self.seed, "injection", derived(link, index as u64), number);
-        let drawn = distribution.sample(&mut stream);
-        let Some(mean) = distribution.mean().filter(|_| correlation > 0.0) else { return drawn };
-        let fresh = drawn.seconds() - mean.seconds();
-        let deviation = match self.state.deviations.get(&(index as u32, link)) {
-            Some(last) => correlation * last + (1.0 - correlation * correlation).sqrt() * fresh,
-            None => fresh,
-        };
-        self.state.deviations.insert((index as u32, link), deviation);
-        Span::from_seconds((mean.seconds() + deviation).max(0.0))
+        if correlation == 0.0 {
+            return distribution.sample(&mut stream);
+        }
+        let fresh = stream.normal();
+        let latent = self.state.latent.entry((index as u32, link));
+        let latent = latent.and_modify(|last| {
+            *last = correlation * *last + (1.0 - correlation * correlation).sqrt() * fresh
+        });
+        let probability = 0.5 * math::erfc(-*latent.or_insert(fresh) / std::f64::consts::SQRT_2);
+        // Mixtures and users' distributions have no quantile function. A uniform rank among independent draws has exactly
+        // their distribution, and with this many it loses about a twentieth of 1 - correlation.
+        let count = (40.0 / (1.0 - correlation)).min(4096.0) as usize;
+        let mut draws: Vec<Span> = (0..count).map(|_| distribution.sample(&mut stream)).collect();
+        *draws.select_nth_unstable(((probability * count as f64) as usize).min(count - 1)).1
     }
 }
 

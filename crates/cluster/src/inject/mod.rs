@@ -110,8 +110,7 @@ pub enum Amount {
     Drawn {
         /// From this.
         distribution: Arc<dyn Distribution>,
-        /// How much of the last deviation from the mean on the same link is kept, 0 to below 1: a first-order
-        /// autoregression that leaves mean and variance as they are.
+        /// The parameter of a Gaussian copula between successive draws on a link, 0 to below 1.
         correlation: f64,
     },
     /// As recorded at that time.

@@ -82,7 +82,43 @@ fn bursts_come_and_go() {
     assert_eq!(again, injector.slowdown(Time(399_999), A));
 }
 
-/// The autoregression keeps mean and variance, and neighbours are as much alike as they should.
+#[test]
+fn every_distribution_keeps_its_quantiles_under_correlation() {
+    let table = crate::net::latency::table();
+    let examples =
+        table.rows().iter().map(|row| row.example).chain(["pareto(10ms, 1.5)", "pareto(10ms, 0.8)"]);
+    for text in examples {
+        let pick: Pick<dyn Distribution> = hcddl_yaml::flow(text).into();
+        let draws = |correlation| {
+            let list = [injection(Change::Add(Amount::Drawn {
+                distribution: pick.build(&table).unwrap(),
+                correlation,
+            }))];
+            // Short series, so that their values are not all alike.
+            let series = (0..1500).flat_map(|seed| {
+                let mut injector = Injector::new(&list, seed);
+                [0, 1, 2, 3, 4, 5].map(|i| injector.latency(Time(i), hop(A, B), i, Span(0)))
+            });
+            let mut all: Vec<Span> = series.collect();
+            all.sort_unstable();
+            all
+        };
+        let independent = draws(0.0);
+        for correlation in [0.5, 0.9] {
+            let correlated = draws(correlation);
+            for share in [0.02f64, 0.1, 0.25, 0.5, 0.75, 0.9, 0.98] {
+                let at = |all: &[Span], share: f64| all[(share * all.len() as f64) as usize];
+                let slack = 4.0 * (share * (1.0 - share) / 1500.0).sqrt();
+                let allowed = at(&independent, share - slack)..=at(&independent, share + slack);
+                assert!(
+                    allowed.contains(&at(&correlated, share)),
+                    "{text} at {correlation}: quantile {share}"
+                );
+            }
+        }
+    }
+}
+
 #[test]
 fn jitter_is_correlated_as_asked() {
     let list = [injection(Change::Add(drawn("uniform(40ms, 60ms)", 0.8)))];
@@ -95,7 +131,7 @@ fn jitter_is_correlated_as_asked() {
     let lag = x.windows(2).map(|w| (w[0] - mean) * (w[1] - mean)).sum::<f64>() / n / variance;
     assert!((mean - 50.0).abs() < 0.3, "{mean}");
     assert!((variance / (400.0 / 12.0) - 1.0).abs() < 0.05, "{variance}");
-    assert!((lag - 0.8).abs() < 0.02, "{lag}");
+    assert!((lag - 0.786).abs() < 0.02, "a copula of 0.8 has the rank correlation 0.786: {lag}");
 }
 
 #[test]
