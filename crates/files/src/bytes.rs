@@ -29,6 +29,25 @@ pub fn from_bytes<T: DeserializeOwned>(bytes: &[u8], bytes_max: u64) -> Result<T
     options(bytes_max).deserialize(bytes).map_err(|error| BytesError(format!("cannot decode: {error}")))
 }
 
+/// Encodes small integers in one byte.
+///
+/// # Errors
+/// As [`to_bytes`].
+pub fn to_compact<T: Serialize>(value: &T) -> Result<Vec<u8>, BytesError> {
+    bincode::DefaultOptions::new()
+        .serialize(value)
+        .map_err(|error| BytesError(format!("cannot encode: {error}")))
+}
+
+/// Decodes what [`to_compact`] wrote. Padding may follow it.
+///
+/// # Errors
+/// As [`from_bytes`].
+pub fn from_compact<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BytesError> {
+    let options = bincode::DefaultOptions::new().allow_trailing_bytes();
+    options.deserialize(bytes).map_err(|error| BytesError(format!("cannot decode: {error}")))
+}
+
 fn options(bytes_max: u64) -> impl Options {
     bincode::DefaultOptions::new().with_fixint_encoding().with_limit(bytes_max).reject_trailing_bytes()
 }

@@ -97,6 +97,26 @@ pub trait Scoring {
     fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally;
     /// Number of a node's own test samples that this process holds.
     fn test_len(&self, node: NodeId) -> usize;
+    /// The tally of a site's own validation samples.
+    #[doc(hidden)]
+    fn validate(&self, _model: &[f32], _node: NodeId, _wanted: Statistics) -> Tally {
+        Tally::default()
+    }
+    /// The test and validation samples of a site, or all of them.
+    #[doc(hidden)]
+    fn evaluated_len(&self, site: Option<NodeId>) -> usize {
+        site.map_or(0, |site| self.test_len(site))
+    }
+    /// How many predictions the test samples of a site need.
+    #[doc(hidden)]
+    fn predictions(&self, site: NodeId) -> usize {
+        self.test_len(site)
+    }
+    /// The operations that evaluate one sample, in a batch or by itself.
+    #[doc(hidden)]
+    fn evaluation(&self, _is_batched: bool) -> crate::Operations {
+        crate::Operations::default()
+    }
     /// The sums of a private evaluation before their noise, on a site's test or validation samples.
     #[doc(hidden)]
     fn clipped_sums(
@@ -190,4 +210,9 @@ pub trait ReportedSizes {
 pub trait DataFingerprint {
     /// A digest of the samples.
     fn fingerprint(&self) -> Digest;
+    /// The memory of a mean sample.
+    #[doc(hidden)]
+    fn sample_bytes(&self) -> f64 {
+        0.0
+    }
 }

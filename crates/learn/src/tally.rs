@@ -267,6 +267,24 @@ impl Task {
         }
     }
 
+    /// An upper bound on the compact encoding of a tally of so many predictions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn compact_bytes(self, wanted: Statistics, predictions: usize, is_noisy: bool) -> usize {
+        let (classes, targets) = self.sizes();
+        let scored = if classes == 2 { 1 } else { classes };
+        // A key, and counts of one byte. One in 251 predictions can make a count two bytes longer.
+        let entries = |cells: usize, bytes: usize| match is_noisy {
+            true => cells * (bytes + 8),
+            false => cells.min(predictions) * bytes + (predictions / 100).min(8 * cells),
+        };
+        let bins = if is_noisy { clipped::COARSE_BINS } else { BINS };
+        let key = if classes * BINS > 1 << 16 { 5 } else { 3 };
+        48 + usize::from(wanted.confusion) * entries(classes * classes, 4)
+            + usize::from(wanted.histograms) * scored * entries(bins, key + 2)
+            + usize::from(wanted.residuals) * targets * size_of::<Residuals>()
+    }
+
     /// An upper bound on the binary encoding of a tally.
     #[must_use]
     pub fn tally_bytes_max(self) -> u64 {

@@ -151,6 +151,7 @@ fn plan(name: &str, mut nodes: Vec<NodePlan>, tiers: Vec<TierPlan>) -> Plan {
             detailed: Vec::new(),
             baselines: false,
             on_validation: false,
+            extension: Default::default(),
             privacy: Default::default(),
             best: BestBy::ValLoss,
         },

@@ -32,18 +32,26 @@ pub struct Footprint {
     pub actors: u64,
 }
 
-impl Footprint {
-    /// Of a plan.
-    ///
-    /// # Errors
-    /// A policy of the plan is not in this registry.
-    pub fn of(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
-        let vectors = |count: usize| (count as u64).saturating_mul(4 * learner.params_len() as u64);
+/// The terms of the estimates.
+#[doc(hidden)]
+pub struct Needs<'a> {
+    plan: &'a Plan,
+    learner: &'a dyn Learner,
+    /// The vectors of each deployed node, apart from those of a step.
+    held: Vec<u32>,
+    /// Those of a simulation, whose nodes share what they send each other.
+    shared: usize,
+    /// One copy of these weights serves all nodes and threads of a process.
+    frozen: u64,
+    base: u64,
+}
+
+impl<'a> Needs<'a> {
+    pub fn of(plan: &'a Plan, learner: &'a dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
         let optimizer = &plan.learning.rule.optimizer;
         let remembered = if optimizer.persistent() { optimizer.moments() } else { 0 };
-        // Numbers of vectors: of the largest of each kind, and of a simulation, whose nodes share what they send each other.
-        let (mut trainer, mut server, mut all) = (0, 0, 0);
-        for node in &plan.nodes {
+        let (mut held, mut shared) = (vec![OWN_VECTORS as u32; plan.nodes.len()], 0);
+        for (index, node) in plan.nodes.iter().enumerate() {
             if let Some(tier) = node.role.tier().map(|tier| &plan.tiers[tier]) {
                 let (row, choice) = registry.policies.resolve(&tier.policy)?;
                 let built = (row.build)(&choice, registry)?;
@@ -52,35 +60,80 @@ impl Footprint {
                 let kept = kept + remembered + usize::from(tier.compress_up.is_some());
                 let children = node.children.len();
                 let at_once = if built.rounds { built.policy.updates(children) } else { children };
-                let held = OWN_VECTORS + served + at_once * (1 + up);
-                (trainer, server) = (trainer.max(kept + up + down), server.max(held));
-                all += held + children * kept;
+                let own = OWN_VECTORS + served + at_once * (1 + up);
+                held[index] = own as u32;
+                // Children follow their parents, so a local server's entry is replaced.
+                node.children.iter().for_each(|child| held[child.index()] += (kept + up + down) as u32);
+                shared += own + children * kept;
             } else if node.role == Role::Peer {
-                trainer = trainer.max(remembered + node.neighbours.len());
-                all += OWN_VECTORS + remembered;
+                held[index] += (remembered + node.neighbours.len()) as u32;
+                shared += OWN_VECTORS + remembered;
             }
         }
-        let batches = (0..plan.nodes.len() as u32)
-            .map(NodeId)
-            .map(|id| learner.batch_of(id).min(learner.shard_len(id)));
-        let buffers = learner.operations(batches.max().unwrap_or(1).max(1)).working_set as u64;
-        // One copy serves all nodes and threads of a process.
         let frozen = learner.capabilities().frozen.map_or(0, |frozen| 4 * frozen.params_len() as u64);
         let base = learner.capabilities().pretrained.map_or(0, |base| base.bytes());
+        Ok(Self { plan, learner, held, shared, frozen, base })
+    }
+
+    fn vectors(&self, count: usize) -> u64 {
+        (count as u64).saturating_mul(4 * self.learner.params_len() as u64)
+    }
+
+    pub fn batch(&self, node: NodeId) -> usize {
+        self.learner.batch_of(node).min(self.learner.shard_len(node)).max(1)
+    }
+
+    /// The buffers of a gradient step.
+    pub fn step(&self, batch: usize) -> u64 {
+        let buffers =
+            (self.learner.operations(batch).working_set as u64).saturating_sub(self.frozen + self.base);
+        buffers.max(self.vectors(2)) + self.vectors(self.plan.learning.rule.optimizer.moments())
+    }
+
+    /// The weights and updates that a deployed node holds between steps.
+    pub fn resident(&self, node: NodeId) -> u64 {
+        let (own, vectors) = (&self.plan.nodes[node.index()], self.vectors(self.held[node.index()] as usize));
         // Sites evaluate for their server, which then holds no base.
-        let (frozen, on_server) =
-            (frozen + base, if plan.learning.sites.is_some() { frozen } else { frozen + base });
-        let step = buffers.saturating_sub(frozen).max(vectors(2)) + vectors(optimizer.moments());
-        let (tensors, thread) = if plan.timing_only { (0, 0) } else { (vectors(all), step) };
+        let base = if own.role.trains() || self.plan.learning.sites.is_none() { self.base } else { 0 };
+        let holders = self.plan.holders().count();
+        let vectors = match node.index() < holders {
+            true => (self.vectors(self.held[0] as usize) / holders as u64).max(self.vectors(OWN_VECTORS)),
+            false => vectors,
+        };
+        vectors.saturating_add(self.frozen + base)
+    }
+}
+
+impl Footprint {
+    /// Of a plan.
+    ///
+    /// # Errors
+    /// A policy of the plan is not in this registry.
+    pub fn of(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
+        let needs = Needs::of(plan, learner, registry)?;
+        let ids = || (0..plan.nodes.len() as u32).map(NodeId);
+        let largest = |trains: bool| {
+            let of_kind = ids().filter(|id| plan.nodes[id.index()].role.trains() == trains);
+            of_kind.max_by_key(|id| needs.held[id.index()]).map_or(0, |id| needs.resident(id))
+        };
+        let step = needs.step(ids().map(|id| needs.batch(id)).max().unwrap_or(1));
+        let (tensors, thread) = if plan.timing_only { (0, 0) } else { (needs.vectors(needs.shared), step) };
         let nodes = plan.nodes.len() as u64;
         Ok(Self {
-            trainer: frozen + step + vectors(OWN_VECTORS + trainer),
-            server: if server == 0 { 0 } else { on_server + vectors(server) },
-            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + frozen),
+            trainer: largest(true) + step,
+            server: largest(false),
+            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + needs.frozen + needs.base),
             thread,
             actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
         })
     }
+}
+
+/// The operations of a node's gradient step, by which profiles state their range.
+#[doc(hidden)]
+#[must_use]
+pub fn step_flops(learner: &dyn Learner, node: NodeId) -> f64 {
+    3.0 * learner.cost().forward_flops * learner.batch_of(node).min(learner.shard_len(node)) as f64
 }
 
 /// Refuses a simulation that cannot fit in this process.

@@ -1,6 +1,7 @@
 //! Devices: how long work takes on them and what it costs in energy.
 
 pub mod efficiency;
+mod limits;
 mod profiles;
 mod shipped;
 mod slow;
@@ -8,6 +9,8 @@ pub mod slowdown;
 mod thermal;
 
 pub use efficiency::Efficiency;
+#[doc(hidden)]
+pub use limits::{Limits, RAM};
 pub use profiles::{BuildDevice, table};
 pub use slow::SlowPhases;
 pub use thermal::{Temperature, Thermal};
@@ -151,6 +154,15 @@ impl Profile {
         })
     }
 
+    /// The modelled work of a job, without overhead and jitter.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn work_seconds(&self, cost: &JobCost) -> f64 {
+        cost.predicted
+            .unwrap_or((cost.flops / self.flops_per_second).max(cost.bytes / self.memory_bytes_per_second))
+    }
+
     /// Time of a job on an otherwise idle device: overhead + work x jitter. Work is what the table of efficiencies
     /// predicts, or max(flops / rate, bytes / bandwidth) without one and for arithmetic of servers, which moves memory;
     /// jitter is exp(sigma z - sigma^2 / 2), z standard normal, whose mean is 1.
@@ -168,9 +180,7 @@ impl Profile {
             let samples = sample_time.times(cost.samples);
             return self.overhead + if cost.share == 1.0 { samples } else { samples.scale(cost.share) };
         }
-        let compute_s = cost.flops / self.flops_per_second;
-        let memory_s = cost.bytes / self.memory_bytes_per_second;
-        let work = Span::from_seconds(cost.predicted.unwrap_or(compute_s.max(memory_s)));
+        let work = Span::from_seconds(self.work_seconds(cost));
         let sigma = self.jitter_sigma;
         if sigma == 0.0 || work == Span::ZERO {
             return self.overhead + work;

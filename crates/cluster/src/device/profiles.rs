@@ -26,10 +26,10 @@
 //! scaled by clock), joules per byte; idle power of the Pi 5 and the PC, both powers of the mini PC; memory of the mini PC
 //! and the PC.
 
-use super::{Efficiency, Profile, SlowPhase, Thermal, shipped};
+use super::{Efficiency, Limits, Profile, RAM, SlowPhase, Thermal, shipped};
 use crate::net::Distribution;
 use crate::net::profile::LinkProfile;
-use hcddl_domain::units::{Duration, Rate};
+use hcddl_domain::units::{Bytes, Duration, Rate};
 use hcddl_domain::{Build, Choice, Name, OptionError, Pick, Pluggable, Row, Table, Tables, options};
 use serde::Deserialize;
 use serde_json::Value;
@@ -194,6 +194,16 @@ struct Options {
     efficiency: Option<Value>,
     /// Memory bandwidth of a single-threaded copy. Default: the device's, as in the example.
     memory: Option<Rate>,
+    /// Factor on `gflops` and `memory` together, as `hcddl profile` fits it. Default: 1.
+    speed: Option<f64>,
+    /// Size of the main memory, as in `2GB`. A node that needs more draws a warning. Default: that of a common version of the
+    /// board, such as 4 GiB for `pi-4b`.
+    ram: Option<Bytes>,
+    /// Time to draw one value of secret privacy noise. Default: estimated from `gflops`.
+    noise_time: Option<Duration>,
+    /// Floating-point operations of the smallest and the largest gradient step that `hcddl profile` measured. A step far
+    /// outside this range draws a warning. Default: none.
+    measured_flops: Option<[f64; 2]>,
     /// Size of the last-level cache in bytes. Default: the device's, as in the example.
     cache: Option<f64>,
     /// Fixed time added to each job. Default: the device's, as in the example.
@@ -276,6 +286,17 @@ pub fn table() -> Table<BuildDevice> {
 fn build(choice: &Choice, tables: &dyn Tables) -> Result<Profile, OptionError> {
     let numbers = ROWS.iter().find(|row| row.name == choice.name).expect("the table is made of these rows");
     let options: Options = choice.options()?;
+    let speed = options.speed.unwrap_or(1.0);
+    OptionError::check(speed > 0.0 && speed.is_finite(), "speed", speed, "more than zero")?;
+    OptionError::check(options.ram != Some(Bytes(0)), "ram", 0, "more than zero, as in `2GB`")?;
+    if let Some([low, high]) = options.measured_flops {
+        OptionError::check(
+            0.0 < low && low <= high,
+            "measured_flops",
+            format!("[{low}, {high}]"),
+            "two ascending numbers above zero",
+        )?;
+    }
     let Rate(memory) = match options.memory {
         Some(rate) => rate,
         None if numbers.memory.is_empty() => Rate(f64::INFINITY),
@@ -300,11 +321,11 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Profile, OptionError> {
     let share = written.as_ref().and_then(Value::as_f64).filter(|share| *share > 0.0 && *share <= 1.0);
     let profile = Profile {
         name: numbers.name.to_owned(),
-        flops_per_second: gflops * 1e9 * share.unwrap_or(1.0),
+        flops_per_second: gflops * 1e9 * share.unwrap_or(1.0) * speed,
         threads: options.threads.unwrap_or(numbers.threads),
         efficiency: if share.is_some() { None } else { efficiency(written, gflops)? },
         cache_bytes: options.cache.unwrap_or(numbers.cache),
-        memory_bytes_per_second: memory,
+        memory_bytes_per_second: memory * speed,
         overhead,
         jitter_sigma: options.jitter.unwrap_or(numbers.jitter),
         slow_phase: options.slow.map(slow_phase).transpose()?,
@@ -319,6 +340,20 @@ fn build(choice: &Choice, tables: &dyn Tables) -> Result<Profile, OptionError> {
     };
     check(&profile)?;
     Ok(profile)
+}
+
+impl Limits {
+    /// Those of a valid choice. A user's own kind of device has none.
+    #[must_use]
+    pub fn of(choice: &Choice) -> Self {
+        let options: Options = choice.options().unwrap_or_default();
+        let preset = RAM.iter().find(|(name, _)| *name == choice.name).map(|(_, bytes)| *bytes);
+        Self {
+            ram_bytes: options.ram.map(|ram| ram.0).or(preset),
+            measured_flops: options.measured_flops,
+            noise_time: options.noise_time.map(|time| time.0),
+        }
+    }
 }
 
 fn check(profile: &Profile) -> Result<(), OptionError> {

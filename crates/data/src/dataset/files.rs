@@ -30,7 +30,7 @@ pub fn wrong(path: &Path, message: &str, allowed: impl Into<String>) -> OptionEr
 }
 
 /// What to do about a missing file of the data set `name`.
-fn next_step(name: &str) -> String {
+pub(super) fn next_step(name: &str) -> String {
     let set = "set --data-dir or HCDDL_DATA to the directory that holds it";
     match source(name) {
         Some(source) if source.files.is_empty() => format!("{}, or {set}", source.note),

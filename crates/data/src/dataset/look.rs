@@ -28,6 +28,10 @@ impl DataSet {
     /// Shape, kind and range of the samples of each part, and what is unlikely about them, if these samples are trained on.
     #[must_use]
     pub fn look(&self, dealt: &[&[u32]]) -> Look {
+        if self.is_blank() {
+            let text = format!("{} of {}, for {}", self.train.len(), self.shape.input, self.shape.output);
+            return Look { lines: vec![("training samples".to_owned(), text)], doubts: Vec::new() };
+        }
         let parts =
             [("training samples", Some(&self.train)), ("validation samples", self.validation.as_ref())];
         let parts = parts.into_iter().chain([("test samples", Some(&self.test))]);

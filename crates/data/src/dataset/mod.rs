@@ -1,5 +1,7 @@
 //! Data sets, one file each.
 
+#[doc(hidden)]
+pub mod blank;
 mod blobs;
 mod cifar;
 mod conllu;
@@ -109,6 +111,7 @@ pub fn table() -> Table<BuildData> {
         lidar::row(),
         synthetic::row(),
         blobs::row(),
+        blank::row(),
     ])
 }
 

@@ -135,7 +135,7 @@ impl Samples {
         (if self.private_keys().is_some() { self.by_unit(indexes).len() } else { indexes.len() }) as u32
     }
 
-    /// The samples of some sites in a validation set; `None` unless it joins private sites.
+    /// The samples of some sites in a validation set; `None` unless it joins sites.
     #[doc(hidden)]
     #[must_use]
     pub fn of_sites(&self, wanted: &[u32]) -> Option<Vec<u32>> {

@@ -86,12 +86,7 @@ fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
     let empty = DataSet::clone(&federation.remote_sources().0);
     let (mut train, mut test, mut validation) = (Vec::new(), Vec::new(), Vec::new());
     for (mut data, site) in sets.into_iter().zip(0..) {
-        if let Some(units) = data
-            .validation
-            .as_mut()
-            .and_then(|samples| samples.units.as_mut())
-            .filter(|units| units.are_private)
-        {
+        if let Some(units) = data.validation.as_mut().map(Samples::ensure_units) {
             units.sites = vec![site; units.keys.len()];
         }
         train.push(data.train);

@@ -21,7 +21,9 @@ use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::{Summary, TimeSplit};
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::kinds::ACK;
 use hcddl_runtime::record::rundir::file;
+use hcddl_runtime::run::probe::FINAL_EVALUATION;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;
@@ -94,7 +96,14 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let links = traces::links(&observed);
     let hosts = energy::of_hosts(run, plan, &nodes, &observed, &links);
     energy::write(run, plan, &nodes, &hosts)?;
-    let bytes_by_tier = traces::bytes_by_tier(plan, &links);
+    let mut counted = links.clone();
+    for ack in observed.messages.iter().filter(|message| !plan.network.reliable && message.kind == ACK.name())
+    {
+        counted
+            .entry((ack.from, ack.to))
+            .and_modify(|link| link.bytes = link.bytes.saturating_sub(ack.bytes));
+    }
+    let bytes_by_tier = traces::bytes_by_tier(plan, &counted);
     let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
     at_peers.complete(&mut told);
     add_former_lives(&mut told, &observed, &bytes_by_tier);
@@ -255,7 +264,7 @@ fn summary(
             .filter(|time| time.is_finite())
             .reduce(f64::min),
         virtual_time_s: seconds,
-        wall_time_s: seconds,
+        wall_time_s: seconds + root.metrics.get(FINAL_EVALUATION).copied().unwrap_or(0.0),
         commits,
         client_fits: sum(|node| node.client_fits),
         gradient_steps: sum(|node| node.gradient_steps),

@@ -82,4 +82,10 @@ impl DataFingerprint for Engine {
     fn fingerprint(&self) -> Digest {
         self.data.fingerprint()
     }
+
+    fn sample_bytes(&self) -> f64 {
+        let value =
+            if matches!(self.data.train.features(), crate::data::Features::Bytes { .. }) { 1 } else { 4 };
+        (value * self.data.shape.row_len()) as f64 * self.data.train.mean_steps()
+    }
 }

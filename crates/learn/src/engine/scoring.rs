@@ -1,17 +1,25 @@
 //! The engine's detailed evaluation, and training on all shards together.
 
-use super::Engine;
-use crate::Split;
+use super::{EVAL_BATCH_SAMPLES, Engine};
 use crate::batch::{IGNORE, Targets};
 use crate::capability::{PooledTrainer, Scoring};
 use crate::data::Samples;
 use crate::model::Output;
 use crate::tally::{ClippedSums, Statistics, Tally, Task};
+use crate::{Learner, Operations, Split};
 use hcddl_data::DataSource;
 use hcddl_domain::NodeId;
 use hcddl_domain::noise::NoiseSource;
 
 impl Engine {
+    fn validation_of(&self, node: NodeId) -> Option<(&Samples, Vec<u32>)> {
+        let samples = self.data.validation.as_ref()?;
+        Some((
+            samples,
+            samples.of_sites(&[self.shard(node)?.0]).unwrap_or_else(|| (0..samples.len() as u32).collect()),
+        ))
+    }
+
     fn tally_of(
         &self,
         model: &[f32],
@@ -68,6 +76,43 @@ impl Scoring for Engine {
         self.tally_of(model, self.split(split), part, wanted)
     }
 
+    fn validate(&self, model: &[f32], node: NodeId, wanted: Statistics) -> Tally {
+        let Some((samples, own)) = self.validation_of(node) else { return Tally::default() };
+        let parts = 0..own.len().div_ceil(self.eval_part());
+        parts.map(|part| self.tally_of(model, (samples, Some(&own)), part, wanted)).sum()
+    }
+
+    fn evaluated_len(&self, site: Option<NodeId>) -> usize {
+        match site {
+            Some(site) => self.test_len(site) + self.validation_of(site).map_or(0, |(_, own)| own.len()),
+            None => self.data.test.len() + self.data.validation.as_ref().map_or(0, Samples::len),
+        }
+    }
+
+    fn predictions(&self, site: NodeId) -> usize {
+        let own = self.shard(site).map_or(&[][..], |(_, source)| source.test_indexes());
+        match self.data.shape.output {
+            Output::Tags(_) => own.iter().map(|index| self.data.test.steps(*index as usize)).sum(),
+            Output::Probabilities(each) => each * own.len(),
+            Output::Classes(_) | Output::Numbers(_) => own.len(),
+        }
+    }
+
+    /// Layers count whole steps, of which this takes the forward pass's share.
+    fn evaluation(&self, is_batched: bool) -> Operations {
+        let batch = if is_batched { EVAL_BATCH_SAMPLES.min(self.eval_part()) } else { 1 };
+        let mut all = self.network.operations(batch, self.data.train.mean_steps().round() as usize);
+        let share = (self.cost().forward_flops / all.flops().max(1.0))
+            .clamp(1.0 / (3 * batch) as f64, 1.0 / batch as f64);
+        for operation in &mut all.step {
+            operation.times *= share;
+            operation.far_bytes *= share;
+            operation.near_bytes *= share;
+            operation.shared = false;
+        }
+        all
+    }
+
     fn clipped_sums(
         &self,
         model: &[f32],
@@ -75,12 +120,9 @@ impl Scoring for Engine {
         split: Split,
         wanted: Statistics,
     ) -> Option<ClippedSums> {
-        let (shard, source) = self.shard(node)?;
-        let (samples, indexes) = if split == Split::Validation {
-            let samples = self.data.validation.as_ref()?;
-            (samples, samples.of_sites(&[shard]).unwrap_or_else(|| (0..samples.len() as u32).collect()))
-        } else {
-            (&self.data.test, source.test_indexes().to_vec())
+        let (samples, indexes) = match split {
+            Split::Validation => self.validation_of(node)?,
+            _ => (&self.data.test, self.shard(node)?.1.test_indexes().to_vec()),
         };
         let scales = self
             .data

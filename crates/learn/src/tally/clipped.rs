@@ -8,7 +8,7 @@ use hcddl_domain::math;
 use hcddl_domain::noise::Generator;
 
 /// Bins of a score histogram. Each gets the full noise, so there are few.
-const COARSE_BINS: usize = 8;
+pub(super) const COARSE_BINS: usize = 8;
 /// Regression errors and targets are clipped at so many of the schema's standard deviations.
 const DEVIATIONS_MAX: f64 = 3.0;
 /// The ranges of a target's absolute error, squared error, value and squared value.

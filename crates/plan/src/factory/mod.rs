@@ -1,6 +1,7 @@
 //! From plan to nodes: the one place that knows which settings make which node.
 
 mod codecs;
+mod evaluation;
 mod parts;
 mod privacy;
 mod relay;
@@ -144,6 +145,7 @@ impl<'a> Factory<'a> {
         life: u32,
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
+        let (begin, evaluation) = evaluation::unwrapped(begin);
         let (begin, reliable) = match begin {
             Begin::Continue(NodeState::Reliable(both)) => (Begin::Continue(both.1), Some(both.0)),
             Begin::Restart(Some(NodeState::Reliable(both))) => (Begin::Restart(Some(both.1)), None),
@@ -188,6 +190,7 @@ impl<'a> Factory<'a> {
         let node = self.in_parts(id, plan, node, parts);
         let node = self.relayed(plan, node, relay);
         let node = self.lossy(id, plan, node, lossy);
+        let node = self.evaluating(id, node, evaluation, life, down);
         let resend_after = match self.delivery {
             Delivery::Plain => return Ok(self.around(id, node)),
             Delivery::Timed(after) => Some(after),

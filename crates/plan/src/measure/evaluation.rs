@@ -15,6 +15,9 @@ pub const DETAILED: [&str; 6] = ["auroc", "f1", "balanced_accuracy", CONFUSION_M
 pub const CONFUSION_MATRIX: &str = "confusion_matrix";
 /// A site with fewer test samples reports only loss and accuracy: histograms and means would describe individuals.
 pub const DETAILED_SAMPLES_MIN: u64 = 5;
+/// In front of a metric, it names the least favourable value of any site.
+#[doc(hidden)]
+pub const WORST_SITE: &str = "worst_site_";
 /// With more sites, per-site values are in the summary but not in metrics.csv.
 const SITE_COLUMNS_MAX: usize = 100;
 
@@ -30,6 +33,9 @@ pub struct EvaluationSummary {
     /// Whether the sites added privacy noise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_noisy: bool,
+    /// The run's `training.target`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub target: Option<crate::plan::Target>,
     /// The classes, in the order of the confusion matrix.
     pub classes: Vec<String>,
     /// A row for each true class and a column for each predicted one.
@@ -264,6 +270,19 @@ impl<'a> Scorer<'a> {
             ..self.summary(version, &test)
         };
         let mut values = self.site_columns(&summary.sites);
+        // The worst site may be one that did not answer.
+        for (metric, value) in
+            summary.sites.iter().flat_map(|site| &site.metrics).filter(|_| summary.missing.is_empty())
+        {
+            if !metric.ends_with("_noise_std") {
+                let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
+                *worst = if matches!(metric.as_str(), "loss" | "mae") {
+                    worst.max(*value)
+                } else {
+                    worst.min(*value)
+                };
+            }
+        }
         for (prefix, tally) in [("", test), ("val_", validation)] {
             if tally.sums().count > 0 {
                 values.extend(
@@ -312,11 +331,15 @@ impl<'a> Scorer<'a> {
 #[doc(hidden)]
 #[must_use]
 pub fn evaluates(plan: &Plan, metrics: &Table<Metric>) -> bool {
+    !plan.timing_only && wants_scores(plan, metrics)
+}
+
+/// Whether it would if it were not timing-only.
+pub(crate) fn wants_scores(plan: &Plan, metrics: &Table<Metric>) -> bool {
     let is_evaluated = |name: &String| {
         metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated | Metric::Clients))
     };
-    let is_asked = plan.evaluation.metrics.iter().any(is_evaluated);
-    !plan.timing_only && (is_asked || plan.evaluation.baselines || plan.stop.target_accuracy.is_some())
+    plan.evaluation.metrics.iter().any(is_evaluated) || plan.evaluation.baselines || plan.target().is_some()
 }
 
 /// The nodes that hold data.

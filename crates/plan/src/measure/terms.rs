@@ -79,8 +79,7 @@ impl PrivacyTerms {
         reveals_scores: bool,
     ) -> Self {
         let (learning, evaluation) = (&plan.learning, &plan.evaluation);
-        let has_scores =
-            evaluation.metrics.iter().any(|name| name != "epsilon") || plan.stop.target_accuracy.is_some();
+        let has_scores = evaluation.metrics.iter().any(|name| name != "epsilon") || plan.target().is_some();
         let public = [
             ("row counts", true),
             ("columns and classes", true),

@@ -2,12 +2,15 @@
 //! take a [`Plan`]; only `scenario/` makes one.
 
 mod deploy;
+#[doc(hidden)]
+pub mod extension;
 mod faults;
 mod holders;
 mod pace;
 #[doc(hidden)]
 pub mod privacy;
 pub mod schedule;
+mod target;
 mod traces;
 
 pub use deploy::{Autostart, DeployPlan, NoiseMode, Settings};
@@ -18,6 +21,7 @@ pub use hcddl_learn::plan::{LearningPlan, LocalWork, OwnWork};
 pub use hcddl_protocol::node::server::Traffic;
 pub use hcddl_protocol::node::uplink::{Push, UplinkPlan};
 pub use schedule::Schedule;
+pub use target::Target;
 pub use traces::{Changing, Held, TracePlan};
 
 use hcddl_cluster::inject::{Direction, Hop, Injection};
@@ -291,6 +295,9 @@ pub struct EvaluationPlan {
     #[doc(hidden)]
     #[serde(skip)]
     pub privacy: privacy::PrivacyPlan,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub extension: extension::Extension,
 }
 
 /// Which model counts as the best one of a run.

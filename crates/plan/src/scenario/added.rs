@@ -13,6 +13,14 @@ use serde_json::{Value, json};
 #[serde(default)]
 pub(super) struct AddedKeys {
     pub evaluation: EvaluationFile,
+    pub training: TrainingFile,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct TrainingFile {
+    /// Ends the run when any metric reaches a bound, as in `{metric: mae, at_most: 3}`. It replaces `target_accuracy`.
+    pub target: Option<crate::plan::Target>,
 }
 
 /// Named as the closed struct, whose schema it extends.
@@ -73,6 +81,9 @@ pub(super) fn schema(generator: SchemaGenerator) -> Value {
     let mut schema = generator.into_root_schema_for::<ScenarioFile>().to_value();
     let added = SchemaGenerator::default().into_root_schema_for::<AddedKeys>().to_value();
     for (section, definition) in added["$defs"].as_object().into_iter().flatten() {
+        if schema["$defs"].get(section).is_none() {
+            schema["$defs"][section] = definition.clone();
+        }
         for (key, property) in definition["properties"].as_object().into_iter().flatten() {
             schema["$defs"][section]["properties"][key] = property.clone();
         }

@@ -5,34 +5,16 @@ use crate::measure::evaluation::misfit;
 use crate::plan::privacy::SiteScores;
 use crate::plan::{BestBy, Plan, TierPlan};
 use crate::registry::Registry;
+use hcddl_domain::Tables;
 use hcddl_domain::error::UserError;
-use hcddl_domain::{Choice, Tables};
-use hcddl_learn::data::DataSet;
+use hcddl_learn::data::{DataSet, blank};
 use hcddl_learn::engine::{Engine, build};
 use hcddl_learn::learners::Setting;
-use hcddl_learn::plan::LearningPlan;
 use hcddl_learn::ppo::Ppo;
 use hcddl_learn::split::{Holdings, pipeline};
 use hcddl_learn::tables::LearnError;
 use hcddl_learn::{DataSource, Learner};
 use std::sync::Arc;
-
-/// The learner of more nodes than the data can be dealt to: one shard of an equal share, which all of them hold.
-fn shared(plan: &Plan, registry: &Registry, shards: &[Option<u32>]) -> Result<Arc<dyn Learner>, LearnError> {
-    let learning = LearningPlan { shards: 1, partition: Choice::named("iid"), ..plan.learning.clone() };
-    let mut holdings = Holdings::new(&learning, plan.seeds.data, &registry.learn)?;
-    let (trainers, samples) = (plan.learning.shards, holdings.data.train.len());
-    let share = (samples / trainers.max(1)).max(1);
-    holdings.shards[0].truncate(share);
-    holdings.sizes[0] = share as u32;
-    holdings.data.notes.push(format!(
-        "{samples} training samples cannot be partitioned across {trainers} nodes; this timing-only run \
-         assumes {share} per node"
-    ));
-    let zeros: Vec<Option<u32>> = shards.iter().map(|shard| shard.map(|_| 0)).collect();
-    let engine = Engine::of(holdings, &learning, plan.seeds, &registry.learn, &zeros)?;
-    Ok(Arc::new(engine))
-}
 
 impl Written {
     /// Builds what the plan trains. In a timing-only run the shards are those of the full one, whose sizes decide the
@@ -51,11 +33,10 @@ impl Written {
             }
             return Ok(learner);
         }
-        let built = match build(&plan.learning, plan.seeds, &registry.learn, &shards) {
-            Err(error) if plan.timing_only && error.section() == "partition" => {
-                shared(plan, registry, &shards)
-            }
-            built => built,
+        self.refuse_blank(plan)?;
+        let built = match plan.timing_only {
+            true => super::timing_only::learner(plan, registry, &shards),
+            false => build(&plan.learning, plan.seeds, &registry.learn, &shards),
         };
         let learner = built.map_err(|error| self.learn_error(error))?;
         if learner.costs_only() && !plan.timing_only {
@@ -71,6 +52,18 @@ impl Written {
         self.check_evaluation(plan, learner.as_ref())?;
         self.check_policies(plan, registry, learner.as_ref())?;
         Ok(learner)
+    }
+
+    fn refuse_blank(&self, plan: &Plan) -> Result<(), UserError> {
+        if plan.learning.data.name != blank::NAME || plan.timing_only {
+            return Ok(());
+        }
+        Err(self.source.error(
+            "data",
+            "`blank` has no values to train on",
+            "",
+            "add `timing_only: true`, or use `--timing-only`",
+        ))
     }
 
     /// Refuses a policy that names tensors which the model lacks.
@@ -97,6 +90,16 @@ impl Written {
             {
                 return Err(self.source.error(&format!("evaluation.metrics.{i}"), message, "", "remove it"));
             }
+        }
+        if let Some(message) =
+            plan.extension().target.as_ref().and_then(|target| target.misfit(plan, learner))
+        {
+            return Err(self.source.error(
+                "training.target.metric",
+                message,
+                "",
+                "name a column of metrics.csv; see `hcddl list metrics`",
+            ));
         }
         if plan.privacy().site_scores == SiteScores::Undeclared {
             let message =
@@ -138,7 +141,7 @@ impl Written {
     fn check_model(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
         if plan.stop.target_accuracy.is_some() && learner.score().is_none() {
             let message = "a regression model has no accuracy";
-            let next = "end the run by `rounds` or `max_time`";
+            let next = "use `training.target: {metric: r2, at_least: 0.8}`, or end the run by `rounds` or `max_time`";
             return Err(self.source.error("training.target_accuracy", message, "", next));
         }
         if plan.evaluation.best == BestBy::ValAccuracy && learner.score().is_none() {
@@ -204,6 +207,7 @@ impl Written {
                 return Err(self.source.error(key, message, "", "`hcddl check` shows what they train"));
             }
         }
+        self.refuse_blank(plan)?;
         Holdings::new(&plan.learning, plan.seeds.data, &registry.learn)
             .map_err(|error| self.learn_error(error))
     }

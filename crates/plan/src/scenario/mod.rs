@@ -31,6 +31,8 @@ pub mod schema;
 pub mod shape;
 pub mod source;
 mod table;
+mod target;
+mod timing_only;
 mod traces;
 
 pub use load::parse;

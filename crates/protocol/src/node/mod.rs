@@ -6,6 +6,8 @@
 
 pub mod backward;
 pub mod bond;
+#[doc(hidden)]
+pub mod evaluation;
 pub mod kinds;
 pub mod lossy;
 pub mod parts;
@@ -265,12 +267,28 @@ impl NodeState {
         }
     }
 
+    /// The version of a server that aggregates.
+    fn version(&self) -> Option<Version> {
+        match self {
+            Self::Server(server) => Some(server.version()),
+            Self::Parts(both) => both.1.version(),
+            Self::Secure(both) => both.1.version(),
+            Self::Relay(both) => both.1.version(),
+            Self::Lossy(both) => both.1.version(),
+            Self::Sliced(both) => both.1.version(),
+            _ => None,
+        }
+    }
+
     /// Updates that the node has and that are neither folded nor dropped yet.
     #[must_use]
     pub fn waiting(&self) -> u64 {
         match self {
             Self::Server(server) => server.waiting(),
-            Self::Reliable(both) => both.0.early(&kinds::UPDATE) + both.1.waiting(),
+            Self::Reliable(both) => {
+                let unread = both.0.evaluation.as_ref().map_or(0, |state| state.unread_updates());
+                unread + both.0.early(&kinds::UPDATE) + both.1.waiting()
+            }
             Self::Secure(both) => both.0.waiting() + both.1.waiting(),
             Self::Parts(both) => both.0.waiting() + both.1.waiting(),
             Self::Relay(both) => both.1.waiting(),

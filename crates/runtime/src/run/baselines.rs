@@ -43,6 +43,20 @@ impl Baseline {
         }
     }
 
+    /// The work of one commit at each site that the root will ask for a baseline.
+    pub(super) fn of_sites(plan: &Plan, learner: &dyn Learner) -> BTreeMap<NodeId, Self> {
+        let is_asked = plan.evaluation.baselines && plan.extension().asks_sites;
+        clients(plan).take_while(|_| is_asked).map(|site| (site, Self::new(plan, learner, site, 1))).collect()
+    }
+
+    pub(super) fn times(self, commits: u64) -> Self {
+        Self { jobs: self.jobs.saturating_mul(commits), ..self }
+    }
+
+    pub(super) fn total_steps(self) -> u64 {
+        self.jobs.saturating_mul(self.steps)
+    }
+
     /// `None` if training failed or was stopped. The federated result stands either way.
     fn train(
         self,
@@ -67,7 +81,7 @@ impl Baseline {
         self.train(learner, go_on, |job| learner.train(node, job))
     }
 
-    /// Trains and evaluates a deployed site's own model, which never leaves it.
+    /// Trains and evaluates a site's own model, which never leaves it.
     pub fn at_site(self, evaluator: &Evaluator, node: NodeId) -> Option<SiteReport> {
         Some(evaluator.site(node, &self.alone(evaluator.learner.as_ref(), node, &|| true)?))
     }

@@ -10,7 +10,8 @@ use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
-use hcddl_protocol::node::kinds::UPDATE;
+use hcddl_protocol::node::evaluation::Notice;
+use hcddl_protocol::node::kinds::{ACK, UPDATE};
 use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
 use hcddl_protocol::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,6 +102,8 @@ pub struct Core<'a, R> {
     /// The largest sequence number of an update that was counted as sent, by directed pair: what is sent again because
     /// it may have got lost is one update all the same.
     pub counted: BTreeMap<(NodeId, NodeId), u64>,
+    /// Unless a scenario asks for them, a deployment's acknowledgements belong to the transport, as its heartbeats do.
+    pub counts_acks: bool,
     /// One buffer serves all events.
     effects: Effects,
     /// The incarnation and the sampling of each server.
@@ -118,6 +121,7 @@ impl<'a, R: Runner> Core<'a, R> {
             tools: Arc::new(tools),
             account,
             counted,
+            counts_acks: true,
             effects,
             servers: BTreeMap::new(),
         }
@@ -163,6 +167,9 @@ impl<'a, R: Runner> Core<'a, R> {
     }
 
     fn sent(&mut self, now: Time, from: NodeId, to: NodeId, message: &Message) {
+        if !self.counts_acks && message.kind == ACK {
+            return;
+        }
         if message.kind == UPDATE {
             let is_new = message.sequence == 0 || {
                 let counted = self.counted.entry((from, to)).or_insert(0);
@@ -226,6 +233,9 @@ pub trait Carrier<'a> {
         tracing::warn!("{text}");
     }
 
+    /// The root says how the evaluations at its sites go.
+    fn note_evaluation(&mut self, _now: Time, _root: NodeId, _notice: Notice) {}
+
     fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work);
     /// Gives a job up; with `keep_partial` its result still comes, with the steps that it has finished.
     fn cancel_job(&mut self, now: Time, node: NodeId, job: JobId, keep_partial: Option<Box<Train>>);
@@ -272,13 +282,16 @@ pub trait Carrier<'a> {
         for effect in effects {
             match effect {
                 Effect::Run { job, mut work } => {
-                    if let Work::Fold(fold) = &mut work {
-                        self.core().record_release(node, fold);
-                    }
+                    self.core().record_job(node, &mut work);
                     self.core().account.job_started(now, node);
                     self.start_job(now, node, job, work);
                 }
                 Effect::Cancel { job, keep_partial } => self.cancel_job(now, node, job, keep_partial),
+                Effect::Send { to, message } if to == node && Notice::is_in(&message) => {
+                    Notice::read(message)
+                        .into_iter()
+                        .for_each(|notice| self.note_evaluation(now, node, notice));
+                }
                 Effect::Send { to, message } => {
                     self.core().sent(now, node, to, &message);
                     self.send(now, node, to, message);

@@ -1,19 +1,26 @@
 //! Modelled compute time: what a job costs, and how jobs of one host share its cores and its memory. How long a job takes
 //! on an idle host, the chain of rules decides ([`super::rules`]).
 
+mod evaluation;
 mod first_epoch;
+mod noise;
+
+pub use evaluation::evaluation_cost;
+pub use noise::noise_seconds;
 
 use super::rules::{Beginning, Chain, ChainState, Took};
+use evaluation::SiteJobs;
 use first_epoch::FirstEpoch;
 use hcddl_cluster::device::efficiency::LARGE_STEP;
 use hcddl_cluster::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
 use hcddl_cluster::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
-use hcddl_domain::{Data, HostId, JobId, NodeId, Span, Time};
+use hcddl_domain::{Data, HostId, JobId, NodeId, Params, Span, Time};
 use hcddl_learn::{HalfSizes, Learner};
 use hcddl_plan::plan::{Contention, NodePlan, Plan, Role};
 use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::evaluation::Evaluate;
 use hcddl_protocol::node::work::Work;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -55,6 +62,7 @@ pub struct Compute<'a> {
     cores: Option<Box<dyn hcddl_cluster::net::Fabric>>,
     crowded: Vec<bool>,
     first_epoch: Option<FirstEpoch>,
+    sites: SiteJobs,
     pub state: ComputeState,
 }
 
@@ -93,6 +101,13 @@ impl<'a> Compute<'a> {
         let mut several = vec![false; plan.hosts.len()];
         let coding = plan.nodes.iter().filter(|node| !plan.codecs.is_empty() && node.role != Role::Worker);
         coding.for_each(|node| several[node.host.index()] = true);
+        // A site evaluates on a thread of its own, which slows its training only if the device has no other.
+        let sites = SiteJobs::of(plan, learner);
+        for site in sites.evaluations.keys().filter(|_| !plan.extension().has_former_costs) {
+            let host = plan.nodes[site.index()].host.index();
+            several[host] |=
+                plan.hosts[host].device.threads == 1 && plan.hosts[host].device.flops_per_second.is_finite();
+        }
         let crowded: Vec<bool> = plan
             .hosts
             .iter()
@@ -132,6 +147,7 @@ impl<'a> Compute<'a> {
             codecs,
             cores,
             crowded,
+            sites,
             first_epoch: FirstEpoch::of(learner, plan.nodes.len()),
             state,
         }
@@ -174,8 +190,10 @@ impl<'a> Compute<'a> {
     ) -> Took {
         let cost = self.job_cost(node, work);
         let begun = &mut self.state.begun[node.index()];
-        *begun += 1;
-        let number = *begun;
+        // Evaluations must not shift the draws of training.
+        let is_counted = Evaluate::of(work).is_none();
+        *begun += u64::from(is_counted);
+        let number = if is_counted { *begun } else { job.0 };
         chain.job(&Beginning { now, node, job, number, work, cost: &cost, factor: 1.0 })
     }
 
@@ -184,7 +202,20 @@ impl<'a> Compute<'a> {
         self.job_cost(node, work).flops
     }
 
-    fn job_cost(&self, node: NodeId, work: &Work) -> JobCost {
+    /// The cost of a plain training job, after the first epoch.
+    pub fn training_cost(&self, node: NodeId, steps: u64) -> JobCost {
+        let job =
+            Train { cursor: u64::from(u32::MAX), ..Train::new(Params::absent(0), steps, UpdateKind::Model) };
+        self.job_cost(node, &Work::Train(job))
+    }
+
+    pub fn job_cost(&self, node: NodeId, work: &Work) -> JobCost {
+        if let Some(job) = Evaluate::of(work) {
+            return match self.sites.baselines.get(&node).filter(|_| job.model.is_none()) {
+                Some(baseline) => self.training_cost(node, baseline.times(job.version.0).total_steps()),
+                None => self.sites.evaluations.get(&node).copied().unwrap_or(JobCost::fold(0, 0)),
+            };
+        }
         match work {
             Work::Train(job) => {
                 let batch = self.batch(node);
@@ -202,13 +233,21 @@ impl<'a> Compute<'a> {
                 if let Some(first) = &self.first_epoch {
                     first.add(&mut cost, (node, batch), job, self.device(node));
                 }
+                if self.plan.learning.rule.privacy.is_some_and(|privacy| privacy.noise > 0.0) {
+                    noise::add(self.plan, node, cost.steps as f64 * self.cost.params as f64, &mut cost);
+                }
                 cost
             }
             Work::Fold(job) => {
                 let count = job.inputs.len();
-                let cost = JobCost::fold(count, job.inputs.first().map_or(0, |i| i.tensor.len()));
+                let len = job.inputs.first().map_or(0, |input| input.tensor.len());
+                let cost = JobCost::fold(count, len);
                 let passes = job.rule.passes(count);
-                JobCost { flops: passes * cost.flops, bytes: passes * cost.bytes, ..cost }
+                let mut cost = JobCost { flops: passes * cost.flops, bytes: passes * cost.bytes, ..cost };
+                if job.rule.privacy().is_some_and(|privacy| privacy.noise > 0.0) {
+                    noise::add(self.plan, node, len as f64, &mut cost);
+                }
+                cost
             }
             Work::Encode { tensor, codec, .. } => self.coding(*codec, tensor.len()),
             // Reads what came and writes each value.

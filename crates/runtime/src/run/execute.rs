@@ -1,6 +1,7 @@
 //! Doing the work: the real computation behind a job. A pure function of the job and the run's learner and
 //! codecs, so it may run on any thread at any time.
 
+use super::scoring::Evaluator;
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::work::{
@@ -15,6 +16,7 @@ use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_plan::registry::{Host, Registry};
 use hcddl_protocol::attack::Lie;
 use hcddl_protocol::compress::Codec;
+use hcddl_protocol::node::evaluation::Evaluate;
 use hcddl_protocol::node::parts::Cut;
 use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
 use hcddl_protocol::policy::{LocalMethod, fold, local};
@@ -49,6 +51,7 @@ pub struct Tools {
     pub(super) noise: BTreeMap<NodeId, NoiseSource>,
     /// Whether `noise` applies whatever the learner says.
     trains_secretly: bool,
+    pub(super) evaluator: Evaluator,
 }
 
 impl Tools {
@@ -73,6 +76,7 @@ impl Tools {
             methods: methods(plan, registry, &tensors)?,
             lies: plan.attacks.as_slice().into(),
             batches: timed.map(|node| batch.min(learner.shard_len(NodeId(node))) as u32).collect(),
+            evaluator: Evaluator::new(plan, &learner),
             learner,
             statistics: statistics.into(),
             codecs: Arc::new(codecs),
@@ -134,6 +138,11 @@ impl Tools {
     /// As [`Tools::execute`]; training ends after the current step when `go_on` says no, with the steps done so
     /// far, which are those of a job with fewer steps.
     pub fn execute_while(&self, node: NodeId, work: Work, go_on: GoOn<'_>) -> Outcome {
+        if let Some(job) = Evaluate::of(&work) {
+            let mut evaluator = self.evaluator.clone();
+            evaluator.noise = self.noise.get(&node).cloned().unwrap_or_default();
+            return Outcome::Encoded { data: Data::Coded(evaluator.answer(node, &job)), residual: None };
+        }
         match work {
             Work::Train(job) if !self.fits(node, &job) => Outcome::Failed(format!(
                 "its server sent a model of {} values, expected {}",

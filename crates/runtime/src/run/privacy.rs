@@ -2,12 +2,25 @@
 
 use super::carrier::{Core, Runner};
 use hcddl_domain::rng::derived;
-use hcddl_domain::{NodeId, digest};
+use hcddl_domain::{NodeId, Params, digest};
+use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::ledger::{Cohorts, Counts, Ledger, Release};
-use hcddl_plan::plan::Role;
-use hcddl_protocol::node::Fold;
+use hcddl_plan::plan::{Plan, Role};
+use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::{Fold, Work};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Counts an evaluation towards a site's epsilon. Returns false, and counts nothing, if its budget has none left.
+pub(super) fn charge_evaluation(plan: &Plan, site: NodeId, account: &mut Account) -> bool {
+    if plan.privacy().site_scores.multiplier().is_none() {
+        return true;
+    }
+    let answered = account.evaluations.entry(site).or_default();
+    let is_allowed = plan.reserved_evaluations().is_none_or(|most| *answered < most);
+    *answered += u64::from(is_allowed);
+    is_allowed
+}
 
 impl<R: Runner> Core<'_, R> {
     /// An incarnation of a node begins.
@@ -36,8 +49,20 @@ impl<R: Runner> Core<'_, R> {
         }
     }
 
+    /// Accounts for what a job releases. An evaluation beyond the budget loses its model, and so gives no report.
+    #[inline]
+    pub(super) fn record_job(&mut self, node: NodeId, work: &mut Work) {
+        if let Work::Fold(fold) = work {
+            self.record_release(node, fold);
+        } else if let Some(job) = Evaluate::of(work)
+            && !charge_evaluation(self.plan, node, &mut self.account)
+        {
+            *work = Evaluate { model: Some(Params::absent(0)), ..job }.into();
+        }
+    }
+
     /// If an aggregation is private, gives it its source of noise and enters it in the server's ledger.
-    pub(super) fn record_release(&mut self, server: NodeId, fold: &mut Fold) {
+    fn record_release(&mut self, server: NodeId, fold: &mut Fold) {
         let Some(privacy) = fold.rule.privacy() else { return };
         let (incarnation, cohorts) = self.servers.get(&server).copied().unwrap_or_default();
         let ledger = self.account.ledgers.entry(server).or_default();

@@ -1,7 +1,10 @@
-//! The probe: evaluates models beside the run. It takes no virtual time and no node knows of it.
+//! The probe turns evaluations into metrics. It computes those on central samples itself, beside the run.
 
 mod clients;
+mod results;
 mod sites;
+
+pub use results::{FINAL_EVALUATION, OF_EACH_NODE, Reached, spread};
 
 use super::execute::Tools;
 use super::pool::{Handle, Pool};
@@ -11,17 +14,19 @@ use hcddl_learn::Split;
 use hcddl_learn::local::NotFinite;
 use hcddl_learn::tally::Tally;
 use hcddl_plan::measure::account::Account;
-use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, evaluates};
-use hcddl_plan::measure::fairness;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteReport, evaluates};
 use hcddl_plan::measure::metrics::{MOVING_DECAY, Metric, MetricView, Values};
-use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
+use hcddl_plan::measure::outcome::{Best, Observer};
 use hcddl_plan::measure::privacy::Budget;
-use hcddl_plan::plan::{BestBy, EvaluationPlan, Plan};
-use hcddl_protocol::node::Commit;
+use hcddl_plan::plan::{Plan, Target};
+use hcddl_protocol::node::evaluation::Schedule;
 use hcddl_protocol::node::work::Trained;
+use hcddl_protocol::node::{Commit, Reason};
 use serde::{Deserialize, Serialize};
-use sites::Reports;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 use thin_vec::ThinVec;
 
 /// What the probe remembers from one evaluation to the next.
@@ -55,6 +60,18 @@ pub struct ProbeState {
     /// The details of the last finished evaluation.
     #[serde(default)]
     pub summary: Option<EvaluationSummary>,
+    /// Evaluations that wait for the sites, oldest first.
+    #[serde(default)]
+    awaited: VecDeque<Row>,
+    /// The time of the first of the latest evaluations that met the target, and their number.
+    #[serde(default)]
+    streak: Option<(Time, u32)>,
+    /// The version that is the run's result, where training goes on while it is evaluated.
+    #[serde(default)]
+    pub reached: Option<Reached>,
+    /// When and why training ended, once only evaluations are left.
+    #[serde(default)]
+    pub ended: Option<(Time, Reason)>,
 }
 
 /// See the module.
@@ -72,32 +89,42 @@ pub struct Probe<'a> {
     /// Whether the books it is shown are those of all nodes.
     sees_all: bool,
     budget: Budget,
+    pub schedule: Schedule,
+    target: Option<Target>,
+    /// Whether training goes on while a version is judged.
+    pub may_overshoot: bool,
+    /// Whether the root's node decides what is evaluated, and its sites compute it.
+    pub asks_sites: bool,
+    /// Real nanoseconds of the evaluations on central samples.
+    computed: Arc<AtomicU64>,
     running: VecDeque<Evaluation>,
     pub state: ProbeState,
 }
 
-/// An evaluation that is being computed.
-struct Evaluation {
+/// What is known of an evaluation so far.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Row {
     version: Version,
     at: Time,
     /// Training jobs, bytes and joules so far, where they are known.
     spent: Option<(u64, u64, f64)>,
-    values: BTreeMap<String, f64>,
+    values: Values,
+}
+
+/// An evaluation that this process is computing.
+struct Evaluation {
+    row: Row,
     parts: Vec<Measured>,
     /// The evaluated model.
     candidate: Option<Params>,
     /// With sites, their reports take the place of the test split.
-    sites: Option<Reports>,
+    sites: Option<Vec<(NodeId, Handle<SiteReport>)>>,
 }
 
 impl Evaluation {
-    fn is_awaited(&self) -> bool {
-        matches!(self.sites, Some(Reports::Awaited(_)))
-    }
-
     fn is_done(&self) -> bool {
         self.parts.iter().all(|measured| measured.handles.iter().all(Handle::is_done))
-            && !self.sites.as_ref().is_some_and(Reports::is_computing)
+            && self.sites.iter().flatten().all(|(_, handle)| handle.is_done())
     }
 }
 
@@ -110,7 +137,7 @@ struct Measured {
     handles: Vec<Handle<Tally>>,
 }
 
-/// Evaluations that may be under way before the event loop waits for the first.
+/// Evaluations that may be under way before a simulation waits for the first.
 const RUNNING_MAX: usize = 4;
 
 impl<'a> Probe<'a> {
@@ -124,7 +151,12 @@ impl<'a> Probe<'a> {
         let budget = Budget::new(plan, tools.learner.as_ref());
         Self {
             plan,
-            evaluator: Evaluator::new(plan, &tools.learner),
+            evaluator: tools.evaluator.clone(),
+            schedule: plan.evaluation_schedule(tools.learner.params_len()),
+            target: plan.target(),
+            may_overshoot: true,
+            asks_sites: plan.extension().asks_sites,
+            computed: Arc::default(),
             own_reports: Vec::new(),
             tools,
             metrics,
@@ -140,7 +172,8 @@ impl<'a> Probe<'a> {
 
     /// A probe that is shown the books of all nodes, as only the simulator can.
     pub fn of_all(self) -> Self {
-        Self { sees_all: true, ..self }
+        let asks_sites = self.asks_sites && !self.plan.extension().has_former_costs;
+        Self { sees_all: true, asks_sites, may_overshoot: asks_sites, ..self }
     }
 
     pub fn accuracy(&self) -> Option<f64> {
@@ -188,7 +221,7 @@ impl<'a> Probe<'a> {
         now: Time,
         charged: &[NodeId],
     ) {
-        let learner = std::sync::Arc::clone(&self.tools.learner);
+        let learner = Arc::clone(&self.tools.learner);
         let train_loss = self.take_train_loss();
         let moving = std::mem::take(&mut self.state.moving_loss);
         let (sum, jobs) = self.state.lost;
@@ -231,8 +264,8 @@ impl<'a> Probe<'a> {
         if self.evaluates {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
-                let asks_sites = self.plan.learning.sites.is_some() && !self.plan.evaluation.on_validation;
-                sites = asks_sites.then(|| self.start_sites(pool, (version, charged), models, &model));
+                sites = (self.is_at_sites() && !self.asks_sites)
+                    .then(|| self.start_sites(pool, (version, charged), models, &model));
                 candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
@@ -248,11 +281,23 @@ impl<'a> Probe<'a> {
         let account = view.account;
         let joules = || account.joules(view.now);
         let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
-        self.running.push_back(Evaluation { version, at: view.now, spent, values, parts, candidate, sites });
+        let mut row = Row { version, at: view.now, spent, values };
+        if self.asks_sites {
+            self.add_parts(pool, &mut row, parts);
+            self.state.awaited.push_back(row);
+        } else {
+            self.running.push_back(Evaluation { row, parts, candidate, sites });
+        }
     }
 
     /// Starts the evaluation of a model on the test split, and on the validation split if there is one.
     fn measure(&self, pool: &mut Pool, model: &Params, suffix: &str, to: &mut Vec<Measured>) {
+        // Up to 0.2.0, the validation samples of all sites were pushed to the root.
+        if self.asks_sites && !self.plan.extension().has_former_costs
+            || self.plan.evaluation.on_validation && self.is_at_sites()
+        {
+            return;
+        }
         if self.plan.evaluation.on_validation {
             let handles = self.parts(pool, model, Split::Validation);
             return to.push(Measured { prefix: "", suffix: suffix.to_owned(), handles });
@@ -271,107 +316,45 @@ impl<'a> Probe<'a> {
 
     fn parts(&self, pool: &mut Pool, model: &Params, split: Split) -> Vec<Handle<Tally>> {
         let part = |part| {
-            let (evaluator, model) = (self.evaluator.clone(), model.clone());
-            pool.start(move || evaluator.part(&model, split, part))
+            let (evaluator, model, computed) =
+                (self.evaluator.clone(), model.clone(), Arc::clone(&self.computed));
+            pool.start(move || {
+                let started = Instant::now();
+                let tally = evaluator.part(&model, split, part);
+                computed.fetch_add(started.elapsed().as_nanos() as u64, Ordering::Relaxed);
+                tally
+            })
         };
         (0..self.tools.learner.eval_parts(split)).map(part).collect()
     }
 
-    /// Keeps a model if it is the best so far; the first one of equals.
-    fn judge(&mut self, version: Version, at: Time, model: Params, values: &BTreeMap<String, f64>) {
-        let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
-        let best = Best {
-            version,
-            virtual_time_s: at.seconds(),
-            val_accuracy: value("val_accuracy"),
-            val_loss: value("val_loss"),
-            accuracy: value("accuracy"),
-            loss: value("loss"),
-        };
-        let score = |best: &Best| match self.plan.evaluation.best {
-            BestBy::ValLoss => -best.val_loss,
-            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
-            BestBy::ValAccuracy => best.val_accuracy,
-        };
-        let before = self.state.best.as_ref().map_or(f64::NEG_INFINITY, |(before, _)| score(before));
-        if score(&best) > before {
-            self.state.best = Some((best, model));
-        }
-    }
-
-    /// Waits for the tallies of an evaluation and returns their metrics.
-    fn scores(
-        &mut self,
-        pool: &mut Pool,
-        version: Version,
-        at: Time,
-        parts: Vec<Measured>,
-        sites: Option<Reports>,
-    ) -> Values {
-        let (scorer, mut values) = (Scorer::new(self.plan, self.tools.learner.as_ref()), Values::new());
-        let mut check = |tally: &Tally| {
-            if tally.sums().count > 0 && !tally.sums().loss_sum.is_finite() {
-                self.state.not_finite.get_or_insert((version, at));
-            }
-        };
-        for Measured { prefix, suffix, handles } in parts {
-            let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
-            check(&tally);
-            if tally.sums().count > 0 || sites.is_none() {
-                let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
-                values.extend(scorer.values(&tally).into_iter().map(named));
-            }
-            if prefix.is_empty() && suffix.is_empty() {
-                self.state.summary =
-                    Some(scorer.summary(version, &tally)).filter(|it| !it.classes.is_empty());
-            }
-        }
-        if let Some(reports) = sites.map(|sites| sites.wait(pool)) {
-            reports.values().flat_map(|report| [&report.test, &report.validation]).for_each(check);
-            let (combined, summary) = scorer.combine(version, &reports);
-            values.extend(combined);
-            self.state.summary = Some(summary);
-            if self.plan.peers.is_some() && !self.sees_all {
-                self.own_reports.extend(reports.into_values().map(|report| (version, report)));
-            }
-        }
-        values
-    }
-
-    /// Hands finished evaluations to the observer, in order. `wait` waits for this process's work, but never for other sites.
+    /// Hands this process's finished evaluations to the observer, in order. It waits for all, or for those beyond the backlog.
     pub fn collect(&mut self, pool: &mut Pool, observer: &mut dyn Observer, wait: bool) {
-        while let Some(first) = self.running.front() {
-            if first.is_awaited() || !first.is_done() && !wait && self.running.len() <= RUNNING_MAX {
-                return;
-            }
-            let Evaluation { version, at, spent, mut values, parts, candidate, sites } =
+        let backlog = if self.sees_all { RUNNING_MAX } else { self.schedule.backlog };
+        while self
+            .running
+            .front()
+            .is_some_and(|first| wait || self.running.len() > backlog || first.is_done())
+        {
+            let Evaluation { mut row, parts, candidate, sites } =
                 self.running.pop_front().expect("just seen");
-            values.extend(self.scores(pool, version, at, parts, sites));
-            fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
-            if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
-                && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
-            {
-                // What a point of accuracy has cost so far.
-                values.insert("bytes_per_point".to_owned(), bytes as f64 / (100.0 * accuracy));
+            self.add_parts(pool, &mut row, parts);
+            if let Some(sites) = sites {
+                let reports = sites.into_iter().map(|(node, handle)| (node, pool.wait(handle))).collect();
+                self.add_reports(&mut row, reports);
             }
-            spread(&mut values);
-            if let Some(custom) = self.tools.learner.capabilities().custom_metrics
-                && let Some(model) = candidate.as_ref().and_then(Params::values)
-            {
-                values.extend(custom.of_evaluated(model));
-            }
-            if let Some(model) = candidate.filter(|_| values.contains_key("val_loss")) {
-                self.judge(version, at, model, &values);
-            }
-            let reached = self.plan.stop.target_accuracy.zip(values.get("accuracy"));
-            if reached.is_some_and(|(target, accuracy)| *accuracy >= target) {
-                self.state.target_reached.get_or_insert(at);
-            }
-            self.state.last = values.clone();
-            let (updates, bytes) = (spent.map(|spent| spent.0), spent.map(|spent| spent.1));
-            let energy_j = spent.map(|spent| spent.2);
-            observer.evaluation(&EvaluationRow { version, at, updates, bytes, energy_j, values });
+            self.conclude(row, candidate, observer);
         }
+    }
+
+    /// Whether one more evaluation would make a deployed node wait.
+    pub fn is_full(&self) -> bool {
+        self.running.len() >= self.schedule.backlog
+    }
+
+    /// Real seconds that evaluations on central samples have taken.
+    pub fn computed_seconds(&self) -> f64 {
+        self.computed.load(Ordering::Relaxed) as f64 / 1e9
     }
 
     /// What a client keeps after a training job.
@@ -404,38 +387,9 @@ impl<'a> Probe<'a> {
         loss
     }
 
-    /// Whether a version is to be evaluated. Version k is what round k, counted from 0, begins with; so a run that is
-    /// evaluated before its rounds is once more when the last one begins.
+    /// Whether the carrier must begin the evaluation of a version.
     pub fn is_due(&self, version: u64) -> bool {
-        let EvaluationPlan { every, at_start, .. } = self.plan.evaluation;
-        let spares_the_last = |most: u64| version / every + u64::from(at_start) < most;
-        let regular = every > 0
-            && version.is_multiple_of(every)
-            && self.plan.reserved_evaluations().is_none_or(spares_the_last);
-        match self.plan.stop.rounds.filter(|_| self.plan.evaluation.before_round) {
-            Some(rounds) => regular || version + 1 == rounds,
-            None => regular,
-        }
-    }
-}
-
-/// What `evaluation.per_node` tells of each peer.
-pub const OF_EACH_NODE: [&str; 5] = ["accuracy", "reward", "loss", "val_accuracy", "val_loss"];
-
-/// Adds the least, mean and greatest of what was measured at each node: `accuracy_min` beside `accuracy[peer1]`.
-pub fn spread(values: &mut BTreeMap<String, f64>) {
-    for name in OF_EACH_NODE {
-        let is_of_node = |key: &str| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('['));
-        let each: Vec<f64> =
-            values.iter().filter(|(key, _)| is_of_node(key)).map(|(_, value)| *value).collect();
-        if each.is_empty() {
-            continue;
-        }
-        let mean = each.iter().sum::<f64>() / each.len() as f64;
-        let (least, most) = (each.iter().copied().reduce(f64::min), each.iter().copied().reduce(f64::max));
-        values.insert(format!("{name}_min"), least.unwrap_or(f64::NAN));
-        values.insert(format!("{name}_mean"), mean);
-        values.insert(format!("{name}_max"), most.unwrap_or(f64::NAN));
+        !self.asks_sites && self.state.reached.is_none() && self.schedule.is_due(version)
     }
 }
 

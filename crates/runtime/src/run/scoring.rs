@@ -1,11 +1,14 @@
 //! Evaluation jobs. Like training jobs they are pure functions, so a simulation and a device give the same bits.
 
+use super::baselines::Baseline;
 use hcddl_domain::noise::NoiseSource;
-use hcddl_domain::{NodeId, Params, Stream, Version};
+use hcddl_domain::{Coded, NodeId, Params, Stream, Version};
 use hcddl_learn::tally::{Statistics, Tally};
 use hcddl_learn::{Learner, Split};
 use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, Scorer, SiteReport};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::evaluation::{self, Evaluate};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Collects the statistics that a plan's metrics need, on any thread.
@@ -16,6 +19,10 @@ pub struct Evaluator {
     /// The noise multiplier of private sites.
     multiplier: Option<f64>,
     seed: u64,
+    on_validation: bool,
+    is_peer: bool,
+    /// The work of one commit at each site, if the scenario asks for baselines.
+    baselines: Arc<BTreeMap<NodeId, Baseline>>,
     pub noise: NoiseSource,
 }
 
@@ -26,13 +33,17 @@ impl Evaluator {
             learner: Arc::clone(learner),
             multiplier: plan.privacy().site_scores.multiplier(),
             seed: plan.seeds.data,
+            on_validation: plan.evaluation.on_validation,
+            is_peer: plan.peers.is_some(),
+            baselines: Arc::new(Baseline::of_sites(plan, learner.as_ref())),
             noise: NoiseSource::default(),
         }
     }
 
     pub(super) fn part(&self, model: &Params, split: Split, part: usize) -> Tally {
         let Some(model) = model.values() else { return Tally::default() };
-        let is_detailed = self.wanted != Statistics::default() && split != Split::Validation;
+        let is_detailed =
+            self.wanted != Statistics::default() && (split != Split::Validation || self.on_validation);
         match self.learner.capabilities().scoring.filter(|_| is_detailed) {
             Some(scoring) => scoring.tally(model, split, part, self.wanted),
             None => self.learner.evaluate(model, split, part).into(),
@@ -79,12 +90,46 @@ impl Evaluator {
         Some(SiteReport { samples: scoring.test_len(node) as u64, test, validation })
     }
 
-    /// What a site sends about its test and validation samples. Without noise, it must be the only site of this process.
-    pub fn own_site(&self, node: NodeId, version: Version, model: &Params) -> SiteReport {
+    /// What a site sends about its test and validation samples.
+    pub(super) fn own_site(&self, node: NodeId, version: Version, model: &Params) -> SiteReport {
+        let own = self.learner.capabilities().scoring.zip(model.values());
+        let validate =
+            |wanted| own.map(|(scoring, model)| scoring.validate(model, node, wanted)).unwrap_or_default();
+        if self.on_validation {
+            let test = validate(self.wanted);
+            return SiteReport { samples: test.sums().count, test, validation: Tally::default() };
+        }
         if let Some(multiplier) = self.multiplier {
             return self.noisy_site(node, version, model, multiplier).unwrap_or_default();
         }
-        let validation = self.learner.has_validation().then(|| self.split(model, Split::Validation));
-        SiteReport { validation: validation.unwrap_or_default(), ..self.site(node, model) }
+        let validation = match self.is_peer && self.learner.has_validation() {
+            true => self.split(model, Split::Validation),
+            false => validate(Statistics::default()),
+        };
+        SiteReport { validation, ..self.site(node, model) }
+    }
+
+    /// Runs a site's job. Its own scenario decides what it computes and reveals; the request cannot ask for more.
+    pub(super) fn answer(&self, node: NodeId, job: &Evaluate) -> Coded {
+        let size = self.report_bytes(node);
+        let report = match &job.model {
+            Some(model) if model.len() != self.learner.params_len() => None,
+            Some(model) if model.values().is_none() => return evaluation::report(size as u64, None),
+            Some(model) => Some(self.own_site(node, job.version, model)),
+            None => self.baselines.get(&node).and_then(|one| one.times(job.version.0).at_site(self, node)),
+        };
+        let Some(report) = report else { return evaluation::report(0, None) };
+        let mut payload = hcddl_files::bytes::to_compact(&report).expect("plain data");
+        payload.resize(payload.len().max(size), 0);
+        // A search times the report that the real run would send.
+        evaluation::report(if self.on_validation { size } else { payload.len() } as u64, Some(payload))
+    }
+
+    /// Reports are padded to this, so that neither the scores nor their noise change the traffic.
+    fn report_bytes(&self, node: NodeId) -> usize {
+        let Some(scoring) = self.learner.capabilities().scoring else { return 0 };
+        let (task, predictions) = (scoring.task(), scoring.predictions(node));
+        task.compact_bytes(self.wanted, predictions, self.is_noisy())
+            + task.compact_bytes(Statistics::default(), 0, false)
     }
 }

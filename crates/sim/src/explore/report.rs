@@ -39,7 +39,7 @@ impl Exploration {
     /// What a run's time is: until the target if there is one, else until the end.
     #[must_use]
     pub fn time(&self, plan: &Plan, tried: &Tried) -> f64 {
-        match plan.stop.target_accuracy {
+        match plan.target() {
             Some(_) => tried.time_to_target_s.unwrap_or(f64::INFINITY),
             None => tried.virtual_time_s,
         }
@@ -101,7 +101,7 @@ pub fn table(plan: &Plan, options: &ExploreOptions, found: &Exploration) -> Stri
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     table.set_header(["", "unmodified", "random median", "random p99", "worst found", "by"]);
-    let what = if plan.stop.target_accuracy.is_some() { "time to target" } else { "virtual time" };
+    let what = if plan.target().is_some() { "time to target" } else { "virtual time" };
     if let Some((number, _)) = &found.worst_time {
         let random = found.random_times(plan);
         let of = |part: fn(&Spread) -> f64| random.map_or("-".to_owned(), |spread| time_text(part(&spread)));

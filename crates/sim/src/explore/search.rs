@@ -148,7 +148,7 @@ pub fn explore_checked(
     let mut own = setup.plan.schedule.as_ref().map(ScheduleDirector::new).unwrap_or_default();
     let attempt = runs.attempt(&mut own)?;
     let base = tried(0, None, 0, &attempt, setup.plan.schedule.as_ref().map_or(0, |s| s.decisions.len()));
-    let has_target = setup.plan.stop.target_accuracy.is_some();
+    let has_target = setup.plan.target().is_some();
     let first = setup.plan.schedule.clone().unwrap_or_default();
     let length = Span::from_seconds(base.virtual_time_s);
     runs.limit_events(&attempt);

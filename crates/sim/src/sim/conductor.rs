@@ -251,7 +251,7 @@ impl<R: Runner> Conductor<'_, R> {
             }
             Pending::Stop { node, reason } => self.hand(node, Event::Stop(reason), [0, 0]),
             Pending::TimeLimit => {
-                self.finished = Some(Reason::TimeLimit);
+                self.end_training(Reason::TimeLimit);
                 Rest::Nothing
             }
         }

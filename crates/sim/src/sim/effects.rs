@@ -1,16 +1,16 @@
-//! What nodes want becomes later events, and what they commit is evaluated.
+//! What nodes want becomes later events.
 
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
 use super::network::{Arrival, Sent};
-use hcddl_domain::{JobId, Message, NodeId, Params, Span, Time, Token, Version};
+use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_plan::measure::outcome::{CommitRow, SpanKind, TimelineSpan};
+use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::work::{Train, Work};
 use hcddl_protocol::node::{Commit, Effect, Reason};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Work below so many floating-point operations is done by the event loop itself when its result is due: waking
@@ -34,12 +34,18 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         }
     }
 
+    fn note_evaluation(&mut self, _: Time, root: NodeId, notice: Notice) {
+        self.follow_sites(root, notice);
+    }
+
     fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
         if let Work::Train(train) = &work
             && !self.probe.allows(node, train.steps, &self.core.account)
         {
-            self.finished = Some(Reason::Privacy);
-            return;
+            if self.probe.asks_sites {
+                self.core.account.job_ended(now, node);
+            }
+            return self.end_training(Reason::Privacy);
         }
         let label = work.label().into();
         let took = self.compute.duration(now, node, job, &work, &mut self.rules);
@@ -230,106 +236,5 @@ impl<R: Runner> Conductor<'_, R> {
 
     fn top_nodes(&self) -> Vec<NodeId> {
         (0..self.plan.nodes.len() as u32).map(NodeId).filter(|id| self.core.is_top(*id)).collect()
-    }
-}
-
-/// When the probe is asked: at commits of the root, at rounds that every peer has finished, at the end.
-impl<R: Runner> Conductor<'_, R> {
-    /// Looks at a commit of the root or of a peer; says if that ends the run.
-    fn probe_commit(&mut self, node: NodeId, commit: &Commit) -> Option<Reason> {
-        self.probe.note_loss(commit);
-        self.probe.state.committed = self.now;
-        self.evaluate_commit(node, commit)
-    }
-
-    fn evaluate_commit(&mut self, node: NodeId, commit: &Commit) -> Option<Reason> {
-        if self.plan.peers.is_none() {
-            if self.probe.is_due(commit.version.0) {
-                let models = BTreeMap::from([(node, commit.model.clone())]);
-                return self.evaluate(commit.version, &models);
-            }
-            return None;
-        }
-        let round = commit.version.0;
-        self.probe.state.peer_rounds.insert(node, round);
-        // One that was started again may repeat rounds that the others had finished without it.
-        let is_new = self.probe.state.evaluated.is_none_or(|last| round > last.0);
-        if is_new && self.probe.is_due(round) {
-            self.probe.state.rounds.entry(round).or_default().insert(node, commit.model.clone());
-        }
-        while let Some(round) = self.finished_round() {
-            let models = self.probe.state.rounds.remove(&round).unwrap_or_default();
-            if let Some(reason) = self.evaluate(Version(round), &models) {
-                return Some(reason);
-            }
-        }
-        None
-    }
-
-    /// The first round that waits for an evaluation, if all peers that are there have finished it. One that was lost may have left
-    /// it out.
-    fn finished_round(&mut self) -> Option<u64> {
-        let (round, models) = self.probe.state.rounds.first_key_value()?;
-        let rounds = &self.probe.state.peer_rounds;
-        let is_past = |id| rounds.get(&id).is_some_and(|own| own > round);
-        // From the one that was missing last time: peers of equal speed finish in their order, and to begin with the first
-        // one each time would take quadratic time.
-        let mut peers = (self.laggard.0..self.plan.nodes.len() as u32).chain(0..self.laggard.0).map(NodeId);
-        let missing = peers.find(|id| !(models.contains_key(id) || self.down.contains(id) || is_past(*id)));
-        self.laggard = missing.unwrap_or(self.laggard);
-        missing.is_none().then_some(*round)
-    }
-
-    /// Evaluates; waits for the result only if a target hangs on it.
-    pub(super) fn evaluate(&mut self, version: Version, models: &BTreeMap<NodeId, Params>) -> Option<Reason> {
-        self.evaluate_of(self.now, version, models)
-    }
-
-    /// The same for models that have been there since `at`.
-    fn evaluate_of(
-        &mut self,
-        at: Time,
-        version: Version,
-        models: &BTreeMap<NodeId, Params>,
-    ) -> Option<Reason> {
-        if self.plan.evaluation.keep_models {
-            let frozen = self.core.tools.learner.capabilities().frozen;
-            let whole = |model: &Params| frozen?.whole(model.values()?).map(Params::new);
-            let kept =
-                models.iter().map(|(node, model)| (*node, whole(model).unwrap_or_else(|| model.clone())));
-            self.observer.models(version, &kept.collect());
-        }
-        let charged = self.probe.charge_sites(models, &mut self.core.account);
-        self.probe.begin(&mut self.pool, version, models, &self.core.account, at, &charged);
-        let wait = self.plan.stop.target_accuracy.is_some();
-        let is_watched = self.core.tools.stops_on_evaluations();
-        self.probe.collect(&mut self.pool, self.observer, wait || is_watched);
-        let reached = wait && self.probe.state.target_reached.is_some();
-        let is_last = reached || self.plan.stop.rounds.is_some_and(|rounds| version.0 >= rounds);
-        if is_watched && !is_last && self.interrupt.load(std::sync::atomic::Ordering::Relaxed) {
-            self.finished.get_or_insert(Reason::Interrupted);
-        }
-        reached.then_some(Reason::Target)
-    }
-
-    /// The models of those who are there, or of all if nobody is.
-    pub(super) fn last_models(&self) -> BTreeMap<NodeId, Params> {
-        let there: BTreeMap<_, _> = self
-            .models
-            .iter()
-            .filter(|(id, _)| !self.down.contains(id))
-            .map(|(id, m)| (*id, m.clone()))
-            .collect();
-        if there.is_empty() { self.models.clone() } else { there }
-    }
-
-    /// Evaluates the last model that somebody has as a whole, unless that was done.
-    pub(super) fn evaluate_end(&mut self, version: Version) {
-        let version = self.plan.last_whole(version);
-        if !self.probe.has_evaluated(version) {
-            let models = self.last_models();
-            self.evaluate_of(self.probe.state.committed, version, &models);
-        }
-        self.probe.collect(&mut self.pool, self.observer, true);
     }
 }

@@ -51,6 +51,10 @@ impl<R: Runner> Conductor<'_, R> {
             return Ok(());
         }
         self.gone.insert(node, self.now);
+        if let Some((_, reason)) = self.probe.state.ended.as_ref().filter(|_| self.core.is_top(node)) {
+            // Restarted from its last commit, it would train beyond the end.
+            self.finished = Some(reason.clone());
+        }
         if self.finished_peers.contains(&node) {
             // It has a model that others may need, and nothing more to do when it comes back.
             let state = self.core.runner.save(node).await?;
@@ -76,7 +80,11 @@ impl<R: Runner> Conductor<'_, R> {
     fn end_without_root(&mut self, node: NodeId, index: u32) {
         let returns = |fault: &Fault| matches!(fault, Fault::Restart(n) | Fault::Join(n) if *n == node);
         let later = &self.plan.faults.events[index as usize + 1..];
-        if self.plan.peers.is_none() && self.core.is_top(node) && !later.iter().any(|e| returns(&e.fault)) {
+        if self.finished.is_none()
+            && self.plan.peers.is_none()
+            && self.core.is_top(node)
+            && !later.iter().any(|e| returns(&e.fault))
+        {
             self.finished = Some(Reason::Stalled(self.stall_message(None)));
         }
     }

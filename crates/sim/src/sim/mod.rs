@@ -12,6 +12,7 @@ mod conductor;
 #[doc(hidden)]
 pub mod driven;
 mod effects;
+mod evaluation;
 mod faults;
 mod heap;
 mod jobs;

@@ -185,6 +185,7 @@ async fn drive(
     conductor.gate = imposed.order.map(OrderGate::new);
     if conductor.gate.is_some() {
         conductor.rules.keep_order();
+        conductor.probe.may_overshoot = conductor.plan.peers.is_none();
     }
     match start {
         Start::New => conductor.begin_run(&init).await?,
@@ -292,7 +293,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         if self.gate.is_none() {
             self.plan_ahead();
         }
-        if self.plan.evaluation.at_start {
+        if self.plan.evaluation.at_start && !self.probe.asks_sites {
             let models = self.models.clone();
             self.evaluate(Version(0), &models);
         }
@@ -319,8 +320,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
     }
 
     pub(super) async fn end(mut self, init: &Params, started: Instant) -> Result<RunResult, RunError> {
-        let commits = self.commits();
-        self.evaluate_end(Version(commits));
+        let commits = self.evaluate_end();
         self.show_snapshot();
         let mut unfinished: Vec<u64> = self.jobs.iter_mut().map(|(key, _)| key).collect();
         // As they began: their places depend on whether the run was resumed.
@@ -355,11 +355,12 @@ impl<'a, R: Runner> Conductor<'a, R> {
         let last = self.probe.state.last.clone();
         let mut metrics = std::mem::take(&mut self.core.account.metrics);
         metrics.extend(last.clone());
+        let time = self.probe.training_time(self.now, self.commits(), &mut metrics);
         let reason = self.finished.clone().expect("the run is over");
         let mut summary = Summary {
             evaluation: self.evaluation_summary(&models),
             time_to_target_s: self.probe.state.target_reached.map(Time::seconds),
-            virtual_time_s: self.now.seconds(),
+            virtual_time_s: time.seconds(),
             wall_time_s: started.elapsed().as_secs_f64(),
             commits,
             client_fits: self.core.account.client_fits,
@@ -397,7 +398,9 @@ impl<'a, R: Runner> Conductor<'a, R> {
         let mut summary = self.probe.state.summary.take();
         if self.plan.evaluation.baselines && self.finished.as_ref().is_some_and(Reason::is_complete) {
             let summary = summary.get_or_insert_default();
-            summary.version = self.probe.state.evaluated.unwrap_or_default();
+            let state = &self.probe.state;
+            summary.version =
+                state.reached.as_ref().map(|reached| reached.version).or(state.evaluated).unwrap_or_default();
             baselines::simulate(
                 self.plan,
                 &self.core.tools.learner,

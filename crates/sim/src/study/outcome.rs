@@ -103,10 +103,20 @@ impl Finished {
         Self { wall_time_s: 0.0, ..self.clone() }
     }
 
-    /// The first evaluation that reached the target.
+    /// The run's `training.target`.
+    #[must_use]
+    pub fn target(&self) -> Option<&hcddl_plan::plan::Target> {
+        self.summary.as_ref()?.evaluation.as_ref()?.target.as_ref()
+    }
+
+    /// The first evaluation that reached this accuracy, or without one the run's `training.target`.
     #[must_use]
     pub fn reached(&self, target: Option<f64>) -> Option<&Point> {
-        let target = target?;
+        let Some(target) = target else {
+            let time =
+                hcddl_domain::Span::from_seconds(self.target().and(self.summary.as_ref())?.time_to_target_s?);
+            return self.curve.iter().min_by_key(|point| point.at.0.abs_diff(time.0));
+        };
         self.curve.iter().find(|point| point.accuracy.is_some_and(|accuracy| accuracy >= target))
     }
 

@@ -137,9 +137,9 @@ pub fn simulate(
         return Ok(None);
     }
     let Some((status, reason)) = ended(&ran.summary.reason) else { return Ok(None) };
-    for name in super::trial::EPSILONS {
-        let epsilon = ran.summary.metrics.get(name).filter(|epsilon| epsilon.is_finite());
-        watch.measured.extend(epsilon.map(|epsilon| (name.to_owned(), *epsilon)));
+    for name in super::trial::EPSILONS.into_iter().chain([hcddl_runtime::run::probe::FINAL_EVALUATION]) {
+        let value = ran.summary.metrics.get(name).filter(|value| value.is_finite());
+        watch.measured.extend(value.map(|value| (name.to_owned(), *value)));
     }
     let model = ran.model.values().filter(|_| keep.contains(&Keep::Predictions));
     Ok(Some(Finished {

@@ -57,7 +57,7 @@ impl Row {
         }
         self.terms.extend(finished.privacy_cells());
         self.durations.push(summary.virtual_time_s);
-        if target.is_some() {
+        if target.is_some() || finished.target().is_some() {
             let reached = finished.reached(target);
             self.times.push(reached.map_or(f64::INFINITY, |point| point.at.seconds()));
         }
@@ -85,7 +85,9 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let each = [&json.seeds.data, &json.seeds.init, &json.seeds.interleaving];
     let each: u64 = each.iter().map(|seeds| seeds.len() as u64).product();
     let mut rows = vec![Row::default(); (json.runs / each.max(1)) as usize];
+    let mut targets = BTreeMap::new();
     dir.each(|finished| {
+        targets.extend(finished.target().map(|target| (target.to_string(), target.metric.clone())));
         rows[(finished.run / each) as usize].add(&finished, json.target_accuracy);
         Ok(())
     })?;
@@ -95,7 +97,10 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let names: BTreeSet<String> = names.filter(|name| *name != SCORES[score]).cloned().collect();
     let (epsilons, mut names): (Vec<String>, Vec<String>) =
         names.into_iter().partition(|name| super::trial::EPSILONS.contains(&name.as_str()));
+    names.sort_by_key(|name| !targets.values().any(|metric| metric == name));
     names.truncate(MEASURES);
+    let own = if targets.len() > 1 { Some("its target".to_owned()) } else { targets.into_keys().next() };
+    let target = json.target_accuracy.map(|accuracy| accuracy.to_string()).or(own);
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     let mut header: Vec<String> = json.axes.iter().map(|axis| axis.name.clone()).collect();
@@ -103,7 +108,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     if !json.timing_only {
         header.extend([SCORES[score], "quartiles"].map(str::to_owned));
     }
-    if let Some(target) = json.target_accuracy.filter(|_| !json.timing_only) {
+    if let Some(target) = target.as_ref().filter(|_| !json.timing_only) {
         header.extend([format!("reached {target}"), "time to target".to_owned()]);
     }
     header.extend(names.iter().cloned());
@@ -112,7 +117,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     table.set_header(&header);
     for (combination, row) in rows.iter().enumerate() {
         let mut cells = labels(dir, combination);
-        let time = measured(row, score, json.timing_only, json.target_accuracy.is_some(), &mut cells);
+        let time = measured(row, score, json.timing_only, target.is_some(), &mut cells);
         let median = |name: &String| row.measured.get(name).and_then(|values| quantile(values, 0.5));
         cells.extend(
             names.iter().map(|name| median(name).map_or(String::new(), |value| format!("{value:.4}"))),

@@ -10,18 +10,23 @@ use hcddl_domain::error::UserError;
 use hcddl_domain::{NodeId, Time};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, SimOptions, TimelineSpan};
-use hcddl_plan::plan::Plan;
+use hcddl_plan::plan::{Plan, Target};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::Source;
 use hcddl_protocol::node::work::Work;
 use hcddl_protocol::node::{Effect, Reason};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(super) const KEY: &str = "trial";
 /// The measures of differential privacy, which every run keeps whatever its metrics.
 pub const EPSILONS: [&str; 2] = ["epsilon", "epsilon_clients"];
+
+/// Measures of a trial: the best value of its target's metric, and when every site had contributed.
+pub const BEST_SCORE: &str = "best_score";
+pub const ALL_SITES_USED: &str = "all_sites_used_s";
 
 /// How a run is judged, and where it is stopped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -62,9 +67,25 @@ impl Trial {
         let mut plan = plan.clone();
         plan.evaluation.on_validation = self.on_validation;
         let stop = Arc::new(AtomicBool::new(false));
-        let mut pruner = Pruner { trial: self, watch, interrupt, stop: &stop, steps: 0 };
+        let unused = plan.learning.sites.iter().flat_map(|_| super::design::contributors(&plan)).collect();
+        let mut pruner = Pruner {
+            trial: self,
+            watch,
+            interrupt,
+            stop: &stop,
+            steps: 0,
+            target: plan.target(),
+            is_holding: false,
+            best: None,
+            unused,
+            all_used: None,
+        };
         let ran = sim::run(&plan, registry, learner, options, &mut pruner, Arc::clone(&stop), None);
         let mut ran = ran.map_err(|error| error.to_string())?;
+        let measures = [(BEST_SCORE, pruner.best), (ALL_SITES_USED, pruner.all_used.map(Time::seconds))];
+        watch
+            .measured
+            .extend(measures.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
         if ran.summary.reason == Reason::Interrupted && !interrupt.load(Ordering::SeqCst) {
             ran.summary.reason = Reason::TimeLimit;
         }
@@ -80,11 +101,19 @@ struct Pruner<'a> {
     interrupt: &'a AtomicBool,
     stop: &'a AtomicBool,
     steps: u64,
+    target: Option<Target>,
+    /// The cost is settled once the target is met, so no limit applies while the run shows that it holds.
+    is_holding: bool,
+    best: Option<f64>,
+    unused: BTreeSet<NodeId>,
+    all_used: Option<Time>,
 }
 
 impl Pruner<'_> {
     fn check(&self, spent: f64, limit: Option<f64>) {
-        if limit.is_some_and(|limit| spent > limit) || self.interrupt.load(Ordering::Relaxed) {
+        if !self.is_holding && limit.is_some_and(|limit| spent > limit)
+            || self.interrupt.load(Ordering::Relaxed)
+        {
             self.stop.store(true, Ordering::Relaxed);
         }
     }
@@ -93,10 +122,24 @@ impl Pruner<'_> {
 impl Observer for Pruner<'_> {
     fn commit(&mut self, row: &CommitRow) {
         self.watch.commit(row);
+        for contribution in &row.contributors {
+            if self.unused.remove(&contribution.node) && self.unused.is_empty() {
+                self.all_used = Some(row.at);
+            }
+        }
     }
 
     fn evaluation(&mut self, row: &EvaluationRow) {
         self.watch.evaluation(row);
+        if let Some(target) = &self.target {
+            let value = row.values.get(&target.metric).copied().filter(|value| value.is_finite());
+            self.is_holding = value.is_some_and(|value| target.margin(value) >= 0.0);
+            self.best = self
+                .best
+                .into_iter()
+                .chain(value)
+                .max_by(|a, b| target.margin(*a).total_cmp(&target.margin(*b)));
+        }
         self.check(row.energy_j.unwrap_or(0.0), self.trial.energy_j_max);
         self.check(row.bytes.unwrap_or(0) as f64, self.trial.bytes_max);
     }

@@ -1,6 +1,7 @@
 //! What a deployed node writes down: its commits and evaluations in the files of a run directory, with measured instead
 //! of modelled times; its jobs and messages (`super::super::trace`), and where it stands.
 
+mod evaluation;
 mod interim;
 mod sites;
 
@@ -16,7 +17,6 @@ use crate::transport::links::Traffic;
 use hcddl_domain::{Message, NodeId, Params, Span, Time, Version};
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::account::Account;
-use hcddl_plan::measure::evaluation::SiteReports;
 use hcddl_plan::measure::outcome::{CommitRow, Observer, Progress};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::plan::Plan;
@@ -39,7 +39,7 @@ pub(super) struct Books<'a> {
     pub probe: Probe<'a>,
     tools: Tools,
     /// Evaluates beside the node.
-    pub pool: Pool,
+    pool: Pool,
     recorder: Recorder,
     trace: Writer,
     dir: RunDir,
@@ -54,10 +54,6 @@ pub(super) struct Books<'a> {
     /// The node's last committed model.
     model: Params,
     version: Version,
-    /// When training ended at a root that still waits for its sites. The wait is not part of the run's time.
-    pub training_ended: Option<Time>,
-    /// The sites' reports on the models that they trained alone.
-    pub baselines: SiteReports,
 }
 
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
@@ -93,8 +89,6 @@ impl<'a> Books<'a> {
             round_trips: BTreeMap::new(),
             model: init,
             version: Version(0),
-            training_ended: None,
-            baselines: SiteReports::new(),
         })
     }
 
@@ -118,17 +112,6 @@ impl<'a> Books<'a> {
             });
         }
         saved.state
-    }
-
-    /// The evaluation with which an incarnation begins. It must follow the restoring of the privacy ledger.
-    pub fn evaluate_first(&mut self, account: &mut Account) {
-        let is_new = super::evaluates(self.plan, self.place.me)
-            && self.plan.evaluation.at_start
-            && self.place.life == 0;
-        // A checkpoint does not wait for the evaluation of its version, so the metrics and the best model may be older.
-        if is_new || self.probe.has_evaluated(self.version) {
-            self.evaluate(self.probe.state.committed, account);
-        }
     }
 
     fn save_model(&self, name: &str, values: &[f32]) -> anyhow::Result<()> {
@@ -226,8 +209,8 @@ impl<'a> Books<'a> {
         *shortest = (*shortest).min(took);
     }
 
-    /// Takes note of a commit; says if that ends the run.
-    pub fn commit(&mut self, now: Time, commit: &Commit, top: bool, account: &mut Account) -> Option<Reason> {
+    /// Takes note of a commit.
+    pub fn commit(&mut self, now: Time, commit: &Commit, top: bool, account: &mut Account) {
         let me = self.place.me;
         // Staleness of every server and peer is told, also below the root.
         let bytes_in = account.committed(me, commit, true, self.plan.peers.is_none());
@@ -238,13 +221,10 @@ impl<'a> Books<'a> {
         self.version = commit.version;
         self.progress.commits = commit.version.0;
         self.progress.staleness = Some(account.staleness().mean);
-        let mut ends = None;
         if top {
             self.probe.state.committed = now;
             self.probe.note_loss(commit);
-            if self.probe.is_due(commit.version.0) && !self.sites_lag() {
-                ends = self.evaluate(now, account).then_some(Reason::Target);
-            }
+            self.evaluate_commit(account);
         }
         self.recorder.commit(&CommitRow {
             node: me,
@@ -253,31 +233,6 @@ impl<'a> Books<'a> {
             contributors: commit.contributors.clone(),
             bytes_in,
         });
-        ends
-    }
-
-    /// Evaluates the last model; waits for the result only if a target hangs on it.
-    pub fn evaluate(&mut self, now: Time, account: &mut Account) -> bool {
-        if self.model.is_empty() {
-            return false;
-        }
-        let models = BTreeMap::from([(self.place.me, self.model.clone())]);
-        let mut charged = self.probe.charge_sites(&models, account);
-        charged.retain(|_| self.record_evaluation());
-        self.probe.begin(&mut self.pool, self.version, &models, account, now, &charged);
-        let wait = self.plan.stop.target_accuracy.is_some();
-        self.probe.collect(&mut self.pool, &mut self.recorder, wait);
-        wait && self.probe.state.target_reached.is_some()
-    }
-
-    /// Evaluates the last whole model unless that has begun, and returns its version.
-    pub fn evaluate_last(&mut self, account: &mut Account) -> Version {
-        let last = self.version;
-        self.version = self.plan.last_whole(last);
-        if !self.probe.has_evaluated(self.version) {
-            self.evaluate(self.probe.state.committed, account);
-        }
-        std::mem::replace(&mut self.version, last)
     }
 
     /// Collects evaluations and says where the node stands, now and then.
@@ -318,13 +273,10 @@ impl<'a> Books<'a> {
         account: &mut Account,
     ) -> anyhow::Result<()> {
         let top = super::evaluates(self.plan, self.place.me);
-        let now = self.training_ended.unwrap_or(now);
-        // A private site keeps its last evaluation for the end of the run.
-        if top && over.is_good && (over.reason.is_complete() || !self.probe.evaluator.is_noisy()) {
-            self.evaluate_last(account);
+        let time = self.probe.training_time(now, self.version.0, &mut account.metrics);
+        if let Some(reached) = &self.probe.state.reached {
+            (self.version, self.model) = (reached.version, reached.model.clone());
         }
-        self.probe.abandon();
-        self.probe.collect(&mut self.pool, &mut self.recorder, true);
         self.write_peer_reports()?;
         if over.reason.is_complete() {
             self.finish_baselines()?;
@@ -335,7 +287,7 @@ impl<'a> Books<'a> {
         let result = NodeResult::of(self.plan, self.place.me, self.place.life, now, account)
             .with_evaluation(&self.probe, &self.model, self.version)
             .ended(reason.clone(), traffic, self.round_trips.clone());
-        let result = self.with_privacy(result, account);
+        let result = NodeResult { seconds: time.seconds(), ..self.with_privacy(result, account) };
         self.recorder.close()?;
         if traffic.segments > 0 {
             let Traffic { segments, again, by_bbr, rate, arrived, .. } = *traffic;

@@ -5,8 +5,9 @@ use super::stage::Stage;
 use super::world::{Asked, World};
 use crate::transport::links::Stamp;
 use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token, digest};
+use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::work::{Train, Work};
-use hcddl_protocol::node::{Commit, Event, Reason};
+use hcddl_protocol::node::{Commit, Metric, Reason};
 use hcddl_runtime::record::order::{Entry, What};
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
 
@@ -16,6 +17,12 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
 
     fn core(&mut self) -> &mut Core<'a, W::Runner> {
         &mut self.core
+    }
+
+    fn note_evaluation(&mut self, now: Time, _: NodeId, notice: Notice) {
+        if self.books.follow_sites(now, notice, &self.core.account) {
+            self.end_training(Reason::Target);
+        }
     }
 
     fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
@@ -69,11 +76,9 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         let digest = commit.model.values().map_or_else(|| digest::of_values(&[]), digest::of_values);
         self.world.log(&Entry { now, what: What::Commit { version: commit.version, digest } })?;
         let top = self.is_top();
-        let ends = self.books.commit(now, &commit, top, &mut self.core.account);
-        if let (Some(reason), Some(_)) = (&ends, &self.plan.peers) {
-            self.end_all(reason.clone());
-        } else if let Some(reason) = ends {
-            self.next.push_back((What::Stop(reason.clone()), Event::Stop(reason)));
+        self.books.commit(now, &commit, top, &mut self.core.account);
+        if self.books.probe.state.reached.is_some() {
+            self.end_training(Reason::Target);
         }
         let every = self.settings.checkpoint_every;
         if self.plan.keeps_checkpoints(self.me)
@@ -81,7 +86,11 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
             && commit.version.0.is_multiple_of(every)
             && self.is_checkpoint_due(now)
         {
+            let began = self.now();
             self.checkpoint(now).await?;
+            // Only copying the state holds the node up. Another thread writes it.
+            let value = self.now().since(began).seconds();
+            self.core.account.counted(Metric { name: "checkpoint_pause_s".into(), value });
         }
         Ok(())
     }

@@ -7,8 +7,9 @@ use crate::deploy::agent::restart::UNWRITTEN;
 use crate::deploy::trace::Row;
 use crate::transport::links::Input;
 use hcddl_domain::{NodeId, Span, Time};
-use hcddl_plan::plan::Plan;
-use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::evaluation::ENABLE;
+use hcddl_protocol::node::{Event, Reason};
+use hcddl_runtime::record::order::What;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -87,13 +88,49 @@ const FAREWELL: Span = Span::from_millis(5000);
 /// Between two notices that the run is over, or that a node has finished or cannot go on.
 pub(super) const AGAIN: Span = Span::from_millis(500);
 
-/// A root that was stopped after its last checkpoint resumes with all its commits. It must evaluate, not train on.
-pub(super) fn ended_before(plan: &Plan, me: NodeId, commits: u64) -> Option<End> {
-    let is_root = plan.peers.is_none() && super::evaluates(plan, me);
-    (is_root && commits >= plan.stop.rounds?).then(|| End::of(Reason::Rounds))
-}
-
 impl<W: World> Stage<'_, W> {
+    /// A root that was stopped after its last checkpoint resumes with all its commits. It must evaluate, not train on.
+    pub(super) fn queue_first_events(&mut self) {
+        let (is_root, probe) = (self.plan.peers.is_none() && self.is_top(), &self.books.probe);
+        if is_root && probe.asks_sites && self.plan.extension().has_former_costs {
+            self.next.push_back((What::Timer(ENABLE), Event::Timer(ENABLE)));
+        }
+        if probe.state.reached.is_some() {
+            self.end_training(Reason::Target);
+        } else if is_root && self.plan.stop.rounds.is_some_and(|rounds| self.books.progress.commits >= rounds)
+        {
+            self.end_training(Reason::Rounds);
+        } else {
+            self.next.push_back((What::Start, Event::Start));
+        }
+    }
+
+    /// Ends the run at a peer or at the root, which first asks its sites for their last evaluation.
+    pub(super) fn end_training(&mut self, reason: Reason) {
+        let is_target = reason == Reason::Target;
+        if is_target && self.plan.peers.is_some() {
+            self.end_all(reason);
+        } else if !is_target && !self.books.probe.asks_sites {
+            self.over.get_or_insert(End::of(reason));
+        } else if self.stopping.replace(reason.clone()).as_ref() != Some(&reason) {
+            self.next.push_back((What::Stop(reason.clone()), Event::Stop(reason)));
+        }
+    }
+
+    /// Waits for this process's evaluations, since one of them may have reached the target before the run ended otherwise.
+    pub(super) fn settle_evaluations(&mut self) {
+        let (now, is_top) = (self.now(), self.is_top());
+        let Some(over) = self.over.as_mut().filter(|_| is_top) else { return };
+        self.books.await_evaluations();
+        if over.reason.is_complete() {
+            let state = &mut self.books.probe.state;
+            state.ended.get_or_insert((now, over.reason.clone()));
+            if state.reached.is_some() {
+                over.reason = Reason::Target;
+            }
+        }
+    }
+
     /// What another process says beside the nodes.
     pub(super) fn noticed(&mut self, from: NodeId, notice: Notice) {
         match notice {
@@ -181,7 +218,7 @@ impl<W: World> Stage<'_, W> {
         } else if let Some(parent) = self.parent() {
             self.world.notice(parent, Notice::Spent.encode());
         } else {
-            self.over.get_or_insert(End::of(Reason::Privacy));
+            self.end_training(Reason::Privacy);
         }
     }
 
@@ -190,6 +227,7 @@ impl<W: World> Stage<'_, W> {
     pub(super) fn say_farewell(&mut self) -> anyhow::Result<()> {
         let over = self.over.clone().expect("only when the run is over");
         let saved = self.world.saved(true);
+        self.books.evaluate_last(&over, &mut self.core.account);
         let (now, traffic) = (self.now(), self.world.traffic());
         let ended = self.books.finish(now, &over, &traffic, &mut self.core.account);
         // Asked to end all at once, some below have said their last word already.

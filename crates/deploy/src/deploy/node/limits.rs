@@ -30,5 +30,10 @@ pub(super) fn of(plan: &Plan, learner: &dyn Learner) -> Limits {
     // A site's report holds one full tally, and less than that besides.
     let report =
         scoring.map_or(0, |scoring| HEAD_BYTES + BODY_HEAD_BYTES + 2 * scoring.task().tally_bytes_max());
-    Limits { frame_bytes: frame_bytes.max(report), ..limits }
+    // A model can carry the request to evaluate it.
+    Limits {
+        frame_bytes: frame_bytes.max(report),
+        bodies: limits.bodies + usize::from(scoring.is_some()),
+        ..limits
+    }
 }

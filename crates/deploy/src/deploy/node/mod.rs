@@ -9,12 +9,13 @@ mod books;
 pub mod checkpoint;
 mod effects;
 mod ending;
-mod evaluation;
 mod inputs;
 mod jobs;
 mod late;
 mod learner;
 mod limits;
+#[doc(hidden)]
+pub mod machine;
 mod metrics;
 mod privacy;
 mod process;
@@ -127,6 +128,7 @@ fn start(
     let learner = learner(place, deployment, &written, &plan, registry)?;
     inputs::check_data(place, &plan, learner.as_ref())?;
     let frozen = inputs::check_frozen(place, &written, learner.as_ref())?;
+    machine::Machine::measure(deployment.settings.threads).write(&place.own)?;
     // Actors, links and timers; gradients have threads of their own.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let ended = runtime.block_on(async {

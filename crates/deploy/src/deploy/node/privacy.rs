@@ -5,6 +5,7 @@ use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
 use hcddl_plan::measure::privacy::Usage;
 use hcddl_protocol::node::Work;
+use hcddl_protocol::node::evaluation::Evaluate;
 use hcddl_runtime::record::order::{self, What};
 use hcddl_runtime::run::carrier::{Core, Runner};
 
@@ -56,6 +57,11 @@ pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) 
     match work {
         Work::Train(train) if core.plan.learning.rule.privacy.is_some() => write(place, core, train.steps),
         Work::Fold(fold) if fold.rule.privacy().is_some() => write(place, core, 0),
+        _ if core.plan.privacy().site_scores.multiplier().is_some()
+            && Evaluate::of(work).and_then(|job| job.model).is_some_and(|model| !model.is_empty()) =>
+        {
+            record_evaluation(place)
+        }
         _ => Ok(()),
     }
 }

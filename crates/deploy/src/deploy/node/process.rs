@@ -9,6 +9,7 @@ use crate::deploy::deployment::NodeProgress;
 use crate::deploy::node_file;
 use crate::transport::links::{Input, Links, Stamp, Traffic};
 use hcddl_domain::{Message, NodeId, Span, Time};
+use hcddl_protocol::node::evaluation::Evaluate;
 use hcddl_runtime::record::order::{Entry, OrderLog};
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::execute::Tools;
@@ -24,6 +25,8 @@ pub(super) struct Process {
     links: Links,
     received: UnboundedReceiver<Input>,
     threads: rayon::ThreadPool,
+    /// A site's evaluations never queue in front of its training.
+    evaluations: rayon::ThreadPool,
     results: UnboundedSender<Done>,
     done: UnboundedReceiver<Done>,
     log: OrderLog,
@@ -57,6 +60,7 @@ impl Process {
             links,
             received,
             threads: rayon::ThreadPoolBuilder::new().num_threads(usize::from(threads)).build()?,
+            evaluations: rayon::ThreadPoolBuilder::new().num_threads(1).build()?,
             results,
             done,
             log: OrderLog::open(&place.own.join(node_file::ORDER), place.me)?,
@@ -136,7 +140,8 @@ impl World for Process {
 
     fn compute(&mut self, tools: &Tools, Asked { node, job, key, work }: Asked, stop: Arc<AtomicBool>) {
         let (tools, results) = (tools.clone(), self.results.clone());
-        self.threads.spawn_fifo(move || {
+        let threads = if Evaluate::of(&work).is_some() { &self.evaluations } else { &self.threads };
+        threads.spawn_fifo(move || {
             let outcome = tools.execute_while(node, work, &|| !stop.load(Ordering::Relaxed));
             // Nobody listens any more when the run is over.
             let _ = results.send(Done { job, key, outcome });

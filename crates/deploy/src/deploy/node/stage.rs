@@ -5,7 +5,6 @@
 use super::books::Books;
 use super::checkpoint::Saved;
 use super::ending::{AGAIN, End, Farewell, Notice};
-use super::evaluation::SiteEvaluation;
 use super::jobs::Jobs;
 use super::late::Late;
 use super::timers::Timers;
@@ -63,7 +62,6 @@ pub struct Stage<'a, W: World> {
     /// What injections delay.
     late: Late<'a>,
     pub(super) books: Books<'a>,
-    pub(super) evaluation: SiteEvaluation,
     /// Messages sent to each neighbour in this life.
     pub(super) ordinals: BTreeMap<NodeId, u64>,
     pub(super) lost: BTreeSet<NodeId>,
@@ -76,6 +74,8 @@ pub struct Stage<'a, W: World> {
     pub over: Option<End>,
     /// Another job, here or below, would cost more privacy than is left.
     pub(super) is_spent: bool,
+    /// The last reason for which the node was told to stop training.
+    pub(super) stopping: Option<Reason>,
     /// Checkpoints so far.
     pub(super) checkpoints: u64,
     /// When this incarnation wrote its last one.
@@ -122,6 +122,7 @@ impl<'a, W: World> Stage<'a, W> {
         };
         let factory = factory.with_secret(world.secret()).with_noise(noise);
         let mut core = Core::new(plan, factory, runner, tools);
+        core.counts_acks = plan.network.reliable;
         books.probe.evaluator.noise = core.factory.noise().in_incarnation(life);
         let begin = match saved {
             Some(saved) => Begin::Restart(Some(books.resume(saved, &mut core.account))),
@@ -133,9 +134,8 @@ impl<'a, W: World> Stage<'a, W> {
         books.evaluate_first(&mut core.account);
         core.place(me, begin, life, &BTreeSet::new()).await?;
         books.progress.state = NodeState::Running;
-        let over = super::ending::ended_before(plan, me, books.progress.commits);
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));
-        Ok(Self {
+        let mut stage = Self {
             world,
             place,
             plan,
@@ -150,14 +150,14 @@ impl<'a, W: World> Stage<'a, W> {
             rules: Chain::new(plan, None),
             late: Late::new(plan, me),
             books,
-            evaluation: SiteEvaluation::new(plan, me),
             ordinals: BTreeMap::new(),
             lost: BTreeSet::new(),
             orphan_since: None,
             finished_peers: BTreeSet::new(),
-            next: VecDeque::from([(What::Start, Event::Start)]),
-            over,
+            next: VecDeque::new(),
+            over: None,
             is_spent: false,
+            stopping: None,
             checkpoints: number.unwrap_or(0),
             checkpointed_at: None,
             understood: BTreeSet::new(),
@@ -166,7 +166,9 @@ impl<'a, W: World> Stage<'a, W> {
             next_look: offset,
             next_ping: offset,
             next_word: offset,
-        })
+        };
+        stage.queue_first_events();
+        Ok(stage)
     }
 
     /// What the node's clock showed when this life began.
@@ -191,14 +193,6 @@ impl<'a, W: World> Stage<'a, W> {
             self.say_it_again();
             return Ok(());
         }
-        if self.evaluates_at_sites() {
-            self.handle_with_sites(happening).await
-        } else {
-            self.handle(happening).await
-        }
-    }
-
-    pub(super) async fn handle(&mut self, happening: Happening) -> anyhow::Result<()> {
         match happening {
             Happening::Input(input) => self.heard(input).await?,
             Happening::Job(done) => self.job_result(done).await?,
@@ -220,13 +214,14 @@ impl<'a, W: World> Stage<'a, W> {
         if self.over.is_none() || self.farewell.is_some() {
             return Ok(());
         }
+        self.settle_evaluations();
         let is_stopped = self.over.as_ref().is_some_and(|over| over.reason == Reason::Interrupted);
         if is_stopped && self.settings.checkpoint_every > 0 && self.plan.keeps_checkpoints(self.me) {
             // Resumed, it goes on from here.
             self.world.saved(true)?;
             self.checkpoint(self.now()).await?;
         }
-        if self.awaits_last_evaluation() { Ok(()) } else { self.say_farewell() }
+        self.say_farewell()
     }
 
     /// When it wants to be woken, by its own clock, if nothing happens before.
@@ -236,7 +231,7 @@ impl<'a, W: World> Stage<'a, W> {
         }
         let held = self.held.keys().next().map(|(at, _)| *at);
         let due = self.timers.next().into_iter().chain(held).chain(self.late.next()).min();
-        self.evaluation_wake(due.map_or(self.next_look, |due| due.min(self.next_look)))
+        due.map_or(self.next_look, |due| due.min(self.next_look))
     }
 
     /// What the links bring.
@@ -355,7 +350,9 @@ impl<'a, W: World> Stage<'a, W> {
 
     /// Timers, results that were held back, and what need not be looked at for every event.
     async fn woken(&mut self) -> anyhow::Result<()> {
-        while let Some(token) = self.timers.take_due(self.now()) {
+        while self.next.is_empty()
+            && let Some(token) = self.timers.take_due(self.now())
+        {
             self.dispatch(What::Timer(token), Event::Timer(token)).await?;
         }
         while let Some(input) = self.late.take_due(self.now()) {
@@ -377,7 +374,7 @@ impl<'a, W: World> Stage<'a, W> {
         Ok(())
     }
 
-    pub(super) fn look_around(&mut self) -> anyhow::Result<()> {
+    fn look_around(&mut self) -> anyhow::Result<()> {
         if self.now() >= self.next_ping {
             self.next_ping = self.now() + PING_EVERY;
             let ping = Notice::Ping(self.now()).encode();
@@ -406,8 +403,10 @@ impl<'a, W: World> Stage<'a, W> {
         if self.over.is_some() {
             return Ok(());
         }
-        if self.is_top() && self.plan.stop.time.is_some_and(|limit| self.now().0 >= limit.0) {
-            self.over = Some(End::of(Reason::TimeLimit));
+        if self.books.probe.state.reached.is_some() {
+            self.end_training(Reason::Target);
+        } else if self.is_top() && self.plan.stop.time.is_some_and(|limit| self.now().0 >= limit.0) {
+            self.end_training(Reason::TimeLimit);
         } else if self.orphan_since.is_some_and(|since| self.now().since(since) > ORPHAN) {
             let why = format!("{} {ORPHANED}", self.parent().map_or("", |p| self.name(p)));
             self.over = Some(End::of(Reason::Failed(why)));

@@ -2,6 +2,7 @@
 
 use super::Revision;
 use crate::plan::{Plan, TierPlan};
+use hcddl_cluster::inject::{Amount, Change};
 use hcddl_domain::work::UpdateKind;
 
 struct Correction {
@@ -13,6 +14,18 @@ struct Correction {
 }
 
 const CORRECTIONS: &[Correction] = &[
+    Correction {
+        until: Revision::THIRD,
+        affects: |plan| {
+            plan.injections.iter().any(|injection| match &injection.change {
+                Change::Add(amount) | Change::Replace(amount) => {
+                    matches!(amount, Amount::Drawn { correlation, .. } if *correlation > 0.0)
+                }
+                _ => false,
+            })
+        },
+        text: "correlated latencies keep their distribution",
+    },
     Correction {
         until: Revision::THIRD,
         affects: |plan| {

@@ -35,6 +35,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::SECOND, seeded_noise),
     (Revision::SECOND, whole_modules),
     (Revision::THIRD, privacy_of_samples),
+    (Revision::THIRD, |_, plan| plan.evaluation.extension.has_former_costs = true),
 ];
 
 pub(super) fn restore_settings(

@@ -43,7 +43,7 @@ pub struct InjectionFile {
     #[serde(default)]
     #[schemars(with = "Option<Amount>")]
     pub replace: Option<Pick<dyn Distribution>>,
-    /// Autocorrelation of successive latencies on a link, at least 0 and below 1. Mean and variance do not change.
+    /// Correlation of successive latencies on a link, as a Gaussian copula: at least 0 and below 1. Their distribution does not change.
     #[serde(default)]
     pub correlation: f64,
     /// Compute times are multiplied by this.

@@ -1,20 +1,33 @@
 //! The parts of `evaluation` that depend on the rest of the plan.
 
 use super::Resolver;
-use crate::measure::evaluation::DETAILED;
+use crate::measure::evaluation::{DETAILED, wants_scores};
 use crate::measure::metrics::Metric;
 use crate::measure::privacy::adds_noise;
-use crate::plan::Plan;
+use crate::plan::{Plan, Target};
 use hcddl_domain::error::UserError;
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
     let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";
     let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
-    let is_wanted = |name: &&str| wants_all || plan.evaluation.metrics.iter().any(|metric| metric == name);
+    let target = cx.source.added.training.target.as_ref().map(Target::base);
+    let is_wanted = |name: &&str| {
+        wants_all || target == Some(*name) || plan.evaluation.metrics.iter().any(|metric| metric == name)
+    };
     // A user's metric of the same name replaces the built-in one.
     let is_built_in =
         |name: &&str| cx.registry.metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated));
     plan.evaluation.detailed = DETAILED.into_iter().filter(is_wanted).filter(is_built_in).collect();
+    plan.evaluation.extension.asks_sites =
+        plan.learning.sites.is_some() && plan.peers.is_none() && wants_scores(plan, &cx.registry.metrics);
+    plan.evaluation.extension.is_synchronous = plan.tiers.iter().all(|tier| {
+        let policy = cx
+            .registry
+            .policies
+            .resolve(&tier.policy)
+            .and_then(|(row, choice)| (row.build)(&choice, cx.registry));
+        policy.is_ok_and(|policy| policy.claims.ignores_speed) && tier.uplink.is_none_or(|uplink| uplink.wait)
+    });
     if plan.evaluation.baselines {
         check_baselines(cx, plan)?;
     }

@@ -98,10 +98,6 @@ fn amount(
     let distribution = pick.build(cx.registry).map_err(fail)?;
     let key = format!("{path}.correlation");
     cx.check((0.0..1.0).contains(&correlation), &key, correlation, "from 0 to below 1")?;
-    if correlation > 0.0 && distribution.mean().is_none() {
-        let message = "this distribution has no mean, so its deviations cannot be correlated";
-        return Err(cx.source.error(&key, message, "a distribution with a mean", "leave it out"));
-    }
     Ok(Amount::Drawn { distribution, correlation })
 }
 

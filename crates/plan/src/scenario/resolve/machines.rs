@@ -5,7 +5,7 @@ use super::listed::Listed;
 use super::names::Names;
 use super::platform::Placed;
 use crate::plan::{NodePlan, Role};
-use hcddl_cluster::device::Profile;
+use hcddl_cluster::device::{Limits, Profile};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{HostId, Pick, Seeds, Stream};
 use std::collections::BTreeMap;
@@ -16,6 +16,7 @@ pub(super) struct Machine {
     pub(super) name: String,
     /// Shared by all machines of a kind.
     pub(super) device: Arc<Profile>,
+    limits: Limits,
     /// Rates of its line towards the network and from it, where a list of devices has them.
     pub(super) rates: Option<(f64, f64)>,
 }
@@ -49,7 +50,7 @@ pub(super) fn resolve(
         }
         node.host = HostId(machines.len() as u32);
         let of = shared.and_then(|host| first.get(host)).unwrap_or(node);
-        let mut device = devices.of(cx, of, shared.filter(|_| placed.is_none()))?;
+        let (mut device, limits) = devices.of(cx, of, shared.filter(|_| placed.is_none()))?;
         if let Some(placed) = placed {
             device = Arc::new(placed.device(i, Arc::unwrap_or_clone(device)));
         }
@@ -58,13 +59,19 @@ pub(super) fn resolve(
             None => None,
         };
         let name = shared.map_or_else(|| node.name.to_string(), str::to_owned);
-        machines.push(Machine { name, device, rates });
+        machines.push(Machine { name, device, limits, rates });
         if let Some(name) = shared {
             index_of.insert(name, node.host);
         }
     }
     slowdowns(cx, names, seeds, nodes)?;
     Ok(machines)
+}
+
+/// The limits of the first machine, and of each that differs from the one before.
+pub(super) fn limits(machines: &[Machine]) -> Vec<(HostId, Limits)> {
+    let changes = (0..machines.len()).filter(|i| *i == 0 || machines[*i].limits != machines[i - 1].limits);
+    changes.map(|i| (HostId(i as u32), machines[i].limits)).collect()
 }
 
 /// The first node of each machine that is written; says which devices of others mean nothing.
@@ -135,7 +142,7 @@ fn check_devices(cx: &Resolver<'_>, names: &Names<'_>, devices: &mut Devices) ->
 
 /// Devices that were built, by the key path of their choice.
 #[derive(Default)]
-struct Devices(BTreeMap<String, Arc<Profile>>);
+struct Devices(BTreeMap<String, (Arc<Profile>, Limits)>);
 
 impl Devices {
     fn get(
@@ -143,11 +150,12 @@ impl Devices {
         cx: &Resolver<'_>,
         pick: &Pick<Profile>,
         path: &str,
-    ) -> Result<Arc<Profile>, UserError> {
+    ) -> Result<(Arc<Profile>, Limits), UserError> {
         if let Some(profile) = self.0.get(path) {
             return Ok(profile.clone());
         }
-        let profile = Arc::new(cx.build(pick, path)?.0);
+        let (profile, choice) = cx.build(pick, path)?;
+        let profile = (Arc::new(profile), Limits::of(&choice));
         self.0.insert(path.to_owned(), profile.clone());
         Ok(profile)
     }
@@ -158,7 +166,7 @@ impl Devices {
         cx: &Resolver<'_>,
         node: &NodePlan,
         host: Option<&str>,
-    ) -> Result<Arc<Profile>, UserError> {
+    ) -> Result<(Arc<Profile>, Limits), UserError> {
         let file = &cx.file.devices;
         let on_host = host.and_then(|host| cx.file.hosts[host].device.as_ref());
         let (role, pick) = match node.role {

@@ -72,10 +72,11 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
         nodes.iter_mut().for_each(|node| node.shard = node.shard.map(|_| 0));
     }
     let mut stop = stop::stop(&mut cx)?;
-    let evaluation = stop::evaluation(&mut cx, &topology)?;
+    let mut evaluation = stop::evaluation(&mut cx, &topology)?;
     let expect = stop::expect(&mut cx)?;
     let placed = platform::read(&matrix::World { cx: &cx, names: &names, seeds: &seeds, nodes: &nodes })?;
     let machines = machines::resolve(&mut cx, &names, &seeds, &mut nodes, placed.as_ref())?;
+    evaluation.extension.limits = machines::limits(&machines);
     let (network, hosts) = network::resolve(&mut cx, &names, &seeds, &mut nodes, machines, placed.as_ref())?;
     let faults = faults::resolve(&mut cx, &names, &mut nodes)?;
     let schedule = schedule::resolve(&mut cx, written, &names, &nodes, &faults)?;

@@ -191,7 +191,7 @@ impl Builder {
         let mut hosts = Vec::with_capacity(machines.len());
         self.ports.reserve(2 * machines.len());
         let mut mediums: BTreeMap<String, PortId> = BTreeMap::new();
-        for (i, Machine { name, device, rates }) in machines.into_iter().enumerate() {
+        for (i, Machine { name, device, rates, .. }) in machines.into_iter().enumerate() {
             let (link, card) = self.card(cx, &device.nic)?;
             let named = cells.get(&HostId(i as u32));
             if rates.is_some() && card.shared_medium {

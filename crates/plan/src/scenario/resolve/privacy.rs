@@ -66,11 +66,14 @@ fn noisy(
     written: Option<f64>,
 ) -> Result<SiteScores, UserError> {
     // Every evaluation and every statistic makes the others noisier, so only those that the scenario needs remain.
+    let target = plan.target();
     let evaluation = &mut plan.evaluation;
     evaluation.at_start &= cx.source.has("evaluation.at_start");
-    evaluation.detailed.retain(|_| cx.source.has("evaluation.metrics"));
+    evaluation.detailed.retain(|name| {
+        cx.source.has("evaluation.metrics") || target.as_ref().is_some_and(|target| target.base() == *name)
+    });
     let has_validation = plan.learning.data.options.get("validation").is_some_and(|share| !share.is_null());
-    if !cx.source.has("evaluation.every") && plan.stop.target_accuracy.is_none() && !has_validation {
+    if !cx.source.has("evaluation.every") && target.is_none() && !has_validation {
         evaluation.every = 0;
     }
     let periodic = match (evaluation.every, plan.stop.rounds) {
@@ -92,11 +95,9 @@ fn noisy(
     if privacy.epsilon.is_some() && periodic > 0 && plan.stop.rounds.is_none() {
         cx.warnings.push(format!("the privacy budget covers the first {periodic} periodic evaluations and the last one; set `training.rounds` to plan others"));
     }
-    if plan.stop.target_accuracy.is_some() {
-        cx.warnings.push(
-            "the sites' scores have privacy noise, so `training.target_accuracy` may be reached by chance"
-                .to_owned(),
-        );
+    if target.is_some() {
+        cx.warnings
+            .push("the sites' scores have privacy noise, so the target may be reached by chance".to_owned());
     }
     Ok(SiteScores::Noisy { multiplier, evaluations })
 }

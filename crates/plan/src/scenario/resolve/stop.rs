@@ -1,6 +1,7 @@
 //! When the run ends, what is measured, and what is expected of it.
 
 use super::Resolver;
+use crate::plan::extension::Extension;
 use crate::plan::{EvaluationPlan, Expect, StopPlan};
 use hcddl_domain::error::UserError;
 use hcddl_protocol::topology::Topology;
@@ -21,16 +22,29 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
     if time.is_some_and(|span| span.0 == 0) {
         return Err(cx.source.error("training.max_time", "the duration is 0", "above 0, as in `10min`", ""));
     }
-    if target.is_some() && training.rounds.is_none() && time.is_none() {
+    let general = cx.source.added.training.target.as_ref();
+    let key = if general.is_some() { "training.target" } else { "training.target_accuracy" };
+    if let Some(general) = general {
+        general.check(cx.source, key)?;
+        if target.is_some() {
+            return Err(cx.source.error(
+                key,
+                "a run has one target",
+                "",
+                "remove `training.target_accuracy`",
+            ));
+        }
+    }
+    if (target.is_some() || general.is_some()) && training.rounds.is_none() && time.is_none() {
         return Err(cx.source.error(
-            "training.target_accuracy",
+            key,
             "only the target ends this run, and it may never be reached",
             "",
             "add `training.rounds` or `training.max_time`",
         ));
     }
     if cx.file.timing_only {
-        cx.without_effect("training.target_accuracy", "a timing-only run has no accuracy");
+        cx.without_effect(key, "a timing-only run has no accuracy");
     }
     let learns_by_acting = cx.file.environment.is_some();
     if learns_by_acting {
@@ -41,12 +55,13 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
         (rounds, _) => rounds,
     };
     let target_accuracy = target.filter(|_| !cx.file.timing_only && !learns_by_acting);
-    if target_accuracy.is_some() && cx.file.evaluation.every == 0 {
-        cx.warnings.push(
-            "`training.target_accuracy` is checked at each evaluation, but `evaluation.every: 0` evaluates \
+    if (target_accuracy.is_some() || general.is_some() && !cx.file.timing_only)
+        && cx.file.evaluation.every == 0
+    {
+        cx.warnings.push(format!(
+            "`{key}` is checked at each evaluation, but `evaluation.every: 0` evaluates \
              only at the end; set `evaluation.every: 10`"
-                .to_owned(),
-        );
+        ));
     }
     Ok(StopPlan { rounds, time, target_accuracy })
 }
@@ -67,7 +82,12 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
     if let Some(i) = file.metrics.iter().position(|name| name == other).filter(|_| !is_default) {
         cx.without_effect(&format!("evaluation.metrics.{i}"), why);
     }
-    if cx.file.timing_only {
+    if cx.file.timing_only && cx.file.has_sites() && !topology.is_peer_graph() {
+        // The other keys decide what the sites are asked for.
+        for key in ["per_node", "keep_models", "fine_tune", "baselines", "best"] {
+            cx.without_effect(&format!("evaluation.{key}"), "a timing-only run has nothing to evaluate");
+        }
+    } else if cx.file.timing_only {
         cx.without_effect("evaluation", "a timing-only run has nothing to evaluate");
     } else if !topology.is_peer_graph() {
         let why = "only peers have models of their own to compare";
@@ -99,6 +119,10 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         baselines: file.baselines && !cx.file.timing_only,
         best: file.best,
         on_validation: false,
+        extension: Extension {
+            target: cx.source.added.training.target.clone().filter(|_| !cx.file.timing_only),
+            ..Extension::default()
+        },
         privacy: Default::default(),
     })
 }
@@ -116,7 +140,10 @@ pub(super) fn expect(cx: &mut Resolver<'_>) -> Result<Expect, UserError> {
         let next = if key == "accuracy_min" { "use `reward_min`" } else { "use `accuracy_min`" };
         return Err(cx.source.error(&format!("expect.{key}"), why, "", next));
     }
-    if expect.time_to_target_s_max.is_some() && cx.file.training.target_accuracy.is_none() {
+    if expect.time_to_target_s_max.is_some()
+        && cx.file.training.target_accuracy.is_none()
+        && cx.source.added.training.target.is_none()
+    {
         return Err(cx.source.error(
             "expect.time_to_target_s_max",
             "this scenario has no target",

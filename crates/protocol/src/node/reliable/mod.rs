@@ -24,6 +24,9 @@ pub struct ReliableState {
     lost: BTreeSet<NodeId>,
     timers: BTreeMap<Token, (NodeId, Lane, u64)>,
     next_timer: u64,
+    /// The extension of [`NodeState`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) evaluation: Option<Box<super::evaluation::EvaluationState>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -152,7 +155,7 @@ impl Reliable {
         self.inner.on(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } => self.send(to, message, out),
+                Effect::Send { to, message } if to != cx.me => self.send(to, message, out),
                 other => out.push(other),
             }
         }

@@ -52,6 +52,10 @@ impl ServerState {
         (self.pending.len() + queued + folding + self.decoding.len()) as u64
     }
 
+    pub(in crate::node) fn version(&self) -> Version {
+        self.version
+    }
+
     pub(in crate::node) fn model(&self) -> Params {
         self.model.clone()
     }

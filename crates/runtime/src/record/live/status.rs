@@ -70,25 +70,33 @@ impl Status {
     /// # Errors
     /// The file is from a newer release.
     pub fn read(folder: &Path) -> Result<Option<Self>, UserError> {
+        Ok(serde_json::from_value(Self::read_json(folder)?).ok())
+    }
+
+    /// The same without a check of its fields.
+    ///
+    /// # Errors
+    /// As [`Status::read`].
+    pub fn read_json(folder: &Path) -> Result<Value, UserError> {
         // Holding the lock while reading keeps a run that starts or ends just now from looking killed.
         let lock = File::open(folder.join(LOCK)).map_err(TryLockError::Error);
         let lock = lock.and_then(|file| file.try_lock_shared().map(|()| file));
         let path = folder.join(FILE);
         let bytes = fs::read(&path).unwrap_or_default();
         let lock = lock.map(|file| file.unlock());
-        let value: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        let mut value: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         release::check_format(&path, value["format"].as_u64().unwrap_or(FORMAT), FORMAT, None)?;
-        let Ok(mut status) = serde_json::from_value::<Self>(value) else { return Ok(None) };
         let has_writer = match lock {
             Ok(_) => false,
             Err(TryLockError::WouldBlock) => true,
             Err(TryLockError::Error(error)) => {
-                error.kind() != ErrorKind::NotFound && unix_s() - status.updated_unix_s < SILENCE_S
+                error.kind() != ErrorKind::NotFound
+                    && unix_s() - value["updated_unix_s"].as_f64().unwrap_or(0.0) < SILENCE_S
             }
         };
-        if status.state == State::Running && !has_writer {
-            status.state = State::Killed;
+        if value["state"] == "running" && !has_writer {
+            value["state"] = "killed".into();
         }
-        Ok(Some(status))
+        Ok(value)
     }
 }

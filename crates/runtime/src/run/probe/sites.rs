@@ -1,56 +1,105 @@
-//! Evaluation on each site's own test samples.
+//! Evaluation on each site's own samples. In a tree the nodes do it; a peer's model never has to travel.
 
 use super::Probe;
 use crate::run::pool::{Handle, Pool};
-use hcddl_domain::{NodeId, Params, Version};
+use crate::run::privacy::charge_evaluation;
+use hcddl_domain::{Coded, NodeId, Params, Time, Version};
 use hcddl_plan::measure::account::Account;
-use hcddl_plan::measure::evaluation::{SiteReport, SiteReports, clients};
+use hcddl_plan::measure::evaluation::{Scorer, SiteReport, SiteReports, clients};
+use hcddl_plan::measure::outcome::Observer;
+use hcddl_protocol::node::evaluation::Notice;
 use std::collections::BTreeMap;
 
-/// Where the sites' reports of one evaluation stand.
-pub(super) enum Reports {
-    /// This process holds the sites and computes them.
-    Local(Vec<(NodeId, Handle<SiteReport>)>),
-    /// Other processes hold the sites. The model is here until the carrier takes it.
-    Awaited(Option<Params>),
-    Received(SiteReports),
-}
-
-impl Reports {
-    pub fn is_computing(&self) -> bool {
-        matches!(self, Self::Local(handles) if !handles.iter().all(|(_, handle)| handle.is_done()))
-    }
-
-    pub fn wait(self, pool: &mut Pool) -> SiteReports {
-        match self {
-            Self::Local(handles) => {
-                handles.into_iter().map(|(node, handle)| (node, pool.wait(handle))).collect()
-            }
-            Self::Received(reports) => reports,
-            Self::Awaited(_) => SiteReports::new(),
-        }
-    }
-}
-
 impl Probe<'_> {
-    /// Counts an evaluation towards a site's epsilon. Returns false, and counts nothing, if its budget has none left.
-    pub fn charge(&self, site: NodeId, account: &mut Account) -> bool {
-        if !self.evaluator.is_noisy() {
-            return true;
-        }
-        let answered = account.evaluations.entry(site).or_default();
-        let is_allowed = self.plan.reserved_evaluations().is_none_or(|most| *answered < most);
-        *answered += u64::from(is_allowed);
-        is_allowed
+    pub(super) fn is_at_sites(&self) -> bool {
+        self.plan.learning.sites.is_some()
+            && !(self.plan.evaluation.on_validation && self.plan.extension().has_former_costs)
     }
 
-    /// Charges the sites of this process that evaluate these models, and returns them.
+    /// Follows the root's evaluations. Returns whether this one reached the target.
+    pub fn note(
+        &mut self,
+        (now, root): (Time, NodeId),
+        notice: Notice,
+        account: &Account,
+        pool: &mut Pool,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        let was_reached = self.state.reached.is_some();
+        match notice {
+            Notice::Asked(version, model) => {
+                let newest = self.state.awaited.back().map(|row| row.version).or(self
+                    .state
+                    .summary
+                    .as_ref()
+                    .map(|it| it.version));
+                if !was_reached && newest.is_none_or(|newest| version > newest) {
+                    self.begin(
+                        pool,
+                        version,
+                        &BTreeMap::from([(root, model)]),
+                        account,
+                        self.state.committed,
+                        &[],
+                    );
+                }
+            }
+            Notice::Answered(version, Some(model), reports) => {
+                let count = self.state.awaited.partition_point(|row| row.version <= version);
+                let row = self.state.awaited.drain(..count).next_back();
+                if let Some(mut row) = row.filter(|row| row.version == version) {
+                    if self.evaluates {
+                        self.add_reports(&mut row, self.decode(reports));
+                    }
+                    self.conclude(row, Some(model), observer);
+                }
+            }
+            Notice::Answered(_, None, reports) => {
+                let reports = self.decode(reports);
+                if let Some(summary) = &mut self.state.summary {
+                    Scorer::new(self.plan, self.tools.learner.as_ref()).add_baselines(summary, &reports);
+                }
+            }
+            Notice::TrainingEnded(reason) => _ = self.state.ended.get_or_insert((now, reason)),
+        }
+        !was_reached && self.state.reached.is_some()
+    }
+
+    fn decode(&self, reports: BTreeMap<NodeId, Coded>) -> SiteReports {
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let read = |(site, coded): (NodeId, Coded)| {
+            let report = hcddl_files::bytes::from_compact(&coded.payload?)
+                .ok()
+                .filter(|report| scorer.accepts(report));
+            if report.is_none() {
+                tracing::warn!(
+                    "{} sent an evaluation that does not fit the model",
+                    self.plan.nodes[site.index()].name
+                );
+            }
+            Some((site, report?))
+        };
+        reports.into_iter().filter_map(read).collect()
+    }
+
+    /// A simulation that was cut short computes the sites' last reports itself.
+    pub fn stop_asking_sites(&mut self) {
+        (self.asks_sites, self.may_overshoot) = (false, false);
+        if !std::mem::take(&mut self.state.awaited).is_empty() {
+            self.state.evaluated = None;
+        }
+    }
+
+    /// Charges the sites whose evaluation of these models the probe computes, and returns them.
     pub fn charge_sites(&self, models: &BTreeMap<NodeId, Params>, account: &mut Account) -> Vec<NodeId> {
         if !self.evaluates || self.plan.learning.sites.is_none() {
             return Vec::new();
         }
         let is_here = |node: &NodeId| models.contains_key(node) || self.plan.peers.is_none() && self.sees_all;
-        clients(self.plan).filter(is_here).filter(|node| self.charge(*node, account)).collect()
+        clients(self.plan)
+            .filter(is_here)
+            .filter(|node| charge_evaluation(self.plan, *node, account))
+            .collect()
     }
 
     /// Workers evaluate the root's model, and each peer its own.
@@ -60,54 +109,21 @@ impl Probe<'_> {
         (version, charged): (Version, &[NodeId]),
         models: &BTreeMap<NodeId, Params>,
         common: &Params,
-    ) -> Reports {
-        let (has_root, is_simulated) = (self.plan.peers.is_none(), self.sees_all);
-        if has_root && !is_simulated {
-            return Reports::Awaited(Some(common.clone()));
-        }
+    ) -> Vec<(NodeId, Handle<SiteReport>)> {
+        let validates_centrally =
+            self.sees_all && !self.evaluator.is_noisy() && !self.plan.evaluation.on_validation;
         let start = |node: NodeId| {
-            let model = models.get(&node).or(has_root.then_some(common))?.clone();
-            let evaluator = self.evaluator.clone();
+            let (evaluator, model) = (self.evaluator.clone(), models.get(&node).unwrap_or(common).clone());
             let job = move || {
-                if is_simulated && !evaluator.is_noisy() {
+                if validates_centrally {
                     evaluator.site(node, &model)
                 } else {
                     evaluator.own_site(node, version, &model)
                 }
             };
-            Some((node, pool.start(job)))
+            (node, pool.start(job))
         };
-        Reports::Local(charged.iter().copied().filter_map(start).collect())
-    }
-
-    /// Whether the plan evaluates models at all.
-    pub fn evaluates(&self) -> bool {
-        self.evaluates
-    }
-
-    /// The next model that a deployed root must send to the sites.
-    pub fn take_request(&mut self) -> Option<(Version, Params)> {
-        self.running.iter_mut().find_map(|evaluation| match &mut evaluation.sites {
-            Some(Reports::Awaited(model)) => Some((evaluation.version, model.take()?)),
-            _ => None,
-        })
-    }
-
-    /// Hands in the sites' answers to a request.
-    pub fn receive(&mut self, version: Version, reports: &SiteReports) {
-        for evaluation in self.running.iter_mut().filter(|it| it.version == version && it.is_awaited()) {
-            evaluation.sites = Some(Reports::Received(reports.clone()));
-        }
-    }
-
-    /// Number of evaluations that wait for sites.
-    pub fn awaited(&self) -> usize {
-        self.running.iter().filter(|evaluation| evaluation.is_awaited()).count()
-    }
-
-    /// Gives up the evaluations that wait for sites.
-    pub fn abandon(&mut self) {
-        self.running.retain(|evaluation| !evaluation.is_awaited());
+        charged.iter().copied().map(start).collect()
     }
 
     /// A deployed peer's reports since the last call. The controller adds up those of all peers.

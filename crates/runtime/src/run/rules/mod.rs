@@ -36,7 +36,7 @@ use hcddl_protocol::node::work::Work;
 use injections::Injections;
 use links::{Latency, Retransmissions};
 use recorded::{Follow, Recorded};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A message that is about to leave, on a link between two hosts.
@@ -117,6 +117,7 @@ pub trait Rule {
 
 /// See the module.
 pub struct Chain<'a> {
+    free_links: &'a BTreeSet<(NodeId, NodeId)>,
     recorded: Follow<'a>,
     pub faults: Faults<'a>,
     director: Option<&'a mut dyn Director>,
@@ -143,6 +144,7 @@ impl<'a> Chain<'a> {
     #[must_use]
     pub fn new(plan: &'a Plan, director: Option<&'a mut dyn Director>) -> Self {
         Self {
+            free_links: &plan.extension().free_links,
             recorded: Follow::new(plan),
             faults: Faults::new(plan),
             director,
@@ -171,6 +173,9 @@ impl<'a> Chain<'a> {
     /// What becomes of a message between hosts.
     pub fn message(&mut self, sending: &Sending<'_>) -> Fate {
         let mut fate = Fate::default();
+        if !self.free_links.is_empty() && self.free_links.contains(&(sending.from, sending.to)) {
+            return Fate { latency: Some(Span::ZERO), carried: true, ..fate };
+        }
         self.recorded.message(sending, &mut fate);
         self.faults.message(sending, &mut fate);
         if let Some(director) = &mut self.director {

@@ -1,0 +1,63 @@
+//! What a plan holds beyond its closed structs.
+
+use super::{Plan, Target};
+use hcddl_cluster::device::Limits;
+use hcddl_domain::{HostId, NodeId};
+use hcddl_protocol::node::evaluation::Schedule;
+use std::collections::BTreeSet;
+
+/// The memory that models may take while they wait to be evaluated.
+const BACKLOG_BYTES: usize = 64 << 20;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Extension {
+    pub target: Option<Target>,
+    /// Whether the root asks its sites to evaluate.
+    pub asks_sites: bool,
+    /// Whether the run began under 0.2.0 or earlier, whose simulations charged nothing for evaluations and privacy noise.
+    pub has_former_costs: bool,
+    /// Whether every server waits for the same updates, however fast they come.
+    pub is_synchronous: bool,
+    /// Each holds from its host up to the next entry's.
+    pub limits: Vec<(HostId, Limits)>,
+    /// Senders and receivers whose messages take no time, in the simulation that a diagnosis compares with.
+    pub free_links: BTreeSet<(NodeId, NodeId)>,
+}
+
+impl Plan {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn extension(&self) -> &Extension {
+        &self.evaluation.extension
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limits(&self, host: HostId) -> Limits {
+        let all = &self.extension().limits;
+        all[..all.partition_point(|(first, _)| *first <= host)]
+            .last()
+            .map(|(_, limits)| *limits)
+            .unwrap_or_default()
+    }
+
+    /// When a model with so many parameters is evaluated.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn evaluation_schedule(&self, params: usize) -> Schedule {
+        Schedule {
+            every: self.evaluation.every,
+            at_start: self.evaluation.at_start,
+            // The version that the last round begins with.
+            also: self
+                .stop
+                .rounds
+                .filter(|_| self.evaluation.before_round)
+                .and_then(|rounds| rounds.checked_sub(1)),
+            limit: self.reserved_evaluations(),
+            backlog: (BACKLOG_BYTES / 4 / params.max(1)).clamp(2, 32),
+            never_skips: self.extension().is_synchronous,
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! The messages of an evaluation.
+
+use crate::node::{Cx, Effect, Reason};
+use hcddl_domain::message::Body;
+use hcddl_domain::{Coded, Data, Detail, Head, Kind, Message, NodeId, Params, Version};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub const REQUEST: Kind = Kind::new("eval_request");
+pub const RESULT: Kind = Kind::new("eval_result");
+/// The body that asks for an evaluation of the model in its message.
+const ATTACHMENT: &str = "evaluate";
+
+/// A site's report of this size. A timing-only run has no payload.
+#[must_use]
+pub fn report(bytes: u64, payload: Option<Vec<u8>>) -> Coded {
+    Coded { codec: "tally".into(), len: 0, bytes, payload: payload.map(Arc::new) }
+}
+
+/// Identifies a request and its results.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct RequestId {
+    /// The root's incarnation. After a restart, the same version can be another model.
+    pub incarnation: u32,
+    pub version: Version,
+    pub is_baseline: bool,
+}
+
+impl RequestId {
+    fn of(Head { version, detail, steps, .. }: Head) -> Self {
+        Self { incarnation: detail.short, version, is_baseline: steps != 0 }
+    }
+
+    fn head(self, site: NodeId) -> Head {
+        let detail = Detail { long: site.0.into(), short: self.incarnation };
+        Head { version: self.version, steps: self.is_baseline.into(), detail, ..Head::default() }
+    }
+
+    /// Without a report, it says that the site will not answer.
+    pub fn result(self, site: NodeId, report: Option<Coded>) -> Message {
+        match report {
+            Some(report) => Message::with(RESULT, self.head(site), "report", Data::Coded(report)),
+            None => Message::control(RESULT, self.head(site)),
+        }
+    }
+}
+
+pub(super) fn read_result(message: Message) -> (RequestId, NodeId, Option<Coded>) {
+    let (head, data, _) = message.open();
+    (RequestId::of(head), NodeId(head.detail.long as u32), data.and_then(coded))
+}
+
+pub(super) fn coded(data: Data) -> Option<Coded> {
+    match data {
+        Data::Coded(coded) if coded.bytes > 0 => Some(coded),
+        _ => None,
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Request {
+    pub id: RequestId,
+    /// A baseline needs none.
+    pub model: Option<Params>,
+}
+
+impl Request {
+    pub fn message(&self) -> Message {
+        let head = self.id.head(NodeId(0));
+        match &self.model {
+            Some(model) => Message::with(REQUEST, head, "model", Data::Dense(model.clone())),
+            None => Message::control(REQUEST, head),
+        }
+    }
+
+    /// Attaches the request to a message that carries its model. Returns false for any other.
+    pub fn attach(&self, message: &mut Message) -> bool {
+        let carries = |(own, sent): (&Params, &Params)| own.shares_with(sent) || own == sent;
+        let is_free = message.bodies.last().is_some_and(|body| body.name != ATTACHMENT);
+        // The version decides in a timing-only run, where all models are equal.
+        let fits = is_free
+            && message.head.root == self.id.version
+            && self.model.as_ref().zip(message.params()).is_some_and(carries);
+        if fits {
+            let data = Data::Coded(report(4, Some(self.id.incarnation.to_le_bytes().to_vec())));
+            message.bodies.push(Body { name: ATTACHMENT.into(), data });
+        }
+        fits
+    }
+
+    /// Splits a parent's message into a request and what is left for the wrapped node.
+    pub fn split(mut message: Message) -> (Option<Self>, Option<Message>) {
+        let model = message.params().cloned();
+        if message.kind == REQUEST {
+            return (Some(Self { id: RequestId::of(message.head), model }), None);
+        }
+        let mut detach = || {
+            message.bodies.last().filter(|body| body.name == ATTACHMENT)?;
+            let bytes = coded(message.bodies.pop()?.data)?.payload?.as_slice().try_into().ok()?;
+            Some(RequestId {
+                incarnation: u32::from_le_bytes(bytes),
+                version: message.head.root,
+                is_baseline: false,
+            })
+        };
+        (detach().map(|id| Self { id, model }), Some(message))
+    }
+}
+
+/// What the root tells its carrier, as a message to itself. After a restart it repeats what is unfinished.
+#[derive(Debug)]
+pub enum Notice {
+    Asked(Version, Params),
+    /// The model, which is `None` for the baselines, and the report of each site that answered.
+    Answered(Version, Option<Params>, BTreeMap<NodeId, Coded>),
+    /// Only evaluations follow.
+    TrainingEnded(Reason),
+}
+
+const ASKED: Kind = Kind::new("eval_asked");
+const ANSWERED: Kind = Kind::new("eval_answered");
+const ENDED: Kind = Kind::new("training_ended");
+
+impl Notice {
+    pub(super) fn effect(self, cx: &Cx) -> Effect {
+        let (kind, version, model, reports) = match self {
+            Self::Asked(version, model) => (ASKED, version, Some(model), BTreeMap::new()),
+            Self::Answered(version, model, reports) => (ANSWERED, version, model, reports),
+            Self::TrainingEnded(reason) => (ENDED, Version(reason.code()), None, BTreeMap::new()),
+        };
+        let mut message = Message::control(kind, Head { version, ..Head::default() }).and(model);
+        let body = |(site, report): (NodeId, Coded)| Body {
+            name: "report".into(),
+            data: Data::Coded(Coded { len: site.index(), ..report }),
+        };
+        message.bodies.extend(reports.into_iter().map(body));
+        Effect::Send { to: cx.me, message }
+    }
+
+    #[must_use]
+    pub fn is_in(message: &Message) -> bool {
+        [ASKED, ANSWERED, ENDED].contains(&message.kind)
+    }
+
+    #[must_use]
+    pub fn read(message: Message) -> Option<Self> {
+        let (version, model) = (message.head.version, message.params().cloned());
+        if message.kind == ASKED {
+            Some(Self::Asked(version, model?))
+        } else if message.kind == ENDED {
+            Reason::from_code(version.0).map(Self::TrainingEnded)
+        } else {
+            let reports = message.bodies.into_iter().filter_map(|body| coded(body.data));
+            Some(Self::Answered(
+                version,
+                model,
+                reports.map(|report| (NodeId(report.len as u32), report)).collect(),
+            ))
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! From tallies to a row of metrics, the best model and the target.
+
+use super::{Measured, Probe, Row};
+use crate::run::pool::Pool;
+use hcddl_domain::{Params, Time, Version};
+use hcddl_learn::tally::Tally;
+use hcddl_plan::measure::evaluation::{Scorer, SiteReports};
+use hcddl_plan::measure::fairness;
+use hcddl_plan::measure::metrics::Values;
+use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
+use hcddl_plan::plan::BestBy;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The metric of the seconds from a run's time until its last scores were known.
+pub const FINAL_EVALUATION: &str = "final_evaluation_s";
+
+/// The version at which the target ends a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Reached {
+    pub version: Version,
+    /// When it was committed.
+    pub at: Time,
+    pub model: Params,
+}
+
+impl Probe<'_> {
+    fn check_finite(&mut self, row: &Row, tally: &Tally) {
+        if tally.sums().count > 0 && !tally.sums().loss_sum.is_finite() {
+            self.state.not_finite.get_or_insert((row.version, row.at));
+        }
+    }
+
+    /// Waits for the tallies of this process, and adds their metrics.
+    pub(super) fn add_parts(&mut self, pool: &mut Pool, row: &mut Row, parts: Vec<Measured>) {
+        for Measured { prefix, suffix, handles } in parts {
+            let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
+            self.check_finite(row, &tally);
+            let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+            if tally.sums().count > 0 || !self.is_at_sites() {
+                let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
+                row.values.extend(scorer.values(&tally).into_iter().map(named));
+            }
+            if prefix.is_empty() && suffix.is_empty() {
+                self.state.summary =
+                    Some(scorer.summary(row.version, &tally)).filter(|it| !it.classes.is_empty());
+            }
+        }
+    }
+
+    pub(super) fn add_reports(&mut self, row: &mut Row, reports: SiteReports) {
+        reports
+            .values()
+            .flat_map(|report| [&report.test, &report.validation])
+            .for_each(|tally| self.check_finite(row, tally));
+        let (combined, summary) =
+            Scorer::new(self.plan, self.tools.learner.as_ref()).combine(row.version, &reports);
+        row.values.extend(combined);
+        self.state.summary = Some(summary);
+        if self.plan.peers.is_some() && !self.sees_all {
+            self.own_reports.extend(reports.into_values().map(|report| (row.version, report)));
+        }
+    }
+
+    pub(super) fn conclude(&mut self, row: Row, model: Option<Params>, observer: &mut dyn Observer) {
+        let Row { version, at, spent, mut values } = row;
+        fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
+        if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
+            && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
+        {
+            // What a point of accuracy has cost so far.
+            values.insert("bytes_per_point".to_owned(), bytes as f64 / (100.0 * accuracy));
+        }
+        spread(&mut values);
+        if let Some(model) = model {
+            if let Some((custom, model)) =
+                self.tools.learner.capabilities().custom_metrics.zip(model.values())
+            {
+                values.extend(custom.of_evaluated(model));
+            }
+            if values.contains_key("val_loss") {
+                self.judge(version, at, model.clone(), &values);
+            }
+            self.follow_target(Reached { version, at, model }, &values);
+        }
+        self.state.last = values.clone();
+        let (updates, bytes) = (spent.map(|spent| spent.0), spent.map(|spent| spent.1));
+        let energy_j = spent.map(|spent| spent.2);
+        observer.evaluation(&EvaluationRow { version, at, updates, bytes, energy_j, values });
+    }
+
+    fn follow_target(&mut self, evaluated: Reached, values: &Values) {
+        let (Some(target), state) = (&self.target, &mut self.state) else { return };
+        let value = values.get(&target.metric).copied().unwrap_or(f64::NAN);
+        state.target_reached = state.target_reached.or(target.follow(&mut state.streak, evaluated.at, value));
+        if self.plan.extension().target.is_some() {
+            let summary = state.summary.get_or_insert_default();
+            (summary.version, summary.target) = (evaluated.version, Some(target.clone()));
+        }
+        // The untrained model ends no run, and the last one has ended it already.
+        let version = evaluated.version.0;
+        let can_end = target.stop
+            && version > 0
+            && self.schedule.is_due(version)
+            && self.plan.stop.rounds != Some(version);
+        if self.may_overshoot && can_end && state.target_reached.is_some() {
+            state.reached = Some(evaluated);
+            state.awaited.clear();
+            self.running.clear();
+        }
+    }
+
+    /// The time of a run that is over `now` after these commits. What followed that time is added to the metrics.
+    pub fn training_time(&self, now: Time, commits: u64, metrics: &mut Values) -> Time {
+        let time = match (&self.state.reached, &self.state.ended) {
+            (Some(reached), _) => {
+                metrics.insert(
+                    "commits_after_target".to_owned(),
+                    commits.saturating_sub(reached.version.0) as f64,
+                );
+                reached.at
+            }
+            (None, Some((at, _))) => *at,
+            (None, None) => return now,
+        };
+        metrics.insert(FINAL_EVALUATION.to_owned(), now.since(time).seconds());
+        time
+    }
+
+    /// Keeps a model if it is the best so far; the first one of equals.
+    fn judge(&mut self, version: Version, at: Time, model: Params, values: &BTreeMap<String, f64>) {
+        let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
+        let best = Best {
+            version,
+            virtual_time_s: at.seconds(),
+            val_accuracy: value("val_accuracy"),
+            val_loss: value("val_loss"),
+            accuracy: value("accuracy"),
+            loss: value("loss"),
+        };
+        let score = |best: &Best| match self.plan.evaluation.best {
+            BestBy::ValLoss => -best.val_loss,
+            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
+            BestBy::ValAccuracy => best.val_accuracy,
+        };
+        let before = self.state.best.as_ref().map_or(f64::NEG_INFINITY, |(before, _)| score(before));
+        if score(&best) > before {
+            self.state.best = Some((best, model));
+        }
+    }
+}
+
+/// What `evaluation.per_node` tells of each peer.
+pub const OF_EACH_NODE: [&str; 5] = ["accuracy", "reward", "loss", "val_accuracy", "val_loss"];
+
+/// Adds the least, mean and greatest of what was measured at each node: `accuracy_min` beside `accuracy[peer1]`.
+pub fn spread(values: &mut BTreeMap<String, f64>) {
+    for name in OF_EACH_NODE {
+        let is_of_node = |key: &str| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('['));
+        let each: Vec<f64> =
+            values.iter().filter(|(key, _)| is_of_node(key)).map(|(_, value)| *value).collect();
+        if each.is_empty() {
+            continue;
+        }
+        let mean = each.iter().sum::<f64>() / each.len() as f64;
+        let (least, most) = (each.iter().copied().reduce(f64::min), each.iter().copied().reduce(f64::max));
+        values.insert(format!("{name}_min"), least.unwrap_or(f64::NAN));
+        values.insert(format!("{name}_mean"), mean);
+        values.insert(format!("{name}_max"), most.unwrap_or(f64::NAN));
+    }
+}
