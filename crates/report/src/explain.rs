@@ -225,6 +225,9 @@ fn stop(plan: &Plan) -> String {
     ends.extend(rounds.map(|rounds| format!("after {rounds} {what}")));
     ends.extend(time.map(|time| format!("after {time} of virtual time")));
     ends.extend(target_accuracy.map(|target| format!("at an accuracy of {target}")));
+    ends.extend(
+        plan.extension().target.iter().filter(|target| target.stop).map(|target| format!("with {target}")),
+    );
     ends.join(", or ")
 }
 

@@ -7,6 +7,8 @@ pub mod compose;
 pub mod explain;
 pub mod export;
 pub mod figure;
+#[doc(hidden)]
+pub mod fit;
 pub mod holdings;
 pub mod junit;
 pub mod memory;

@@ -5,18 +5,38 @@ use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::evaluation::EvaluationSummary;
 use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
+use hcddl_protocol::node::Reason;
 use std::collections::BTreeMap;
 
 /// The results of a run as tables for people; ends in a line break.
 #[must_use]
 pub fn table(summary: &Summary) -> String {
-    let mut text = format!("{}: ended {}\n{}\n", summary.name, summary.reason, results(summary));
+    let target = summary.evaluation.as_ref().and_then(|details| details.target.as_ref());
+    let ended = match target.filter(|_| summary.reason == Reason::Target) {
+        Some(target) => format!("at the target, {target}"),
+        None => summary.reason.to_string(),
+    };
+    let mut text = format!("{}: ended {ended}\n{}\n", summary.name, results(summary));
+    if let Some(target) = target.filter(|target| !summary.metrics.contains_key(&target.metric)) {
+        text += &format!(
+            "note: the last evaluation has no `{}`, which `training.target` names\n",
+            in_cell(&target.metric, 80)
+        );
+    }
     if !summary.time_split.is_empty() {
         text.push_str(&format!("{}\n", split(&summary.time_split)));
     }
     text.extend(summary.evaluation.iter().map(|details| evaluation(summary, details)));
     text
 }
+
+/// The metrics that are shown below the run's time.
+const OVERHEADS: [(&str, &str); 4] = [
+    ("evaluation_pause_s", "  paused for evaluation"),
+    ("checkpoint_pause_s", "  paused for checkpoints"),
+    ("central_evaluation_s", "  evaluation beside it"),
+    ("final_evaluation_s", "  evaluation after it"),
+];
 
 /// Rows of a table of sites; the report has all.
 const ROWS_SHOWN: usize = 24;
@@ -55,7 +75,12 @@ fn results(summary: &Summary) -> Table {
     }
     for (name, value) in &summary.metrics {
         // Values of single nodes are in metrics.csv: a table of a thousand peers helps nobody.
-        if name != "accuracy" && name != "loss" && !name.ends_with("_noise_std") && !name.contains('[') {
+        if name != "accuracy"
+            && name != "loss"
+            && !name.ends_with("_noise_std")
+            && !name.contains('[')
+            && OVERHEADS.iter().all(|(metric, _)| metric != name)
+        {
             row(name, number(*value) + &scores::noise(&summary.metrics, name));
         }
         if let Some(terms) = summary.privacy.get(name) {
@@ -75,6 +100,9 @@ fn results(summary: &Summary) -> Table {
         row("time to target", seconds(time));
     }
     row("virtual time", seconds(summary.virtual_time_s));
+    for (metric, label) in OVERHEADS {
+        summary.metrics.get(metric).into_iter().for_each(|time| row(label, seconds(*time)));
+    }
     row("commits", summary.commits.to_string());
     row("client fits", summary.client_fits.to_string());
     row("staleness", staleness(&summary.staleness));

@@ -49,7 +49,7 @@ impl Calibrated {
         let sets =
             |section: &str, keys: &[&str]| scenario.get(section).is_some_and(|value| names(value, keys));
         Self {
-            devices: sets("devices", &["gflops", "step_time"]),
+            devices: sets("devices", &["gflops", "step_time", "speed"]),
             links: sets("network", &["latency", "rate", "up", "down"]),
         }
     }

@@ -36,7 +36,8 @@ export function cachedPart(part, id, onchange = () => {}) {
   };
 }
 
-export const linkTo = ({ kind, id }) => `#${new URLSearchParams({ [kind === "study" ? "study" : "run"]: id })}`;
+export const linkTo = ({ kind, id }) =>
+  kind === "search" ? reportOf([id]) : `#${new URLSearchParams({ [kind === "study" ? "study" : "run"]: id })}`;
 export const reportOf = (ids) => `report?${new URLSearchParams(ids.map((id) => ["id", id]))}`;
 export const route = () => new URLSearchParams(location.hash.slice(1));
 

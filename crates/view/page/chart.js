@@ -1,4 +1,4 @@
-// A line chart. Each line has `label`, `colour`, `x` and `y`.
+// A line chart. Each line has `label`, `colour`, `x` and `y`, and may have a band from `low` to `high`.
 
 import { h, onResize, setText, swatch, themeColour, update } from "./dom.js";
 import { count, time } from "./format.js";
@@ -102,11 +102,28 @@ export class Chart {
       ],
       series: [{}, ...this.lines.map(series)],
       hooks: {
+        drawAxes: [(plot) => this.#drawBands(plot)],
         draw: [() => this.#read()],
         setCursor: [() => this.#read()],
         setSeries: [(_, index) => (this.hovered = index == null ? null : index - 1)],
       },
     };
+  }
+
+  #drawBands(plot) {
+    const { ctx, bbox } = plot;
+    ctx.save();
+    ctx.beginPath();
+    ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
+    ctx.clip();
+    for (const { x, low, high, colour } of this.lines.filter((line) => line.low)) {
+      const edge = (values) => x.map((at, i) => [plot.valToPos(at, "x", true), plot.valToPos(values[i], "y", true)]);
+      ctx.beginPath();
+      for (const point of [...edge(low), ...edge(high).reverse()]) ctx.lineTo(...point);
+      ctx.fillStyle = `${colour}30`;
+      ctx.fill();
+    }
+    ctx.restore();
   }
 
   #read() {

@@ -4,6 +4,7 @@ import { remember, route } from "./api.js";
 import { COLOURS, Chart } from "./chart.js";
 import { card, h, setText } from "./dom.js";
 import * as format from "./format.js";
+import { band } from "./seeds.js";
 
 const AXES = [
   { name: "commits", column: "version", format: format.count },
@@ -14,23 +15,27 @@ const AXES = [
 const COUNTERS = new Set(["updates", ...AXES.map((axis) => axis.column)]);
 const LINES_MAX = 100;
 
+function lineOf({ columns, rows }, axis, column, isLog) {
+  const [along, index] = [axis.column, column].map((name) => columns.indexOf(name));
+  const known = rows.filter((row) => row[along] != null && row[index] != null && (!isLog || row[index] > 0));
+  known.sort((a, b) => a[along] - b[along]);
+  return { x: known.map((row) => row[along]), y: known.map((row) => row[index]) };
+}
+
 /** The lines of each chart by its title. A run without a label is alone, and also gets charts per site. */
 function linesByTitle(runs, axis, isLog) {
   const charts = new Map();
-  for (const { label, colour, curves } of runs) {
-    const along = curves.columns.indexOf(axis.column);
-    const rows = curves.rows.filter((row) => row[along] != null).sort((a, b) => a[along] - b[along]);
-    curves.columns.forEach((column, index) => {
+  for (const { label, colour, curves, seeds = [] } of runs) {
+    for (const column of curves.columns) {
       const [, owner = "node", metric, member] = column.match(/^(?:(site|client)_)?(.+?)\[(.*)\]$/s) ?? [];
-      if (COUNTERS.has(column) || (metric && label)) return;
+      if (COUNTERS.has(column) || (metric && label)) continue;
       const title = metric ? `${metric} per ${owner}` : column;
-      const known = rows.filter((row) => row[index] != null && (!isLog(title) || row[index] > 0));
-      if (!known.length) return;
+      const known = [curves, ...seeds].map((own) => lineOf(own, axis, column, isLog(title))).filter(({ x }) => x.length);
+      if (!known.length) continue;
       if (!charts.has(title)) charts.set(title, []);
       const lines = charts.get(title);
-      const [x, y] = [along, index].map((field) => known.map((row) => row[field]));
-      lines.push({ label: member ?? label, colour: colour ?? COLOURS[lines.length % COLOURS.length], x, y });
-    });
+      lines.push({ label: member ?? label, colour: colour ?? COLOURS[lines.length % COLOURS.length], ...band(known) });
+    }
   }
   return charts;
 }
@@ -41,6 +46,8 @@ function notes(runs, axis, charts) {
     `${run.label ?? "This run"} has no ${run.curves.count ? `record of ${axis.name}` : "evaluations"}.`;
   const found = runs.filter(lacksAxis).map(lack);
   if (!charts.size && !found.length) found.push("No evaluations to show.");
+  const seeds = Math.max(0, ...runs.map((run) => run.seeds?.length ?? 0));
+  if (seeds) found.push(`A line is the median of up to ${seeds + 1} seeds, and its band their range.`);
   if (runs.some(({ curves }) => curves.count > curves.rows.length)) found.push("Long curves are thinned evenly.");
   if ([...charts.values()].some((lines) => lines.length > LINES_MAX))
     found.push(`A chart has the first ${LINES_MAX} lines.`);

@@ -1,6 +1,7 @@
 // The page of one run.
 
 import { cachedPart, get, linkTo, reportOf } from "./api.js";
+import { causeAt } from "./bottleneck.js";
 import { Curves } from "./curves.js";
 import { badge, card, h, setText, update } from "./dom.js";
 import { FIGURES, count } from "./format.js";
@@ -73,6 +74,7 @@ class RunPage {
       nodes: (nodes) => this.#setNodes(nodes),
       history: (history) => this.player.setHistory(history),
       hosts: (hosts) => this.hosts.show(hosts, this.tree),
+      diagnosis: (diagnosis) => (this.diagnosis = diagnosis),
       timeline: ({ nodes, history }) => {
         this.#setNodes(nodes);
         this.player.setHistory(history);
@@ -134,10 +136,8 @@ class RunPage {
 
   #showMoment(time, states) {
     const isOver = time == null && states && ["finished", "interrupted"].includes(this.run.state);
-    this.topology.show(
-      states,
-      isOver ? "The run has ended. Play it or drag the slider to see who waited for whom." : null,
-    );
+    const ended = isOver ? { clause: "The run has ended", names: [] } : null;
+    this.topology.show(states, causeAt(this.diagnosis, time) ?? ended);
     this.curves.mark(time);
     this.hosts.mark(time);
   }

@@ -6,26 +6,26 @@ import { Curves } from "./curves.js";
 import { differences } from "./differences.js";
 import { badge, card, h, setText, update } from "./dom.js";
 import { count } from "./format.js";
+import { levelsOf, ranked, winner } from "./seeds.js";
 import { Table, labelOf } from "./table.js";
 
 export const runsPage = (study) => new RunsPage(study);
 
 /** The run that `--view` has started, if the address asks for it. */
 function awaited(runs) {
-  if (!location.hash) return runs.find((run) => run.id === ".");
+  if (!location.hash) return runs.find((run) => run.id === "." && run.kind !== "search");
   return route().has("since") && runs.find((run) => run.started_unix_s >= +route().get("since"));
 }
 
-/** Until the user chooses: the newest runs, or one run for each combination of a study's levels. */
-function suggested({ runs, study }) {
-  const usable = runs.filter((run) => run.kind !== "study" && run.state !== "damaged");
-  if (!study) return usable.sort((a, b) => b.started_unix_s - a.started_unix_s).slice(0, 3);
-  const firsts = new Map();
-  for (const run of usable) if (!firsts.has(levelsOf(run, study))) firsts.set(levelsOf(run, study), run);
-  return [...firsts.values()].slice(0, 6);
-}
+const SEEDS_MAX = 16;
 
-const levelsOf = (run, study) => (study.axes ?? []).map((axis) => run.settings[axis.name]).join(", ");
+/** Until the user chooses: the newest runs, or a study's best settings, each as a run with its other `seeds`. */
+function suggested({ runs, study }) {
+  const usable = runs.filter((run) => !["study", "search"].includes(run.kind) && run.state !== "damaged");
+  if (!study) return usable.sort((a, b) => b.started_unix_s - a.started_unix_s).slice(0, 3);
+  const groups = ranked({ runs: usable, study }).slice(0, 6);
+  return groups.map(({ runs }) => ({ ...runs[0], seeds: runs.slice(1, SEEDS_MAX) }));
+}
 
 function variedKeys(runs) {
   const varies = (key) => runs.some((run) => run.settings[key] !== runs[0].settings[key]);
@@ -54,6 +54,7 @@ class RunsPage {
     const clear = h("button", { class: "push", onclick: () => this.#choose([]) }, "Clear selection");
     this.table = new Table(Boolean(study), this.chosen, toggle, [clear]);
     [this.title, this.about] = [h("div", { class: "bar title" }), h("p", { class: "muted" })];
+    this.winner = h("p", { class: "bottleneck", hidden: true });
     this.problem = h("p", { class: "problem", role: "alert" });
     this.keys = h("div", { class: "scroll", tabindex: 0 });
     this.differences = card("Scenario differences", [], this.keys);
@@ -63,9 +64,9 @@ class RunsPage {
       { class: "stack" },
       this.title,
       this.about,
+      this.winner,
       this.problem,
-      this.table.element,
-      this.curves.element,
+      study ? [this.curves.element, this.table.element] : [this.table.element, this.curves.element],
       this.differences,
     );
   }
@@ -97,14 +98,14 @@ class RunsPage {
     this.#showTitle();
     this.table.show(runs, study ? variedKeys(runs) : null);
     await Promise.all(
-      wanted.flatMap(({ id, stamp, started_unix_s }) => {
-        const { curves, scenario } = this.chosen.get(id);
-        return [curves.refresh(stamp), scenario.refresh(`${started_unix_s}`)];
+      wanted.flatMap(({ id, stamp, started_unix_s, seeds = [] }) => {
+        const own = this.chosen.get(id);
+        const others = seeds.map((seed) => own.seeds.get(seed.id).refresh(seed.stamp));
+        return [own.curves.refresh(stamp), own.scenario.refresh(`${started_unix_s}`), ...others];
       }),
     );
-    const stamps = JSON.stringify(
-      [...this.chosen].map(([id, run]) => [id, run.colour, run.curves.stamp, run.scenario.stamp]),
-    );
+    const stampsOf = (run) => [run.curves, run.scenario, ...run.seeds.values()].map((part) => part.stamp);
+    const stamps = JSON.stringify([...this.chosen].map(([id, run]) => [id, run.colour, run.label, stampsOf(run)]));
     if (stamps !== this.drawn) this.redraw();
     this.drawn = stamps;
     const problemOf = (run) => run.curves.problem ?? run.scenario.problem;
@@ -119,11 +120,15 @@ class RunsPage {
     for (const run of wanted.filter((run) => !this.chosen.has(run.id))) {
       const taken = [...this.chosen.values()].map((other) => other.colour);
       this.chosen.set(run.id, {
-        label: study ? `${levelsOf(run, study)} (${run.name})` : labelOf(run),
         colour: COLOURS.find((colour) => !taken.includes(colour)),
         curves: cachedPart("curves", run.id),
         scenario: cachedPart("scenario", run.id),
       });
+    }
+    for (const { seeds = [], ...run } of wanted) {
+      const own = this.chosen.get(run.id);
+      own.seeds = new Map(seeds.map(({ id }) => [id, own.seeds?.get(id) ?? cachedPart("curves", id)]));
+      own.label = study ? `${levelsOf(run, study)} (${seeds.length ? `${seeds.length + 1} seeds` : run.name})` : labelOf(run);
     }
   }
 
@@ -139,6 +144,8 @@ class RunsPage {
       ids.length && h("a", link, study ? "Full report" : "Full report of the selection"),
     );
     setText(this.about, about(this.listing));
+    setText(this.winner, study ? winner(this.listing) : "");
+    this.winner.hidden = !this.winner.textContent;
   }
 
   redraw() {
@@ -146,6 +153,7 @@ class RunsPage {
       ...run,
       curves: run.curves.value,
       scenario: run.scenario.value,
+      seeds: [...run.seeds.values()].map((part) => part.value).filter(Boolean),
     }));
     const described = runs.filter((run) => run.scenario);
     this.curves.element.hidden = !runs.length;

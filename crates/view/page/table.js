@@ -138,7 +138,7 @@ export class Table {
     const row = this.rows.get(run.id) ?? h("tr");
     update(
       row,
-      h("td", {}, run.kind !== "study" && box),
+      h("td", {}, !["study", "search"].includes(run.kind) && box),
       columns.map((column) => h("td", { class: column.isNumber && "number" }, column.cell(run))),
     );
     return row;

@@ -99,10 +99,9 @@ export class Topology {
     this.#draw();
   }
 
-  /** `remark` replaces the bottleneck, for a run that has none any more. */
-  show(states, remark) {
-    if (states === this.states && remark === this.remark) return;
-    Object.assign(this, { states, remark });
+  show(states, cause) {
+    if (states === this.states && cause?.clause === this.cause?.clause) return;
+    Object.assign(this, { states, cause });
     if (this.tree) this.#paint();
   }
 
@@ -142,8 +141,8 @@ export class Topology {
   }
 
   #paint() {
-    const { tree, states, remark } = this;
-    const { sentence, culprits } = remark ? { sentence: remark, culprits: [] } : bottleneck(tree, states);
+    const { tree, states, cause } = this;
+    const { sentence, culprits } = bottleneck(tree, states, cause);
     const leadsToCulprit = (node) => culprits.some((index) => index === node.index || node.members.includes(index));
     const classes = (node, isCulprit) => `${STATES[states[node.index]] ?? "idle"}${isCulprit ? " culprit" : ""}`;
     setText(this.sentence, sentence);

@@ -11,6 +11,7 @@ const FILES: &[(&str, &str)] = embed![
     "run.css",
     "api.js",
     "bottleneck.js",
+    "seeds.js",
     "chart.js",
     "curves.js",
     "differences.js",

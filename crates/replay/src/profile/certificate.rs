@@ -19,6 +19,8 @@ pub struct Course {
     commits: Vec<(Time, Vec<u64>)>,
     /// Of each link in each direction: begin and end of its messages.
     ways: BTreeMap<(NodeId, NodeId), Vec<(u64, u64)>>,
+    /// The seconds of each training job.
+    jobs: Vec<f64>,
 }
 
 /// Rows of commits.csv that are read at most.
@@ -32,7 +34,12 @@ impl Course {
     pub fn deployed(run: &Path, plan: &Plan, observed: &Observed) -> std::io::Result<Self> {
         let text = std::fs::read_to_string(run.join(hcddl_runtime::record::rundir::file::COMMITS))?;
         let root = plan.nodes.first().map_or("", |node| node.name.as_str());
-        let mut course = Self { commits: commits(&text, root), ways: BTreeMap::new() };
+        let jobs = observed
+            .jobs
+            .iter()
+            .filter(|job| job.label == "train")
+            .map(|job| job.end.since(job.begin).seconds());
+        let mut course = Self { commits: commits(&text, root), ways: BTreeMap::new(), jobs: jobs.collect() };
         for message in &observed.messages {
             if let Some(heard) = message.heard {
                 course.ways.entry((message.from, message.to)).or_default().push((message.at.0, heard.0));
@@ -125,6 +132,9 @@ impl Observer for Watch {
     }
     fn evaluation(&mut self, _: &EvaluationRow) {}
     fn span(&mut self, span: &TimelineSpan) {
+        if span.label == "train" {
+            self.0.jobs.push(span.end.since(span.start).seconds());
+        }
         if let (SpanKind::Send, Some(to)) = (span.kind, span.other) {
             self.0.ways.entry((span.node, to)).or_default().push((span.start.0, span.end.0));
         }
@@ -213,6 +223,19 @@ impl Certificate {
         Self { scenario: plan.name.clone(), held_out_from: fitted_to.map(str::to_owned), rounds, figures }
     }
 
+    /// Adds the mean time of a training job, which a slow network would hide. Returns its error as a share.
+    #[doc(hidden)]
+    pub fn compare_jobs(&mut self, predicted: &Course, measured: &Course) -> Option<f64> {
+        let mean = |course: &Course| {
+            (!course.jobs.is_empty()).then(|| course.jobs.iter().sum::<f64>() / course.jobs.len() as f64)
+        };
+        let figure =
+            Compared::new("time per training job".to_owned(), "s", mean(predicted)?, mean(measured)?);
+        let error = figure.error_percent?.abs() / 100.0;
+        self.figures.insert(self.figures.len().min(3), figure);
+        Some(error)
+    }
+
     /// The error of the time per round, as a share.
     #[must_use]
     pub fn round_error(&self) -> f64 {
@@ -274,7 +297,11 @@ mod tests {
     fn course() -> Course {
         let commits = (0..9).map(|i| (Time((i * i + 1) * S), vec![i % 3])).collect();
         let link = (NodeId(1), NodeId(0));
-        Course { commits, ways: BTreeMap::from([(link, vec![(0, 3 * S), (2 * S, 4 * S), (60 * S, 80 * S)])]) }
+        Course {
+            jobs: Vec::new(),
+            commits,
+            ways: BTreeMap::from([(link, vec![(0, 3 * S), (2 * S, 4 * S), (60 * S, 80 * S)])]),
+        }
     }
 
     #[test]

@@ -1,16 +1,13 @@
-//! The section `devices`: how long steps take on each node, and servers' arithmetic.
-//!
-//! A job of k steps varies as a whole, while a simulation draws each step: deviations from the mean are widened by the
-//! root of k, so that jobs vary as much as they did. Nodes whose mean steps differ by less than [`ALIKE`], or than chance explains,
-//! are one class;
-//! the largest class is `workers`, the others are named.
+//! The section `devices` for a learner whose operations are unknown: a time for each step, which fits only that workload.
+//! Nodes whose jobs differ by less than [`ALIKE`], or than chance explains, are one class. The largest is `workers`.
 
 use super::Interval;
-use super::distribution::{Fitted, fit, median, nanos};
+use super::distribution::{median, nanos, rounded};
 use hcddl_cluster::device::JobCost;
 use hcddl_deploy::deploy::trace::observed::Job;
 use hcddl_domain::{NodeId, math};
 use hcddl_plan::plan::{Plan, Role};
+use hcddl_protocol::node::evaluation::Evaluate;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -19,42 +16,45 @@ const ALIKE: f64 = 0.05;
 /// Standard errors by which means of nodes of one class differ at most.
 const ERRORS: f64 = 3.0;
 /// Bytes moved by a fold below which handing it to a thread is what takes its time.
-const SMALL_FOLD: f64 = 1e6;
+pub(super) const SMALL_FOLD: f64 = 1e6;
 /// Sustained operations and bytes per second of a device whose jobs take their overhead alone.
 const AT_ONCE: (f64, &str) = (1e6, "1000GB/s");
 /// Of a device, the largest jitter that a scenario may ask for.
-const JITTER_MAX: f64 = 2.0;
+pub(super) const JITTER_MAX: f64 = 2.0;
 
 /// What the jobs of nodes take.
 pub(super) fn section(plan: &Plan, jobs: &[&Job]) -> Value {
     let mut of: BTreeMap<NodeId, Vec<&Job>> = BTreeMap::new();
     jobs.iter().for_each(|job| of.entry(job.node).or_default().push(job));
-    let is_server = |node: &NodeId| matches!(plan.nodes[node.index()].role, Role::Server(_));
+    let steps = |node: &NodeId| step_times(&of[node], overhead(&of[node]));
+    let classes = classes(of.keys().map(|node| (*node, steps(node))));
+    let device = |class: &Vec<NodeId>| {
+        worker(&class.iter().flat_map(|node| of[node].iter().copied()).collect::<Vec<_>>())
+    };
+    let folding: Vec<&Job> = jobs
+        .iter()
+        .copied()
+        .filter(|job| matches!(plan.nodes[job.node.index()].role, Role::Server(_)))
+        .collect();
+    assemble(plan, classes.iter().map(|class| (class, device(class))), server(&folding))
+}
+
+/// The section of classes of workers, the largest first.
+pub(super) fn assemble<'a>(
+    plan: &Plan,
+    mut classes: impl Iterator<Item = (&'a Vec<NodeId>, Value)>,
+    servers: Option<Value>,
+) -> Value {
     let mut section = Map::from_iter([("default".to_owned(), json!("pc"))]);
-    let mut nodes = Map::new();
-    let classes = classes(&of);
-    for (i, class) in classes.iter().enumerate() {
-        let steps: Vec<f64> =
-            class.iter().flat_map(|(node, _)| widened(&of[node], overhead(&of[node]))).collect();
-        let Some(steps) = fit(&steps) else { continue };
-        let all: Vec<&Job> = class.iter().flat_map(|(node, _)| of[node].iter().copied()).collect();
-        let device = worker(&steps, &all);
-        if i == 0 {
-            section.insert("workers".to_owned(), device);
-        } else {
-            let names = class.iter().map(|(node, _)| plan.nodes[node.index()].name.to_string());
-            nodes.extend(names.map(|name| (name, device.clone())));
-        }
+    section.extend(classes.next().map(|(_, device)| ("workers".to_owned(), device)));
+    section.extend(servers.map(|device| ("servers".to_owned(), device)));
+    let mut section = Value::Object(section);
+    for (class, device) in classes {
+        class
+            .iter()
+            .for_each(|node| section["nodes"][plan.nodes[node.index()].name.as_str()] = device.clone());
     }
-    let folding: Vec<&Job> =
-        of.iter().filter(|(node, _)| is_server(node)).flat_map(|(_, jobs)| jobs.iter().copied()).collect();
-    if let Some(server) = server(&folding) {
-        section.insert("servers".to_owned(), server);
-    }
-    if !nodes.is_empty() {
-        section.insert("nodes".to_owned(), Value::Object(nodes));
-    }
-    Value::Object(section)
+    section
 }
 
 /// Training jobs that should take as long as each other: those of one node with as many steps.
@@ -66,41 +66,44 @@ pub(super) fn alike(jobs: &[&Job]) -> impl Iterator<Item = Vec<Interval>> + use<
     groups.into_values()
 }
 
-fn nanoseconds(job: &Job) -> f64 {
+pub(super) fn nanoseconds(job: &Job) -> f64 {
     job.end.since(job.begin).0 as f64
 }
 
-fn is_training(job: &&Job) -> bool {
+pub(super) fn is_training(job: &&Job) -> bool {
     job.label == "train" && job.count > 0
 }
 
 /// What coding of a worker takes, which a device has as the cost of each job.
 fn overhead(jobs: &[&Job]) -> f64 {
-    median(jobs.iter().filter(|job| job.label != "train").map(|job| nanoseconds(job)).collect())
-        .unwrap_or(0.0)
+    let others = jobs.iter().filter(|job| job.label != "train" && job.label != Evaluate::LABEL);
+    let shortest = jobs.iter().copied().filter(is_training).map(nanoseconds).fold(f64::INFINITY, f64::min);
+    median(others.map(|job| nanoseconds(job)).collect()).unwrap_or(0.0).min(shortest)
 }
 
-/// Nanoseconds of single steps that vary so much that jobs of them vary as these did.
-fn widened(jobs: &[&Job], overhead: f64) -> Vec<f64> {
-    let training: Vec<&&Job> = jobs.iter().filter(|job| is_training(job)).collect();
-    let steps = |job: &Job| (nanoseconds(job) - overhead).max(0.0) / job.count as f64;
-    let mean = training.iter().map(|job| steps(job)).sum::<f64>() / training.len().max(1) as f64;
-    let wide = |job: &&&Job| (mean + (steps(job) - mean) * (job.count as f64).sqrt()).max(0.0);
-    training.iter().map(wide).collect()
+/// The mean nanoseconds of a step in each training job.
+fn step_times(jobs: &[&Job], overhead: f64) -> Vec<f64> {
+    jobs.iter()
+        .copied()
+        .filter(is_training)
+        .map(|job| (nanoseconds(job) - overhead) / job.count as f64)
+        .collect()
 }
 
-/// Nodes that train, in classes by their mean steps, the largest class first.
-fn classes(of: &BTreeMap<NodeId, Vec<&Job>>) -> Vec<Vec<(NodeId, (f64, f64))>> {
-    // Mean, and its standard error: what differs by chance is alike.
-    let mean = |jobs: &Vec<&Job>| {
-        let steps = widened(jobs, overhead(jobs));
-        let n = steps.len() as f64;
-        let mean = steps.iter().sum::<f64>() / n;
-        let variance = steps.iter().map(|step| (step - mean).powi(2)).sum::<f64>() / n;
-        (!steps.is_empty()).then(|| (mean, variance / n))
+pub(super) fn mean_and_variance(values: &[f64]) -> (f64, f64) {
+    let count = values.len() as f64;
+    let mean = values.iter().sum::<f64>() / count;
+    (mean, values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / count)
+}
+
+/// Nodes in classes by their times for equal work, the largest class first.
+pub(super) fn classes(times: impl Iterator<Item = (NodeId, Vec<f64>)>) -> Vec<Vec<NodeId>> {
+    // Mean, and its squared standard error: what differs by chance is alike.
+    let mean = |(node, times): (NodeId, Vec<f64>)| {
+        let (mean, variance) = mean_and_variance(&times);
+        (!times.is_empty()).then_some((node, (mean, variance / times.len() as f64)))
     };
-    let mut means: Vec<(NodeId, (f64, f64))> =
-        of.iter().filter_map(|(node, jobs)| Some((*node, mean(jobs)?))).collect();
+    let mut means: Vec<(NodeId, (f64, f64))> = times.filter_map(mean).collect();
     means.sort_by(|a, b| a.1.0.total_cmp(&b.1.0).then(a.0.cmp(&b.0)));
     let mut classes: Vec<Vec<(NodeId, (f64, f64))>> = Vec::new();
     for (node, step) in means {
@@ -115,13 +118,22 @@ fn classes(of: &BTreeMap<NodeId, Vec<&Job>>) -> Vec<Vec<(NodeId, (f64, f64))>> {
     }
     // The first of several that are as large: the fastest.
     classes.sort_by_key(|class| std::cmp::Reverse(class.len()));
-    classes
+    classes.into_iter().map(|class| class.into_iter().map(|(node, _)| node).collect()).collect()
 }
 
-fn worker(steps: &Fitted, jobs: &[&Job]) -> Value {
-    let mut device = json!({
-        "name": "pc", "step_time": steps.written, "overhead": nanos(overhead(jobs)), "jitter": 0.0,
-    });
+fn worker(jobs: &[&Job]) -> Value {
+    let (mean, variance) = mean_and_variance(&step_times(jobs, overhead(jobs)));
+    let steps =
+        median(jobs.iter().copied().filter(is_training).map(|job| job.count as f64).collect()).unwrap_or(1.0);
+    // A simulation draws each step. A sum of gamma variables is one too, so jobs get their measured mean and variance.
+    let step_time = match mean * mean / (steps * variance) {
+        shape if shape < 1e4 && mean >= 1.0 => {
+            json!({"name": "gamma", "mean": nanos(mean), "shape": rounded(shape)})
+        }
+        _ => json!(nanos(mean)),
+    };
+    let mut device =
+        json!({"name": "pc", "step_time": step_time, "overhead": nanos(overhead(jobs)), "jitter": 0.0});
     if jobs.iter().any(|job| job.label != "train") {
         (device["gflops"], device["memory"]) = (json!(AT_ONCE.0), json!(AT_ONCE.1));
     }
@@ -190,6 +202,10 @@ mod tests {
     #[test]
     fn jobs_of_several_steps_vary_as_they_did() {
         let jobs = [job(0, "train", 36, 4), job(0, "train", 44, 4)];
-        assert_eq!(widened(&jobs.iter().collect::<Vec<_>>(), 0.0), [8.0, 12.0]);
+        // Four such steps have a mean of 40 and a deviation of 4.
+        assert_eq!(
+            worker(&jobs.iter().collect::<Vec<_>>())["step_time"],
+            json!({"name": "gamma", "mean": "10ns", "shape": 25.0})
+        );
     }
 }

@@ -60,6 +60,11 @@ pub(super) fn nanos(value: f64) -> String {
     format!("{:.0}ns", value.max(0.0))
 }
 
+/// Four significant digits.
+pub(super) fn rounded(value: f64) -> f64 {
+    format!("{value:.3e}").parse().unwrap_or(value)
+}
+
 /// `base` plus a lognormal.
 #[derive(Clone, Copy, Debug)]
 struct Shape {

@@ -7,6 +7,8 @@ mod distribution;
 mod lines;
 mod links;
 mod pause;
+#[doc(hidden)]
+pub mod scaled;
 
 use hcddl_deploy::deploy::trace::observed::Observed;
 use hcddl_domain::Time;

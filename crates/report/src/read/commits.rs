@@ -69,7 +69,7 @@ impl Commits {
         Self::read_up_to(path, Extent::All, next_step)
     }
 
-    pub(super) fn read_up_to(path: &Path, extent: Extent, next_step: &str) -> Result<Self, UserError> {
+    pub(crate) fn read_up_to(path: &Path, extent: Extent, next_step: &str) -> Result<Self, UserError> {
         let mut commits = Self::default();
         // Vectors that grow leave as much again behind, which the allocator keeps for a while. Whatever fails here, reading will tell.
         let lines = super::csv::lines(path).unwrap_or(0);

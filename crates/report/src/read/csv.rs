@@ -32,7 +32,7 @@ pub(super) fn lines(path: &Path) -> std::io::Result<usize> {
 
 /// How much of a file is read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
+pub(crate) enum Extent {
     All,
     /// Leaves out a last line that is still being written, or that a kill has torn.
     WholeLines,

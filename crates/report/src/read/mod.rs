@@ -5,6 +5,8 @@ pub mod csv;
 pub mod meter;
 pub mod peers;
 pub mod run;
+#[doc(hidden)]
+pub mod state;
 pub mod study;
 pub mod timeline;
 #[doc(hidden)]

@@ -5,10 +5,12 @@ use hcddl_domain::error::UserError;
 use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::dir::{StudyDir, file, read_json};
+use hcddl_sim::study::outcome::Finished;
 use hcddl_stats::crossed::Design;
 use hcddl_stats::kaplan_meier::Outcome;
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 /// The file that makes a directory that of a study.
@@ -263,10 +265,25 @@ impl Study {
         self.of_setting(a).into_iter().filter_map(pair).collect()
     }
 
-    /// Whether runs were to reach an accuracy.
+    /// Whether runs were to reach a target.
     #[must_use]
     pub fn has_target(&self) -> bool {
-        self.head.target_accuracy.is_some() && !self.head.timing_only
+        !self.head.timing_only && self.target().is_some()
+    }
+
+    /// The target in words. Any other than an accuracy is recorded only by the runs.
+    pub(crate) fn target(&self) -> Option<String> {
+        if let Some(accuracy) = self.head.target_accuracy {
+            return Some(format!("an accuracy of {}", crate::figure::Quantity::Share.text(accuracy)));
+        }
+        let lines = BufReader::new(std::fs::File::open(self.dir.join(file::FINISHED)).ok()?)
+            .lines()
+            .map_while(Result::ok);
+        let runs = lines
+            .filter(|line| line.contains("\"hold\""))
+            .filter_map(|line| serde_json::from_str::<Finished>(&line).ok());
+        runs.filter_map(|run| Some(run.target()?.to_string()))
+            .reduce(|a, b| if a == b { a } else { "their own targets".to_owned() })
     }
 }
 

@@ -3,12 +3,13 @@
 use super::commits::Commits;
 use super::csv::{Csv, Extent};
 use super::run::{Measured, Run};
+use super::state::{self, State};
 use super::timeline::Timeline;
 use hcddl_domain::error::UserError;
 use hcddl_plan::measure::outcome::{Staleness, Summary};
 use hcddl_plan::scenario::Source;
 use hcddl_protocol::node::Reason;
-use hcddl_runtime::record::live::{self, State, Status};
+use hcddl_runtime::record::live::{self, Status};
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::table::FIXED;
 use serde_json::Value;
@@ -33,12 +34,12 @@ impl Unfinished {
     /// # Errors
     /// The status is from a newer release.
     pub fn of(dir: &Path) -> Result<Option<Self>, UserError> {
-        Ok(match Status::read(&dir.join(live::FOLDER))?.map(|status| status.state) {
-            Some(State::Running) => Some(Self::Running),
-            Some(State::Killed) => Some(Self::Killed),
+        Ok(match State::of(state::writer(&dir.join(live::FOLDER))?.1, None) {
+            State::Running => Some(Self::Running),
+            State::Killed => Some(Self::Killed),
             _ if dir.join(file::SUMMARY).is_file() => None,
-            Some(State::Detached) => Some(Self::Detached),
-            Some(State::Ended) | None => Some(Self::Incomplete),
+            State::Detached => Some(Self::Detached),
+            _ => Some(Self::Incomplete),
         })
     }
 

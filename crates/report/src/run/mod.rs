@@ -7,7 +7,8 @@
 //! | `episode` | what the final policy does in its environment |
 //! | `side_by_side` | several runs in the same figures |
 //! | `time` | where each node's time went; who did what when |
-//! | `path` | the critical path over commits, blame and what-if |
+//! | `path` | the critical path over commits, and what lies on it |
+//! | `diagnosis` | the bottleneck in one sentence |
 //! | `updates` | staleness and participation |
 //! | `inverted` | samples that were found in updates |
 //! | `peers` | peers' own models, their graph, the maps of robots |
@@ -15,6 +16,8 @@
 //! | `spent` | traffic, energy, carbon |
 
 mod devices;
+#[doc(hidden)]
+pub mod diagnosis;
 mod episode;
 mod evaluation;
 pub mod inverted;

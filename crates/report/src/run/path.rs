@@ -6,10 +6,6 @@
 //! program activity graph: C.-Q. Yang, B. P. Miller, ICDCS 1988). Time that no span explains (timers, waiting for a
 //! fault to end) is its own part. The parts add up to the time of the last commit, and each is blamed on a device or a
 //! link.
-//!
-//! The what-if numbers are first order: something that is a tenth faster saves a tenth of its part of the path. The
-//! true gain can be smaller, since another path takes over, and asynchronous commits come in another order; `hcddl sim`
-//! with the faster device or link tells exactly.
 
 use super::super::figure::style::PALE;
 use super::super::figure::{Axis, Quantity, Row, RowMark, Rows};
@@ -18,6 +14,9 @@ use super::super::read::Run;
 use super::super::read::timeline::{Kind, Timeline};
 use super::super::sheet::Sheet;
 use super::Cx;
+use super::diagnosis::Diagnosis;
+use crate::read::commits::Commits;
+use hcddl_protocol::node::kinds::ACK;
 use std::collections::BTreeMap;
 
 /// What a piece of the path hangs on.
@@ -50,10 +49,15 @@ const SAME: f64 = 2e-9;
 /// The path that ends at a node at a moment, from its start on.
 #[must_use]
 pub fn critical_path(timeline: &Timeline, node: usize, end: f64) -> Vec<Piece> {
-    // What could have let a node act, by the moment of its end.
+    walk(timeline, &ended_at_nodes(timeline), node, end)
+}
+
+/// What could have let each node act, by the moment of its end.
+fn ended_at_nodes(timeline: &Timeline) -> Vec<Vec<(f64, usize)>> {
     let mut ended: Vec<Vec<(f64, usize)>> = vec![Vec::new(); timeline.nodes.len()];
     for (i, span) in timeline.spans.iter().enumerate() {
         match (span.kind, span.to) {
+            _ if span.label == ACK.name() => {}
             (Kind::Compute, _) => ended[span.node].push((span.end, i)),
             (Kind::Send, Some(to)) => ended[to].push((span.end, i)),
             _ => {}
@@ -64,15 +68,17 @@ pub fn critical_path(timeline: &Timeline, node: usize, end: f64) -> Vec<Piece> {
         let rank = |i: usize| timeline.spans[i].kind == Kind::Compute;
         spans.sort_by(|a, b| a.0.total_cmp(&b.0).then(rank(a.1).cmp(&rank(b.1))).then(a.1.cmp(&b.1)));
     }
-    let (mut node, mut at) = (node, end);
+    ended
+}
+
+fn walk(timeline: &Timeline, ended: &[Vec<(f64, usize)>], mut node: usize, mut at: f64) -> Vec<Piece> {
     let mut path = Vec::new();
+    // No span is taken twice: one without length would lead to itself.
+    let mut left: Vec<usize> = ended.iter().map(Vec::len).collect();
     while at > SAME {
-        let spans = &ended[node];
-        let mut before = spans.partition_point(|(end, _)| *end <= at + SAME);
-        // A span without length would lead to itself.
-        while before > 0 && timeline.spans[spans[before - 1].1].start >= at {
-            before -= 1;
-        }
+        let spans = &ended[node][..left[node]];
+        let before = spans.partition_point(|(end, _)| *end <= at + SAME);
+        left[node] = before.saturating_sub(1);
         let Some((end, i)) = before.checked_sub(1).map(|last| spans[last]) else {
             path.push(Piece { cause: Cause::Unexplained(node), span: None, start: 0.0, end: at });
             break;
@@ -85,26 +91,43 @@ pub fn critical_path(timeline: &Timeline, node: usize, end: f64) -> Vec<Piece> {
             Some(to) => Cause::Link(span.node, to),
             None => Cause::Compute(span.node),
         };
-        path.push(Piece { cause, span: Some(i), start: span.start, end: end.min(at) });
-        (node, at) = (span.node, span.start);
+        path.extend((span.start < end.min(at)).then_some(Piece {
+            cause,
+            span: Some(i),
+            start: span.start,
+            end: end.min(at),
+        }));
+        (node, at) = (span.node, span.start.min(at));
     }
     path.reverse();
     path
 }
 
-/// The path to the root's last commit within the timeline.
+/// The latest commits among which a typical one is chosen.
+const CANDIDATES: usize = 8;
+
+/// The path to the root's last typical commit within the timeline, and the time of that commit.
 #[must_use]
 pub fn of_run(run: &Run) -> Option<(Vec<Piece>, f64)> {
-    let timeline = run.timeline.as_ref().filter(|timeline| !timeline.spans.is_empty())?;
-    let root = run.root()?;
+    typical(run.timeline.as_ref()?, &run.commits)
+}
+
+/// An asynchronous server's last commit may come from a straggler that nobody waited for. Its path has few pieces.
+pub(super) fn typical(timeline: &Timeline, commits: &Commits) -> Option<(Vec<Piece>, f64)> {
+    let root = commits.root().filter(|_| !timeline.spans.is_empty())?;
     let node = timeline.nodes.iter().position(|node| node.name == root)?;
-    let until = if timeline.cut.is_some() { timeline.end() } else { f64::INFINITY };
-    let last = run.commits.iter().rev().find(|commit| commit.node == root && commit.time <= until)?;
-    Some((critical_path(timeline, node, last.time), last.time))
+    // A timeline may be cut off, or behind the commits of a running simulation.
+    let (ended, until) = (ended_at_nodes(timeline), timeline.end() + SAME);
+    let latest =
+        commits.iter().rev().filter(|commit| commit.node == root && commit.time <= until).take(CANDIDATES);
+    let paths: Vec<_> =
+        latest.map(|commit| (walk(timeline, &ended, node, commit.time), commit.time)).collect();
+    let longest = paths.iter().map(|(path, _)| path.len()).max()?;
+    paths.into_iter().find(|(path, _)| 4 * path.len() >= 3 * longest)
 }
 
 /// Seconds by cause, the most first.
-fn blame<K: Ord + Clone>(path: &[Piece], key: impl Fn(Cause) -> K) -> Vec<(K, f64)> {
+pub(super) fn blame<K: Ord + Clone>(path: &[Piece], key: impl Fn(Cause) -> K) -> Vec<(K, f64)> {
     let mut sums: BTreeMap<K, f64> = BTreeMap::new();
     for piece in path {
         *sums.entry(key(piece.cause)).or_default() += piece.end - piece.start;
@@ -140,8 +163,11 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let (path, time) = of_run(cx.run)?;
     let timeline = cx.run.timeline.as_ref()?;
     let mut section = Section::new("Critical path");
+    if let Some(diagnosis) = Diagnosis::of(timeline, &path) {
+        section.text(format!("Bottleneck: {}.", diagnosis.with_recorded_gain(&cx.run.dir)));
+    }
     section.text(format!(
-        "The chain of jobs and messages that determined the time of the last commit ({}). It is traced \
+        "The chain of jobs and messages that determined the time of the last typical commit ({}). It is traced \
          backwards, always to the dependency that finished last. Its {} segments add up to that time.",
         Quantity::Seconds.text(time),
         path.len()
@@ -174,17 +200,11 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     section.figure(&cx.name("critical-path"), drawing, caption);
     let classes = blame(&path, |cause| class(timeline, cause));
     let rows = classes.iter().map(|(what, seconds)| {
-        let faster = if what.starts_with("waiting") {
-            "–".to_owned()
-        } else {
-            Quantity::Seconds.text(0.1 * seconds)
-        };
-        vec![what.clone(), Quantity::Seconds.text(*seconds), Quantity::Share.text(seconds / time), faster]
+        vec![what.clone(), Quantity::Seconds.text(*seconds), Quantity::Share.text(seconds / time)]
     });
     section.table(
-        "Estimated saving if each were 10 % faster: a tenth of its time on the critical path. The real \
-         saving can be smaller because another path may become critical; simulate the change to confirm it.",
-        &["devices and links", "on the path", "share", "10 % faster saves"],
+        "The same by kind of device and link.",
+        &["devices and links", "on the path", "share"],
         1,
         rows.collect(),
     );

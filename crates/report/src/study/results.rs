@@ -63,8 +63,8 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     });
     let crossed = seeds.collect::<Vec<_>>().join(" x ");
     say("seeds", format!("{crossed}; the same for every setting (common random numbers)"));
-    if let Some(target) = head.target_accuracy {
-        say("target", format!("an accuracy of {}", Quantity::Share.text(target)));
+    if let Some(target) = cx.study.target() {
+        say("target", target);
     }
     let count = |status: &str| cx.study.runs.iter().filter(|run| run.status == status).count();
     let mut runs = format!("{} of {} have ended", cx.study.runs.len(), head.runs);

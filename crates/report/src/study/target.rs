@@ -61,12 +61,12 @@ fn distribution(cx: &Cx<'_>, section: &mut Section) {
         });
     }
     let columns = panels.len().min(2);
-    let title = "share of the runs that have reached the target accuracy".to_owned();
+    let title = "share of the runs that have reached the target".to_owned();
     let height = if columns == 1 { 300.0 } else { 240.0 };
     let plot = Plot { title, panels, columns, keys: cx.keys(), height };
-    let target = cx.study.head.target_accuracy.map_or(String::new(), |target| Quantity::Share.text(target));
+    let target = cx.study.target().unwrap_or_default();
     let caption = format!(
-        "Fraction of runs that have reached an accuracy of {target} over virtual time (Kaplan-Meier). A \
+        "Fraction of runs that have reached {target} over virtual time (Kaplan-Meier). A \
          tick marks a censored run, which ended before the target; it counts as taking longer and is never \
          dropped. A curve ends once runs are censored and fewer than a fifth remain. Bands: pointwise 95 % \
          intervals.{}",
@@ -257,7 +257,7 @@ pub enum Versus {
 impl Versus {
     #[must_use]
     pub fn of(a: &Study, b: &Study) -> Self {
-        if a.has_target() && a.head.target_accuracy == b.head.target_accuracy {
+        if a.has_target() && a.head.target_accuracy == b.head.target_accuracy && a.target() == b.target() {
             Self::Target
         } else if a.head.timing_only || b.head.timing_only {
             Self::Time

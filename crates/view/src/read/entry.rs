@@ -3,25 +3,11 @@
 use super::curves;
 use crate::folder::{Folder, ReadError, Result};
 use hcddl_protocol::node::Reason;
+use hcddl_report::read::state::{self, Writer};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::fs::TryLockError;
 
-#[derive(Clone, Copy, Default, PartialEq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum State {
-    Running,
-    Finished,
-    Interrupted,
-    Failed,
-    Killed,
-    /// A deployment that no controller follows.
-    Detached,
-    /// It has no result, and no file says whether it still runs.
-    #[default]
-    Unfinished,
-    Damaged,
-}
+pub use hcddl_report::read::state::State;
 
 #[derive(Clone, Default, Serialize)]
 pub struct Entry {
@@ -34,6 +20,10 @@ pub struct Entry {
     pub settings: Map<String, Value>,
     /// Changes when the curves do.
     pub stamp: String,
+    pub time_to_target_s: Option<f64>,
+    pub reward: Option<f64>,
+    #[serde(skip)]
+    writer: Option<Writer>,
     started_unix_s: Option<f64>,
     rounds: Option<f64>,
     commits: Option<f64>,
@@ -52,7 +42,13 @@ impl Entry {
     pub fn read(id: &str, folder: &Folder) -> Self {
         let mut entry =
             Self::new(id, &folder.path().file_name().unwrap_or_default().to_string_lossy(), "simulation");
-        let read = if folder.has("study.json") { entry.read_study(folder) } else { entry.read_run(folder) };
+        let read = if folder.has("study.json") {
+            entry.read_study(folder)
+        } else if super::listing::is_search(folder) {
+            entry.read_search(folder)
+        } else {
+            entry.read_run(folder)
+        };
         if let Err(error) = check_format(folder).and(read) {
             entry.mark_damaged(&error);
         }
@@ -74,13 +70,42 @@ impl Entry {
         self.name =
             head["name"].as_str().ok_or_else(|| ReadError::file("study.json", "it has no name"))?.to_owned();
         self.settings.insert("runs".to_owned(), format!("{} runs", head["runs"]).into());
-        if head["complete"] == true {
-            self.state = State::Finished;
-        }
         if let Some(live) = folder.child("live") {
-            let (status, state) = status(&live)?;
-            self.state = state.unwrap_or(self.state);
+            let (status, writer) = status(&live)?;
+            // A study that has ended without all its runs can be continued.
+            self.writer = writer.filter(|writer| *writer != Writer::Ended);
             self.started_unix_s = status["started_unix_s"].as_f64().or(self.started_unix_s);
+        }
+        self.state = State::of(self.writer, (head["complete"] == true).then_some(&Reason::Rounds));
+        Ok(())
+    }
+
+    /// A search of `hcddl tune`, with the costs of its winner.
+    fn read_search(&mut self, folder: &Folder) -> Result<()> {
+        self.kind = "search";
+        self.started_unix_s = folder.modified_unix_s("scenario.yml");
+        let (search, result) = (folder.json("tune.json")?, folder.json("result.json")?);
+        let stages = search["stages"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_over = !result.is_null()
+            && stages.last().is_some_and(|last| last["is_done"] == true && last["phase"].is_string());
+        // Its own lock is left alone: a search that found it taken would refuse to start.
+        let live = folder.child(&format!("studies/{:03}/live", stages.len().saturating_sub(1)));
+        self.writer = live.map(|live| status(&live)).transpose()?.and_then(|(_, writer)| writer);
+        self.state =
+            State::of(self.writer, Some(if is_over { &Reason::Rounds } else { &Reason::Interrupted }));
+        let tried = search["candidates"].as_array().map_or(0, Vec::len);
+        self.settings.insert("settings".to_owned(), format!("{tried} settings").into());
+        if is_over {
+            self.settings.insert("verdict".to_owned(), result["verdict"].clone());
+            let gain = result["gain"]["factor"].as_f64().zip(result["minimize"].as_str());
+            self.settings.extend(
+                gain.map(|(factor, cost)| ("gain".to_owned(), format!("{factor:.2}x in {cost}").into())),
+            );
+            self.take_figures(
+                &result[if gain.is_some() { "tuned" } else { "baseline" }],
+                "commits",
+                "time_s",
+            );
         }
         Ok(())
     }
@@ -90,19 +115,18 @@ impl Entry {
             self.kind = "deployment";
         }
         self.started_unix_s = folder.modified_unix_s("plan.yml");
-        let has_ended = folder.child("live").map_or(Ok(false), |live| self.read_live(&live))?;
+        folder.child("live").map_or(Ok(()), |live| self.read_live(&live))?;
         // Taken after the state, so that the stamp of a run that has ended is final.
         self.stamp = folder.stamp("live/metrics.csv") + &folder.stamp("metrics.csv");
         self.take_plan(&yaml(folder, "plan.yml")?.1);
-        // Any summary of these is from before a resume.
         if matches!(self.state, State::Running | State::Killed) {
             return Ok(());
         }
         let summary = folder.json("summary.json")?;
         if !summary.is_null() {
             self.take_summary(&summary)?;
-        } else if has_ended {
-            (self.state, self.problem) = (State::Failed, Some("the run ended without a summary".to_owned()));
+        } else if self.state == State::Failed {
+            self.problem = Some("the run ended without a summary".to_owned());
         }
         let last = curves::last_row(folder)?;
         if self.state == State::Unfinished {
@@ -111,14 +135,14 @@ impl Entry {
         Ok(())
     }
 
-    /// Takes the status in a `live/` folder, and returns whether its writer has ended.
-    pub fn read_live(&mut self, live: &Folder) -> Result<bool> {
-        let (status, state) = status(live)?;
-        self.state = state.unwrap_or(self.state);
+    /// Takes the status in a `live/` folder.
+    pub fn read_live(&mut self, live: &Folder) -> Result<()> {
+        let (status, writer) = status(live)?;
+        (self.writer, self.state) = (writer, State::of(writer, None));
         self.started_unix_s = status["started_unix_s"].as_f64().or(self.started_unix_s);
         self.rounds = status["rounds"].as_f64();
         self.take_figures(&status, "commits", "time_s");
-        Ok(status["state"] == "ended")
+        Ok(())
     }
 
     pub fn take_summary(&mut self, summary: &Value) -> Result<()> {
@@ -126,13 +150,8 @@ impl Entry {
         let reason =
             reason.map_err(|_| ReadError::file("summary.json", "it does not say how the run ended"))?;
         self.problem = reason.problem().map(str::to_owned);
-        self.state = match reason {
-            _ if reason.is_complete() => State::Finished,
-            // The summary of a `deploy fetch` in mid-run.
-            _ if self.state == State::Detached => State::Detached,
-            Reason::Interrupted => State::Interrupted,
-            _ => State::Failed,
-        };
+        self.state = State::of(self.writer, Some(&reason));
+        self.time_to_target_s = summary["time_to_target_s"].as_f64();
         self.take_figures(summary, "commits", "virtual_time_s");
         self.bytes =
             summary["bytes_up"].as_f64().zip(summary["bytes_down"].as_f64()).map(|(up, down)| up + down);
@@ -179,29 +198,9 @@ fn check_format(folder: &Folder) -> Result<()> {
     Ok(hcddl_report::read::check_format(folder.path())?)
 }
 
-/// status.json, and the state if the writer has not ended. A writer holds the lock for as long as it lives.
-fn status(live: &Folder) -> Result<(Value, Option<State>)> {
-    let mut status = live.json("status.json")?;
-    if status["format"].as_u64() > Some(1) {
-        return Err(ReadError::file("status.json", "a newer release wrote it; upgrade hcddl to open it"));
-    }
-    if status["state"] == "running" {
-        if let Some(lock) = live.open("lock")? {
-            match lock.try_lock_shared() {
-                // A file system without locks cannot show a kill.
-                Err(TryLockError::WouldBlock | TryLockError::Error(_)) => {
-                    return Ok((status, Some(State::Running)));
-                }
-                Ok(()) => drop(lock.unlock()),
-            }
-        }
-        // It may have ended since the first read.
-        status = live.json("status.json")?;
-    }
-    let state = match status["state"].as_str() {
-        Some("running") => Some(State::Killed),
-        Some("detached") => Some(State::Detached),
-        _ => None,
-    };
-    Ok((status, state))
+/// Reads the status in a `live/` folder. The shared reader follows links and passes over damage, so both are checked first.
+fn status(live: &Folder) -> Result<(Value, Option<Writer>)> {
+    live.json("status.json")?;
+    live.open("lock")?;
+    Ok(state::writer(live.path())?)
 }

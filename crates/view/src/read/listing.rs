@@ -10,8 +10,15 @@ use std::path::Path;
 const OTHER_FOLDERS_MAX: usize = 5_000;
 
 /// The files whose change can alter an entry that is not running.
-const SOURCES: [&str; 6] =
-    ["plan.yml", "summary.json", "metrics.csv", "live/status.json", "study.json", "finished.jsonl"];
+const SOURCES: [&str; 7] = [
+    "plan.yml",
+    "summary.json",
+    "metrics.csv",
+    "live/status.json",
+    "study.json",
+    "finished.jsonl",
+    "tune.json",
+];
 
 /// The stamp and JSON of each entry, so that a poll parses only what has changed.
 #[derive(Default)]
@@ -29,7 +36,11 @@ impl Listing {
                 _ => {
                     let entry = Entry::read(&id, &folder);
                     // A kill changes no file, and a repair may change any.
-                    (entry.json(), !matches!(entry.state, State::Running | State::Damaged))
+                    let is_between_stages = entry.kind == "search" && entry.state != State::Finished;
+                    (
+                        entry.json(),
+                        !is_between_stages && !matches!(entry.state, State::Running | State::Damaged),
+                    )
                 }
             };
             if is_settled {
@@ -46,7 +57,13 @@ impl Listing {
 pub fn is_run_or_study(folder: &Folder) -> bool {
     let names =
         ["plan.yml", "commits.csv", "repeat.json", "provenance.json", "deployment.json", "deploy.json"];
-    names.into_iter().filter(|name| folder.has(name)).nth(1).is_some() || folder.has("study.json")
+    names.into_iter().filter(|name| folder.has(name)).nth(1).is_some()
+        || folder.has("study.json")
+        || is_search(folder)
+}
+
+pub fn is_search(folder: &Folder) -> bool {
+    folder.has("tune.json") && folder.has("scenario.yml")
 }
 
 /// Searches breadth first; also returns whether it reached every folder.

@@ -3,6 +3,7 @@
 //! An id is a path relative to the served directory, which is `.` itself. Run 3 of a study is `STUDY/3`.
 
 mod curves;
+mod diagnosis;
 mod entry;
 mod follow;
 mod hosts;
@@ -37,6 +38,7 @@ pub enum Part {
     Hosts,
     /// Nodes and history, rebuilt for a run without `live/`.
     Timeline,
+    Diagnosis,
 }
 
 /// The served directory, and what has been read of its growing files.
@@ -61,6 +63,7 @@ impl Catalog {
             Part::Scenario => Ok(self.run(id)?.scenario()?.to_string()),
             Part::Nodes => self.run(id)?.live_file("nodes.json"),
             Part::History => self.run(id)?.live_file("history.json"),
+            Part::Diagnosis => Ok(diagnosis::read(&self.folder(id)?)?.to_string()),
             Part::Hosts => self.run(id)?.hosts(),
             Part::Timeline => Ok(timeline::read(&self.folder(id)?)?.to_string()),
         }

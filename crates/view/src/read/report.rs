@@ -11,6 +11,13 @@ pub fn page(folders: &[Folder]) -> Result<String> {
     if folders.is_empty() {
         return Err(ReadError::NotFound);
     }
+    if let [search] = folders
+        && super::listing::is_search(search)
+    {
+        return search
+            .text("report.html")?
+            .ok_or_else(|| ReadError::file("report.html", "a search writes it when it ends"));
+    }
     let subjects = folders.iter().map(subject).collect::<Result<Vec<_>>>()?;
     let report = Report::about(&subjects, &Carbon::parse("world").expect("a built-in region"))?;
     Ok(html::page_with_footer(&report, "`hcddl report` saves this page with its figures and tables."))

@@ -43,10 +43,26 @@ impl Run {
             "nodes": live_stamp("nodes.json"),
             "history": live_stamp("history.json"),
             "hosts": live_stamp("hosts.json") + &own_stamps(["deploy.json", "hosts"]),
+            "diagnosis": self.diagnosis_stamp(),
             "timeline": self.live.is_none().then(|| own_stamps(["timeline.json", "commits.csv"])),
         });
         let now = self.live.as_ref().and_then(|live| live.json("now.json").ok());
         json!({"run": self.entry, "study": self.study.as_ref().map(|study| &study.id), "now": now, "stamps": stamps})
+    }
+
+    /// Reading a timeline takes long, so that of a running simulation is read every few seconds.
+    fn diagnosis_stamp(&self) -> Option<String> {
+        let modified = self.folder.modified_unix_s("timeline.json")?;
+        match (self.entry.state, self.entry.kind) {
+            // Its timeline is from an earlier fetch.
+            (State::Running, "deployment") => None,
+            (State::Running, _) => Some((modified / 4.0).floor().to_string()),
+            _ => Some(
+                ["timeline.json", "commits.csv", "diagnosis.json"]
+                    .map(|name| self.folder.stamp(name))
+                    .concat(),
+            ),
+        }
     }
 
     pub fn curves(&self, known: &mut Curves) -> Result<String> {

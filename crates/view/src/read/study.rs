@@ -106,18 +106,24 @@ impl<'a> Study<'a> {
         entry.settings = self.levels(number);
         let read = if finished["summary"].is_object() {
             entry.stamp = format!("finished in {}", finished["wall_time_s"]);
+            entry.reward = finished["measured"]["reward"].as_f64();
             entry.take_summary(&finished["summary"])
         } else if !finished.is_null() {
             (entry.state, entry.problem) = (State::Failed, finished["reason"].as_str().map(str::to_owned));
             Ok(())
         } else if let Some(live) = self.live.get(&number) {
             entry.stamp = live.stamp("metrics.csv");
-            entry.read_live(live).map(drop)
+            entry.read_live(live)
         } else {
             Ok(())
         };
         if let Err(error) = read {
             entry.mark_damaged(&error);
+        }
+        if let Some((target, curve)) = self.head["target_accuracy"].as_f64().zip(finished["curve"].as_array())
+        {
+            let reached = curve.iter().find(|point| point["accuracy"].as_f64() >= Some(target));
+            entry.time_to_target_s = reached.and_then(|point| Some(point["at"].as_f64()? / 1e9));
         }
         entry
     }
