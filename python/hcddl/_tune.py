@@ -63,6 +63,8 @@ def tune(
     only: str | Sequence[str] = (),
     space: Mapping[str, Any] | str | os.PathLike[str] | None = None,
     candidates: int = 12,
+    hold: int | None = None,
+    allow_unused_sites: bool = False,
     set: Mapping[str, Any] | None = None,
     seed: int = 1,
     threads: int = 0,
@@ -82,6 +84,8 @@ def tune(
         only: Search only some of "policy", "cohort", "local_steps", "learning_rate", "compression" and "topology".
         space: Your own space, as in `{"training.local.steps": [1, 4, 16]}`, or a file with such `axes`.
         candidates: Number of new settings that are tried together; raise it to fill a cluster.
+        hold: Number of consecutive evaluations for which a setting must hold the target. Default: 3.
+        allow_unused_sites: Admit settings that reach the target before every site has contributed.
         set: Overrides of scenario keys.
         seed: Seed of the search and of its runs.
         threads: Number of parallel runs; 0 for one per core.
@@ -112,6 +116,8 @@ def tune(
             "only": only.split(",") if isinstance(only, str) else list(only),
             "space": space,
             "candidates": _unsigned("candidates", candidates),
+            "hold": None if hold is None else _unsigned("hold", hold),
+            "allow_unused_sites": allow_unused_sites,
             "sets": _changes(changes),
             "seed": _unsigned("seed", seed),
             "threads": _unsigned("threads", threads),

@@ -13,6 +13,8 @@ pub struct Arguments {
     only: Vec<String>,
     space: Option<PathBuf>,
     candidates: usize,
+    hold: Option<u32>,
+    allow_unused_sites: bool,
     sets: Vec<String>,
     seed: u64,
     threads: usize,
@@ -36,6 +38,8 @@ pub fn tune(
         options.only = given.only;
         options.space = given.space;
         options.candidates = given.candidates;
+        options.hold = given.hold;
+        options.allow_unused_sites = given.allow_unused_sites;
         options.sets = given.sets;
         options.seed = given.seed;
         options.threads = given.threads;

@@ -51,8 +51,14 @@ pub fn check(cx: &Context<'_>, scenario: &Scenario, overrides: &Overrides) -> Re
         // Only a warning: the scenario may be meant for other machines.
         let too_large =
             hcddl_plan::footprint::ensure_simulation(&session.plan, learner.as_ref(), cx.registry).err();
-        let warnings =
-            session.plan.warnings.into_iter().chain(too_large.map(|error| error.message)).collect();
+        let misfits = hcddl_report::fit::warnings(&session.plan, learner.as_ref(), cx.registry);
+        let warnings = session
+            .plan
+            .warnings
+            .into_iter()
+            .chain(too_large.map(|error| error.message))
+            .chain(misfits)
+            .collect();
         Ok(Checked { name: session.plan.name, lines, warnings, data_warnings: notes })
     })
 }

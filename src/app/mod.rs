@@ -45,6 +45,7 @@ mod context;
 pub(crate) mod data;
 pub mod deploy;
 pub(crate) mod device;
+mod diagnosis;
 mod doctor;
 pub(crate) mod engine;
 mod error;

@@ -1,25 +1,26 @@
 //! Fits the simulator's device and network models to deployed runs.
 
-use crate::app::deploy::StartOptions;
+mod measure;
+
+pub use measure::measure;
+
 use crate::app::session::{self, Session};
-use crate::app::{Context, Ending, Overrides, Usage};
+use crate::app::{Context, Overrides, Usage};
 use anyhow::Context as _;
 use hcddl_deploy::deploy::trace::observed::Observed;
 use hcddl_domain::Time;
 use hcddl_files::atomic;
+use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
-use hcddl_plan::plan::{Plan, Role};
 use hcddl_replay::profile::certificate::{Certificate, Course, Figures, Watch, can_hold_out, count};
+use hcddl_replay::profile::scaled::{self, Workload};
 use hcddl_replay::profile::{Profile, Rounds, Sample};
-use hcddl_runtime::record::rundir::{file, file_name};
-use hcddl_runtime::record::utc;
+use hcddl_runtime::record::rundir::file;
 use hcddl_yaml::block;
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::SystemTime;
 
 /// A deployed run that is looked at.
 struct Seen<'a> {
@@ -27,6 +28,7 @@ struct Seen<'a> {
     session: Session<'a>,
     /// Where data files are, if not where the run had them: sizes of shards decide the steps of an epoch.
     data_dir: Option<PathBuf>,
+    learner: Arc<dyn Learner>,
     observed: Observed,
     course: Course,
     /// The moments at which its rounds end.
@@ -50,44 +52,28 @@ pub fn of_run(
     finish(cx, &seen.profiled(out, cx)?, out)
 }
 
-/// Rounds of the run with one worker at a time, for each child of the server that has most.
-const ROUNDS_ALONE: usize = 8;
-/// Rounds in a row of one child there. After a pause its first messages show a window that grows, not the line.
-const TURN: usize = 4;
-/// Commits of the run of all at once, for each child of the server that has most.
-const COMMITS_TOGETHER: usize = 32;
 /// Name of the profile beside its certificate.
 const PROFILE: &str = "profile.yml";
 
-/// Two short runs: one worker at a time, for steps, latencies and rates that nobody disturbs; then all at once, each at its own pace,
-/// which tells what lines carry together, and in its second half how well all that predicts.
-pub fn measure(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<String> {
-    let scenario = &options.overrides;
-    let session = session::load(&options.scenario, scenario, cx)?;
-    let plan = &session.plan;
-    let name = format!("{}-profile-{}", utc::stamp(SystemTime::now()), file_name(&plan.name));
-    let out = options.out.clone().unwrap_or(Path::new("runs").join(name));
-    let most = plan.nodes.iter().map(|node| node.children.len()).max().unwrap_or(0).max(1);
-    let alone = out.join("alone");
-    let workers = plan.nodes.iter().filter(|node| node.role == Role::Worker).count();
-    let rounds = (ROUNDS_ALONE * most).max(TURN * workers) as u64;
-    let one_by_one = format!("policy: {{name: sync, clients: 1}}, select: round_robin({TURN})");
-    deploy(options, plan, cx, &alone, &one_by_one, rounds)?;
-    let alone = Seen::read(&alone, scenario, cx)?;
-    let profile = if most > 1 && plan.peers.is_none() {
-        let together = out.join("together");
-        deploy(options, plan, cx, &together, "policy: async", (COMMITS_TOGETHER * most) as u64)?;
-        let together = Seen::read(&together, scenario, cx)?;
-        let fit = |rounds| Profile::fit(plan, alone.sample(Rounds::All), Some(together.sample(rounds)));
-        let half = together.ends.len() / 2;
-        let fitted_to =
-            "one worker at a time and to half of the run of all at once, checked on its second half";
-        together.certified(fit, (Rounds::Before(half), Rounds::From(half)), Some(fitted_to), &out, cx)?
-    } else {
-        alone.profiled(&out, cx)?
-    };
-    cx.note("measured", &format!("by the runs in {}", out.display()));
-    finish(cx, &profile, &out)
+/// Settings that end a run after so many rounds and no earlier.
+fn for_rounds(rounds: usize) -> impl Iterator<Item = String> {
+    let unset = ["target_accuracy", "target", "max_time"].map(|key| format!("training.{key}=null"));
+    unset.into_iter().chain([format!("training.rounds={rounds}")])
+}
+
+/// Fits links to the first run and devices to all. Also returns whether their jobs had only one size.
+fn fit(runs: &[&Seen<'_>], rounds: Rounds, crowded: Option<Sample<'_>>, cx: &Context<'_>) -> (Profile, bool) {
+    let profile = Profile::fit(&runs[0].session.plan, runs[0].sample(rounds), crowded);
+    let workloads = runs.iter().map(|run| Workload {
+        dir: &run.dir,
+        plan: &run.session.plan,
+        learner: run.learner.as_ref(),
+        sample: run.sample(rounds),
+    });
+    match scaled::fit(&workloads.collect::<Vec<_>>(), cx.registry) {
+        Some(scaled) => (Profile { devices: scaled.devices, ..profile }, scaled.has_one_size),
+        None => (profile, false),
+    }
 }
 
 /// Writes a profile and returns its text.
@@ -99,6 +85,9 @@ fn finish(cx: &Context<'_>, profile: &Profile, out: &Path) -> anyhow::Result<Str
             pause.begin
         );
         cx.warn(&text);
+    }
+    if profile.devices["workers"].get("step_time").is_some() {
+        cx.warn("the learner states no cost, so the profile's `step_time` holds only for this model and batch size");
     }
     if let Some(text) = uncertain_rates(profile) {
         cx.warn(&text);
@@ -120,6 +109,8 @@ fn uncertain_rates(profile: &Profile) -> Option<String> {
 
 /// The relative error of the time per round above which a profile comes with a warning.
 const ERROR_MAX: f64 = 0.1;
+/// The same for the time of a training job.
+const JOB_ERROR_MAX: f64 = 0.33;
 /// By how much the other bottleneck must reduce that error. Less is within the noise of one run.
 const IMPROVEMENT_MIN: f64 = 0.01;
 
@@ -167,34 +158,6 @@ fn put(path: &Path, text: &str) -> anyhow::Result<()> {
         .with_context(|| format!("cannot write `{}`", path.display()))
 }
 
-/// Deploys the scenario with these settings on all tiers for so many rounds.
-fn deploy(
-    options: &StartOptions,
-    plan: &Plan,
-    cx: &Context<'_>,
-    out: &Path,
-    settings: &str,
-    rounds: u64,
-) -> anyhow::Result<()> {
-    let mut target = StartOptions { out: Some(out.to_owned()), ..options.clone() };
-    let servers = plan.nodes.iter().filter_map(|node| match node.role {
-        Role::Server(tier) | Role::Part(tier) => Some(plan.tiers[usize::from(tier)].name.as_str()),
-        Role::Worker | Role::Peer => None,
-    });
-    let tiers: BTreeSet<&str> = servers.collect();
-    let sets = &mut target.overrides.sets;
-    sets.extend(tiers.iter().map(|tier| format!("tiers.{tier}={{{settings}}}")));
-    sets.push(format!("training.rounds={rounds}"));
-    sets.push("training.target_accuracy=null".to_owned());
-    sets.push("training.max_time=null".to_owned());
-    sets.push("evaluation.every=0".to_owned());
-    cx.note("measuring", &format!("{rounds} rounds with `{settings}`"));
-    match super::deploy::start(cx, &target)?.ending {
-        Ending::Done => Ok(()),
-        _ => anyhow::bail!("the run in `{}` did not finish; see its logs", out.display()),
-    }
-}
-
 impl<'a> Seen<'a> {
     /// A run that was gathered.
     fn read(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> anyhow::Result<Self> {
@@ -211,7 +174,13 @@ impl<'a> Seen<'a> {
         let course = Course::deployed(dir, &session.plan, &observed)
             .with_context(|| format!("cannot read `{}`", dir.join(file::COMMITS).display()))?;
         let data_dir = overrides.data_dir.clone();
-        Ok(Self { dir: dir.to_owned(), session, data_dir, observed, ends: course.ends(), course })
+        let timed = session::of_run(
+            dir,
+            &Overrides { timing_only: true, data_dir: data_dir.clone(), ..Overrides::default() },
+            cx,
+        )?;
+        let learner = timed.learner_without_samples()?.map_or_else(|| timed.learner(), Ok)?;
+        Ok(Self { dir: dir.to_owned(), session, data_dir, learner, observed, ends: course.ends(), course })
     }
 
     fn sample(&self, rounds: Rounds) -> Sample<'_> {
@@ -220,7 +189,10 @@ impl<'a> Seen<'a> {
 
     /// The profile of the run, with the certificate of one that was fitted to half of its rounds.
     fn profiled(&self, out: &Path, cx: &Context<'_>) -> anyhow::Result<Profile> {
-        let fitted = |rounds| Profile::fit(&self.session.plan, self.sample(rounds), None);
+        let fitted = |rounds| fit(&[self], rounds, None, cx).0;
+        if fit(&[self], Rounds::All, None, cx).1 {
+            cx.note("devices", "all jobs had one size, so their overhead is an estimate; `hcddl profile SCENARIO` measures two sizes");
+        }
         if can_hold_out(self.ends.len()) {
             let fitted_to = Some("half of the rounds, checked on the others");
             self.certified(fitted, (Rounds::Fitted, Rounds::HeldOut), fitted_to, out, cx)
@@ -254,7 +226,7 @@ impl<'a> Seen<'a> {
     fn check(
         &self,
         cx: &Context<'_>,
-        predicted: &Course,
+        simulated: &Course,
         fitted_to: Option<&str>,
         rounds: Rounds,
         out: &Path,
@@ -266,13 +238,19 @@ impl<'a> Seen<'a> {
                 "the fitted times include the run's injections; remove `injections` when you use this profile",
             );
         }
-        let predicted = predicted_figures(predicted, rounds);
+        let predicted = predicted_figures(simulated, rounds);
         let (Some(measured), Some(predicted)) = (self.course.figures(rounds), predicted) else {
             let why = "none: the run, or its simulation, has fewer than two commits, so the profile cannot be validated";
             cx.note("certificate", why);
             return Ok(());
         };
-        let certificate = Certificate::new(plan, (fitted_to, count(commits, rounds)), &predicted, &measured);
+        let mut certificate =
+            Certificate::new(plan, (fitted_to, count(commits, rounds)), &predicted, &measured);
+        if let Some(error) =
+            certificate.compare_jobs(simulated, &self.course).filter(|error| *error > JOB_ERROR_MAX)
+        {
+            cx.warn(&format!("the profile's time per training job is off by {:.0} % in its own check; do the nodes share processors?", 100.0 * error));
+        }
         let text = certificate.text();
         put(&out.join("certificate.json"), &hcddl_files::json(&certificate))?;
         put(&out.join("certificate.txt"), &text)?;
@@ -285,22 +263,20 @@ impl<'a> Seen<'a> {
 
     /// The run's scenario, simulated with other devices and another network; gradients take time and are not computed.
     fn simulated(&self, sections: &Value, commits: usize, cx: &Context<'_>) -> anyhow::Result<Course> {
-        let sets = vec![
+        let own = [
             format!("devices={}", sections["devices"]),
             format!("network={}", sections["network"]),
-            format!("training.rounds={commits}"),
-            "training.target_accuracy=null".to_owned(),
-            "training.max_time=null".to_owned(),
             "expect={}".to_owned(),
         ];
+        // The fitted times hold the injections already.
+        let sets = own.into_iter().chain(for_rounds(commits)).chain(["injections=[]".to_owned()]).collect();
         let options =
             Overrides { sets, timing_only: true, data_dir: self.data_dir.clone(), ..Overrides::default() };
         let session = session::of_run(&self.dir, &options, cx)?;
         let engine = SimOptions { runner: RunnerKind::Direct, ..SimOptions::default() };
         let mut watch = Watch::default();
         let interrupt = Arc::new(AtomicBool::new(false));
-        let learner = session.learner_without_samples()?.map_or_else(|| session.learner(), Ok)?;
-        session.run(learner, &engine, &mut watch, interrupt, None)?;
+        session.run(Arc::clone(&self.learner), &engine, &mut watch, interrupt, None)?;
         Ok(watch.0)
     }
 }

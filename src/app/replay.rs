@@ -168,9 +168,13 @@ fn execute(options: &ReplayOptions, cx: &Context<'_>) -> anyhow::Result<Replay> 
     let learner = session.learner()?;
     session.check_inputs(Some(learner.as_ref()))?;
     let started = Instant::now();
-    let replayed = replay_cancellable(plan, cx.registry, learner, &logs, options.threads, until, &cx.token.0)
-        .inspect_err(|_| session.explain_difference())?;
+    let mut replayed =
+        replay_cancellable(plan, cx.registry, learner, &logs, options.threads, until, &cx.token.0)
+            .inspect_err(|_| session.explain_difference())?;
     cx.check_cancelled()?;
+    if until.is_none() && replayed.divergence.is_none() && replayed.cut.iter().all(|cut| cut.node.0 != 0) {
+        replayed.digest = digest_at_target(&options.dir, plan, &logs).or(replayed.digest);
+    }
     let mut result = Replay::new(Ending::Done);
     result.state = replayed.state.as_ref().map(state_text);
     result.divergence.clone_from(&replayed.divergence);
@@ -194,6 +198,18 @@ pub(super) fn parse_event(option: &str, text: &str, plan: &Plan) -> Result<Until
         Usage(format!(
             "{option}: expected a node of the run and a number of inputs, as in `global:120`, found `{text}`"
         ))
+    })
+}
+
+/// A run that reached its target keeps that version's model, whatever it committed while it waited for the score.
+fn digest_at_target(dir: &Path, plan: &Plan, logs: &Logs) -> Option<hcddl_domain::Digest> {
+    let root = hcddl_deploy::deploy::gather::results(dir, plan).ok()?.into_iter().next()?;
+    root.time_to_target_s?;
+    logs.0.first()?.iter().rev().find_map(|entry| match entry.what {
+        hcddl_runtime::record::order::What::Commit { version, digest } if version.0 == root.version => {
+            Some(digest)
+        }
+        _ => None,
     })
 }
 

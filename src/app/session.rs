@@ -170,6 +170,9 @@ impl Session<'_> {
         let learner = self.learner()?;
         hcddl_plan::footprint::ensure_simulation(&self.plan, learner.as_ref(), self.cx.registry)
             .map_err(|error| self.option_error("model", error))?;
+        hcddl_report::fit::warnings(&self.plan, learner.as_ref(), self.cx.registry)
+            .iter()
+            .for_each(|text| self.cx.warn(text));
         Ok(learner)
     }
 

@@ -254,6 +254,9 @@ fn run(
     if session.plan.evaluation.per_node {
         save_peers(&dir, &session.plan.name)?;
     }
+    if result.summary.reason.is_complete() {
+        super::diagnosis::of_simulation(cx, &dir, &session.plan, &learner, &result.summary)?;
+    }
     if is_resumed || result.summary.wall_time_s >= WORTH_SYNCING_S {
         dir.sync()?;
     }

@@ -19,7 +19,7 @@ pub struct ProfileArgs {
     /// With --device: number of repetitions, of which the fastest is kept; use more on a busy machine [default: 4]
     #[arg(long, value_name = "N", requires = "device", conflicts_with = "file", value_parser = clap::value_parser!(u16).range(1..=100))]
     passes: Option<u16>,
-    /// Output directory for the two calibration runs, the profile and its certificate; must be empty or new [default:
+    /// Output directory for the calibration runs, the profile and its certificate; must be empty or new [default:
     /// runs/<UTC>-profile-<name>, or the directory of a profiled run]. With --device: a new output file [default:
     /// device.json]
     #[arg(long, value_name = "DIR")]

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct TuneArgs {
-    /// The scenario, with a training.target_accuracy
+    /// The scenario, with a training.target or training.target_accuracy
     #[arg(value_name = "SCENARIO")]
     file: PathBuf,
     /// The cost of reaching the target: time, energy or bytes
@@ -31,6 +31,12 @@ pub struct TuneArgs {
     /// Number of new settings that are tried together; raise it to fill a cluster
     #[arg(long, value_name = "N", default_value_t = TuneOptions::CANDIDATES)]
     candidates: usize,
+    /// Number of consecutive evaluations for which a setting must hold the target [default: 3]
+    #[arg(long, value_name = "N")]
+    hold: Option<u32>,
+    /// Admit settings that reach the target before every site has contributed
+    #[arg(long)]
+    allow_unused_sites: bool,
     /// Seed of the search and of its runs
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
@@ -60,6 +66,8 @@ pub fn execute(args: &TuneArgs, registry: &Registry) -> anyhow::Result<Ending> {
         only: args.only.clone(),
         space: args.space.clone(),
         candidates: args.candidates,
+        hold: args.hold,
+        allow_unused_sites: args.allow_unused_sites,
         seed: args.seed,
         threads: args.threads,
         engine: args.engine.parse()?,

@@ -32,6 +32,7 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     })?;
     label_models(dir, &gathered.summary)?;
     note_generators(&gathered, cx);
+    crate::app::diagnosis::of_deployment(cx, dir);
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));

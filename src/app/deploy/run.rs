@@ -23,12 +23,13 @@ use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::metrics::Metric;
 use hcddl_plan::plan::Plan;
+use hcddl_report::terminal::seconds;
 use hcddl_runtime::record::rundir::{RunDir, file, file_name};
 use hcddl_runtime::record::utc;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::SystemTime;
+use std::time::{Instant, SystemTime};
 
 /// A run that is on its way.
 struct Run<'a> {
@@ -77,10 +78,8 @@ fn warn_of_what_is_left_out(target: &Target, cx: &Context<'_>) {
             "`evaluation.baselines` has no effect on devices without `sites`; simulate the run to get them",
         );
     }
-    if plan.stop.target_accuracy.is_some() && plan.peers.is_some() && plan.learning.sites.is_some() {
-        cx.warn(
-            "the first peer that reaches `training.target_accuracy` on its own test samples ends the run",
-        );
+    if plan.target().is_some() && plan.peers.is_some() && plan.learning.sites.is_some() {
+        cx.warn("the first peer that reaches the target on its own test samples ends the run");
     }
     if target.session.plan.evaluation.keep_models {
         cx.warn(
@@ -95,6 +94,7 @@ async fn deploy(
     mut roster: Roster,
     cx: &Context<'_>,
 ) -> anyhow::Result<Deployed> {
+    let began = Instant::now();
     let mut target = Target::load(options, cx)?;
     if !absent::can_rejoin(cx, &target.session.plan)? {
         let settings = &mut target.session.plan.deploy.settings;
@@ -163,6 +163,7 @@ async fn deploy(
         }
         return if run.interrupt.load(Ordering::SeqCst) { Ok(interrupted) } else { Err(error) };
     }
+    let pushed = began.elapsed().as_secs_f64();
     let _tensorboard = crate::app::tensorboard::follow(cx, &run.dir, options.tensorboard);
     if let Some(states) = run.stall_at_start().await? {
         let deployment = Deployment::read(&run.dir)?;
@@ -173,7 +174,19 @@ async fn deploy(
         run.fleet.close().await;
         return Ok(detached);
     }
-    run.follow().await
+    let deployed = run.follow().await?;
+    if let Some(gathered) = &deployed.results {
+        let rest = (began.elapsed().as_secs_f64() - pushed - gathered.summary.wall_time_s).max(0.0);
+        cx.step(
+            "not in the time",
+            &format!(
+                "{} to connect and push, and {} to start the nodes and fetch the results",
+                seconds(pushed),
+                seconds(rest)
+            ),
+        );
+    }
+    Ok(deployed)
 }
 
 /// Names the run and makes its local directory, complete but for the results.

@@ -1,11 +1,13 @@
-//! Searches for the settings with which a scenario reaches its target accuracy at the lowest cost.
+//! Searches for the settings with which a scenario reaches its target at the lowest cost.
 //!
 //! In reading order: `task` holds what stays fixed and `space` what varies. `search` decides each stage from the `state`
 //! alone, and `stage` runs it as a study. `verdict` compares the winner with the user's scenario, and `report` shows that.
 
+mod details;
 mod options;
 mod ranking;
 mod report;
+mod rules;
 mod search;
 mod space;
 mod stage;
@@ -67,9 +69,10 @@ pub fn tune(cx: &Context<'_>, options: &TuneOptions) -> Result<TuneResult, Error
 
 fn run(cx: &Context<'_>, options: &TuneOptions) -> anyhow::Result<TuneResult> {
     options.check()?;
-    let task = Task::load(cx, options)?;
+    let mut task = Task::load(cx, options)?;
     let space = Space::new(&task, options)?;
     let (store, mut state) = Store::open(&task, &space, options)?;
+    task.rules = state.rules;
     cx.step("tuning directory", &store.dir.display().to_string());
     space.notes.iter().for_each(|note| cx.step("not searched", note));
     if !state.stages.is_empty() {
@@ -94,11 +97,16 @@ fn run(cx: &Context<'_>, options: &TuneOptions) -> anyhow::Result<TuneResult> {
             summary::spent(&state, options.budget)
         ));
     }
-    let findings = Findings::of(&state, options.minimize);
+    let findings = Findings::of(&state, options.minimize, search.reference(&state));
     let best = summary::write(&search, &state, &findings, &store)?;
+    if let Some(winner) = findings.winner.filter(|winner| *winner != state::BASELINE) {
+        task.misfits(&state.candidates[winner].changes)?
+            .iter()
+            .for_each(|text| cx.warn(&format!("{}: {text}", summary::BEST)));
+    }
     let page =
         hcddl_report::page::files::write(&report::compose(&search, &state, &findings), &store.dir)?.page;
-    let summary = summary::text(&state, &findings, best.as_deref(), &page);
+    let summary = summary::text(&search, &state, &findings, best.as_deref(), &page);
     Ok(TuneResult {
         dir: store.dir.clone(),
         verdict: findings.verdict,

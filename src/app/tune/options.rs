@@ -12,7 +12,7 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TuneOptions {
-    /// The scenario, with a `training.target_accuracy`.
+    /// The scenario, with a `training.target` or `training.target_accuracy`.
     pub scenario: Scenario,
     /// The cost to minimise. Default: time.
     pub minimize: Objective,
@@ -26,6 +26,10 @@ pub struct TuneOptions {
     pub space: Option<PathBuf>,
     /// The number of new settings that are tried together.
     pub candidates: usize,
+    /// The number of consecutive evaluations for which a candidate must hold the target. Default: 3.
+    pub hold: Option<u32>,
+    /// Admits candidates that reach the target before every site has contributed.
+    pub allow_unused_sites: bool,
     /// The seed of the search and of its runs.
     pub seed: u64,
     /// The number of parallel runs; 0 for one per core.
@@ -52,6 +56,8 @@ impl TuneOptions {
             only: Vec::new(),
             space: None,
             candidates: Self::CANDIDATES,
+            hold: None,
+            allow_unused_sites: false,
             seed: 1,
             threads: 0,
             engine: Engine::default(),
@@ -66,6 +72,9 @@ impl TuneOptions {
         if !(1..=1000).contains(&self.candidates) {
             return Err(Usage(format!("--candidates: expected 1 to 1000, found {}", self.candidates)));
         }
+        if self.hold == Some(0) {
+            return Err(Usage("--hold: expected 1 or more, found 0".to_owned()));
+        }
         if self.space.is_some() && !self.only.is_empty() {
             return Err(Usage("--space replaces the space that --only narrows; pass one of them".to_owned()));
         }
@@ -73,7 +82,7 @@ impl TuneOptions {
     }
 }
 
-/// A cost of reaching the target accuracy.
+/// A cost of reaching the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Objective {

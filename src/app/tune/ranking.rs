@@ -30,7 +30,7 @@ impl Score {
         Self {
             missed: 1.0 - ratios.len() as f64 / count,
             log_ratio: if ratios.is_empty() { f64::MAX } else { mean(&ratios) + DOUBT / count },
-            error: 1.0 - runs.iter().map(|run| run.best_accuracy).sum::<f64>() / count,
+            error: 1.0 - runs.iter().map(|run| run.best_score).sum::<f64>() / count,
         }
     }
 }

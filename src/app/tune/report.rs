@@ -1,11 +1,11 @@
 //! The HTML report of a search.
 
-use super::Objective;
 use super::search::Search;
 use super::state::{BASELINE, Phase, Run, Stage, State};
 use super::summary::{self, changes, cost, name, reached_of_all};
 use super::task::VALIDATION;
 use super::verdict::{Findings, reached, typical};
+use super::{Objective, details};
 use hcddl_report::figure::{Axis, Key, Mark, Panel, Plot, Quantity, Row, RowMark, Rows};
 use hcddl_report::page::{Block, Part, Report, Section};
 use hcddl_report::sheet::Sheet;
@@ -17,12 +17,12 @@ const CANDIDATE_COLUMNS: [&str; 6] = ["setting", "changes", "seeds at target", "
 pub fn compose(search: &Search<'_>, state: &State, findings: &Findings<'_>) -> Report {
     let title = format!("Tuning of {}", search.task.plan.name);
     let about = format!(
-        "A search for the lowest cost in {} to an accuracy of {}.",
+        "A search for the lowest cost in {} to reach {}.",
         findings.objective.name(),
         search.task.target
     );
     let sections = vec![
-        result(state, findings),
+        result(search, state, findings),
         trade_off(state, findings),
         time_split(findings),
         effort(search, state),
@@ -41,11 +41,14 @@ fn candidate_row(state: &State, index: usize, runs: &[&Run]) -> Vec<String> {
     row
 }
 
-fn result(state: &State, findings: &Findings<'_>) -> Section {
+fn result(search: &Search<'_>, state: &State, findings: &Findings<'_>) -> Section {
     let mut section = Section::new("Result");
-    section.text(summary::headline(state, findings));
+    section.text(summary::headline(search, state, findings));
     if let Some(winner) = findings.winner.filter(|winner| *winner != BASELINE) {
         section.text(format!("best.yml is {}, with {}.", name(winner), changes(state, winner).join("; ")));
+    }
+    for note in details::notes(search, state, findings) {
+        section.text(note);
     }
     let rows = summary::comparison(findings);
     let header: Vec<&str> = rows[0].iter().map(String::as_str).collect();
@@ -55,6 +58,15 @@ fn result(state: &State, findings: &Findings<'_>) -> Section {
         1,
         rows[1..].to_vec(),
     );
+    if let Some((header, rows)) = details::site_table(search, findings).split_first() {
+        let header: Vec<&str> = header.iter().map(String::as_str).collect();
+        section.table(
+            "Each site's share of the updates, and its score when the run ended.",
+            &header,
+            1,
+            rows.to_vec(),
+        );
+    }
     if let Some(stage) = state.last_final() {
         let rows = stage.candidates.iter().map(|index| candidate_row(state, *index, &stage.runs_of(*index)));
         section.table(
@@ -181,7 +193,11 @@ fn limits(search: &Search<'_>) -> Section {
     let held_out = format!("{:.0} % of the training samples, during selection only", 100.0 * VALIDATION);
     let own = [
         (task.split_data.is_some(), "validation data", held_out.as_str()),
-        (true, "evaluation", "it costs nothing in a simulation, but a deployment waits for it"),
+        (
+            true,
+            "evaluation",
+            "selection counts the time until the evaluation that confirms the target is known",
+        ),
         (task.plan.is_private(), "privacy", "epsilon covers one run, and not the choice of settings"),
     ];
     facts.extend(

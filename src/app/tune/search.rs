@@ -1,7 +1,7 @@
 //! Decides what runs next: brackets of successive halving over seeds, then the final, then the test.
 //!
 //! A bracket tries new candidates on one seed and gives the better half more seeds, twice. Later brackets mostly vary
-//! the best candidates so far.
+//! the best candidates so far. The first ones tune plain FedAvg, which the winner is later compared with.
 
 use super::ranking::{Score, sorted};
 use super::space::{Point, Space};
@@ -27,6 +27,9 @@ const SEEDS_MAX: f64 = 16.0;
 const RESERVE: f64 = 0.3;
 /// The search ends after this many brackets without a new leader.
 const PATIENCE: usize = 25;
+/// Plain FedAvg is tuned for at most so many brackets, and this fraction of the budget.
+const PLAIN_BRACKETS: usize = 3;
+const PLAIN_SHARE: f64 = 0.2;
 /// Duplicate or invalid points in a row after which the space counts as exhausted.
 const ATTEMPTS: usize = 1000;
 
@@ -50,7 +53,8 @@ impl Search<'_> {
                 verdict::winner(last, self.options.minimize).filter(|winner| *winner != BASELINE)
         {
             let seeds = fresh(state, last.seeds.len() as u64);
-            self.push(state, Phase::Test, vec![BASELINE, winner], seeds);
+            let reference = self.reference(state).filter(|index| ![BASELINE, winner].contains(index));
+            self.push(state, Phase::Test, [BASELINE, winner].into_iter().chain(reference).collect(), seeds);
             return Ok(true);
         }
         let may_search = phase == Phase::Baseline || self.left_to_search(state) > 0.0;
@@ -68,11 +72,25 @@ impl Search<'_> {
         Ok(true)
     }
 
+    fn is_plain(&self, candidate: &Candidate) -> bool {
+        !self.task.rules.is_former
+            && candidate.point.as_ref().is_some_and(|point| self.space.plain(point).as_ref() == Some(point))
+    }
+
+    /// The best candidate of plain FedAvg.
+    pub fn reference(&self, state: &State) -> Option<usize> {
+        state
+            .ranking(self.options.minimize)
+            .into_iter()
+            .map(|(index, _)| index)
+            .find(|index| self.is_plain(&state.candidates[*index]))
+    }
+
     fn check_baseline(&self, state: &State) -> Result<(), Usage> {
         let objective = self.options.minimize;
         match state.baseline() {
             Some(run) if run.reached && run.commits == 0 => Err(Usage(format!(
-                "the initial model already reaches the target of {}; raise `training.target_accuracy`",
+                "the initial model already reaches the target of {}; set a harder one",
                 self.task.target
             ))),
             Some(run) if run.commits > 0 && run.cost(objective) == 0.0 => Err(Usage(format!(
@@ -107,9 +125,11 @@ impl Search<'_> {
             / simulated.max(1.0)
     }
 
-    /// The first two finalists stand for the test.
+    /// The first two finalists and the reference stand for the test.
     fn price_of_fresh_seed(&self, state: &State, finalists: &[usize]) -> f64 {
-        self.price(state, finalists) + self.price(state, &finalists[..finalists.len().min(2)])
+        self.price(state, finalists)
+            + self.price(state, &finalists[..finalists.len().min(2)])
+            + self.price(state, self.reference(state).as_slice())
     }
 
     fn start_final(&self, state: &mut State) {
@@ -168,9 +188,19 @@ impl Search<'_> {
         // A deadline may have kept some candidates from running.
         let untried = state.searched().into_iter().enumerate().filter(|(_, runs)| runs.is_empty());
         let mut new: Vec<usize> = untried.map(|(index, _)| index).collect();
+        let brackets = state.stages.iter().filter(|stage| stage.phase == Phase::Rung(0)).count();
+        let has_room = brackets == 0
+            || brackets < PLAIN_BRACKETS
+                && state.spent(self.options.budget) < PLAIN_SHARE * self.options.budget.amount();
+        let is_plain = has_room
+            && !self.task.rules.is_former
+            && self.space.origin().is_some_and(|origin| self.space.plain(&origin).is_some());
+        let follows_plain = !is_plain
+            && ranking.len() > 1
+            && state.candidates[1..].iter().all(|candidate| self.is_plain(candidate));
         // Runs of the first bracket are costly, because only the user's scenario limits them.
         let size = match self.options.budget {
-            _ if ranking.len() < 2 => self.options.candidates.div_ceil(2),
+            _ if ranking.len() < 2 || is_plain => self.options.candidates.div_ceil(2),
             // No deadline cuts such a bracket short.
             Budget::Steps(_) => self
                 .options
@@ -180,7 +210,14 @@ impl Search<'_> {
         };
         let mut failures = 0;
         while new.len() < size && failures < ATTEMPTS {
-            let point = self.propose(&parents, &mut stream);
+            let mut point = self.propose(&parents, &mut stream);
+            // The narrower kinds of points may run out.
+            let is_narrow = failures < ATTEMPTS / 2;
+            if is_plain && is_narrow {
+                point = self.space.plain(&point).unwrap_or(point);
+            } else if follows_plain && is_narrow {
+                point = self.space.random_around(&parents[0], &mut stream);
+            }
             let changes = self.space.changes(self.task, &point);
             failures += 1;
             if seen.insert(json!(changes).to_string())
@@ -236,7 +273,12 @@ impl Search<'_> {
         trial.steps_max = Some(steps as f64 * if phase == Phase::Rung(0) { 4.0 } else { 10.0 });
         if let Phase::Rung(rung) = phase {
             let known = reached.iter().take(if rung == 0 { 1 } else { usize::MAX });
-            let limit = known.map(|run| RUNGS[rung].1 * run.cost(objective)).reduce(f64::max);
+            let limit = known
+                .map(|run| {
+                    RUNGS[rung].1
+                        * run.cost(objective).max(run.totals.map_or(0.0, |totals| totals[objective as usize]))
+                })
+                .reduce(f64::max);
             match objective {
                 Objective::Time => trial.time_s_max = limit,
                 Objective::Energy => trial.energy_j_max = limit,

@@ -1,14 +1,15 @@
 //! Runs one stage as a study.
 
-use super::Budget;
 use super::search::Search;
-use super::state::{BASELINE, Phase, Run, Stage, State, Store};
+use super::state::{BASELINE, Phase, Run, SiteRun, Stage, State, Store};
 use super::task::Task;
+use super::{Budget, rules};
 use crate::app::{self, CancelToken, Context, Ending, ErrorKind, Event, StudyOptions, Usage};
 use hcddl_domain::error::UserError;
+use hcddl_runtime::run::probe::FINAL_EVALUATION;
 use hcddl_sim::study::dir::{StudyDir, read_json};
 use hcddl_sim::study::outcome::Finished;
-use hcddl_sim::study::trial::EPSILONS;
+use hcddl_sim::study::trial::{ALL_SITES_USED, BEST_SCORE, EPSILONS};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -94,10 +95,7 @@ fn study_file(task: &Task<'_>, state: &State, stage: &Stage) -> Result<Value, Us
             Phase::Test => deployable(task, state, index)?,
             _ => for_selection(task, state, index)?,
         };
-        // Other metrics cost time, and some read test data.
-        scenario["evaluation"] =
-            json!({"every": scenario["evaluation"]["every"], "metrics": ["accuracy", "loss"]});
-        scenario["evaluation"]["at_start"] = (stage.phase == Phase::Baseline).into();
+        rules::apply(task, stage.phase, index, &mut scenario);
         let mut sections = scenario.as_object().cloned().unwrap_or_default();
         sections.retain(|key, value| {
             task.scenario[key] != *value && !["deploy", "expect"].contains(&key.as_str())
@@ -133,7 +131,8 @@ pub fn deployable(task: &Task<'_>, state: &State, index: usize) -> Result<Value,
     if index == BASELINE {
         return Ok(scenario);
     }
-    let runs = state.last_final().map(|stage| stage.runs_of(index)).unwrap_or_default();
+    let runs = state.last_final().map(|stage| stage.runs_of(index)).filter(|runs| !runs.is_empty());
+    let runs = runs.unwrap_or_else(|| state.searched().swap_remove(index));
     let needed = runs.iter().filter(|run| run.reached).map(|run| run.commits).max().unwrap_or(1).max(1);
     if epsilon_limits(task, state).iter().any(|limit| limit.is_finite()) {
         // More rounds could spend more privacy than the user's scenario.
@@ -163,7 +162,7 @@ fn read_runs(task: &Task<'_>, state: &State, stage: &Stage, dir: &Path) -> anyho
     let Some(json) = read_json(dir)? else { return Ok(Vec::new()) };
     let (mut runs, limits) = (Vec::new(), epsilon_limits(task, state));
     StudyDir::open(dir, json, &[])?.each(|finished| {
-        let mut run = condense(&finished, stage, task.target);
+        let mut run = condense(&finished, stage, task);
         if run.candidate != BASELINE && stage.phase != Phase::Test {
             run.reached &= run.epsilons.iter().zip(limits).all(|(epsilon, limit)| *epsilon <= limit);
         }
@@ -173,25 +172,68 @@ fn read_runs(task: &Task<'_>, state: &State, stage: &Stage, dir: &Path) -> anyho
     Ok(runs)
 }
 
-fn condense(finished: &Finished, stage: &Stage, target: f64) -> Run {
+fn condense(finished: &Finished, stage: &Stage, task: &Task<'_>) -> Run {
+    let (target, measured) = (&task.target, |name: &str| finished.measured.get(name).copied());
+    // A run that records no target has the scenario's `target_accuracy`.
+    let accuracy = task.plan.stop.target_accuracy.filter(|_| finished.target().is_none());
     let (number, summary, reached) =
-        (finished.run as usize, finished.summary.as_ref(), finished.reached(Some(target)));
+        (finished.run as usize, finished.summary.as_ref(), finished.reached(accuracy));
     // A lucky initial model costs nothing, and says nothing about a setting.
     let reached = reached.filter(|point| point.version > 0 || stage.phase == Phase::Baseline);
-    let at_target = reached.map(|point| [point.at.seconds(), point.energy_j, point.bytes as f64]);
+    let candidate = stage.candidates[number / stage.seeds.len()];
+    let is_judged = stage.phase != Phase::Test && !task.rules.is_former;
+    let needs_all_sites = is_judged
+        && candidate != BASELINE
+        && task.rules.needs_all_sites
+        && task.plan.learning.sites.is_some();
+    let leaves_out_sites = needs_all_sites
+        && reached.is_some_and(|point| measured(ALL_SITES_USED).is_none_or(|time| time > point.at.seconds()));
+    let at_sites = measured(FINAL_EVALUATION).unwrap_or(0.0);
+    let lag_s = reached.map_or(0.0, |point| {
+        let (pause, after) = task.central.delays(
+            finished.curve.partition_point(|other| other.version <= point.version),
+            point.at.seconds(),
+        );
+        at_sites + pause + after
+    });
+    let best = measured(BEST_SCORE).or(accuracy.and(finished.best_accuracy()));
+    let at_target = reached.map(|point| {
+        [point.at.seconds() + if is_judged { lag_s } else { 0.0 }, point.energy_j, point.bytes as f64]
+    });
     let at_end = summary.map(|it| [it.virtual_time_s, it.energy_j, (it.bytes_up + it.bytes_down) as f64]);
     Run {
-        candidate: stage.candidates[number / stage.seeds.len()],
+        candidate,
         seed: stage.seeds[number % stage.seeds.len()],
-        reached: reached.is_some(),
+        reached: reached.is_some() && !leaves_out_sites,
+        leaves_out_sites,
+        lag_s,
+        totals: at_end.map(|[time, energy, bytes]| [time + at_sites, energy, bytes]),
+        sites: if stage.is_search() { Vec::new() } else { sites(finished, target.base()) },
         costs: at_target.or(at_end).unwrap_or_default(),
-        best_accuracy: finished.best_accuracy().unwrap_or(0.0),
+        best_score: best.map_or(Run::NO_SCORE, |best| if target.at_least.is_some() { best } else { -best }),
         commits: reached.map(|point| point.version).or(summary.map(|it| it.commits)).unwrap_or(0),
         steps: summary.map_or(0, |it| it.gradient_steps),
-        epsilons: EPSILONS.map(|name| finished.measured.get(name).copied().unwrap_or(0.0)),
+        epsilons: EPSILONS.map(|name| measured(name).unwrap_or(0.0)),
         time_split: summary
             .filter(|_| !stage.is_search())
             .map(|it| it.time_split.clone())
             .unwrap_or_default(),
     }
+}
+
+fn sites(finished: &Finished, metric: &str) -> Vec<SiteRun> {
+    let all = finished
+        .summary
+        .iter()
+        .flat_map(|summary| &summary.evaluation)
+        .flat_map(|evaluation| &evaluation.sites);
+    let updates = |node: &str| {
+        finished.participation.iter().find(|(name, _)| name == node).map_or(0, |(_, count)| *count)
+    };
+    all.map(|site| SiteRun {
+        name: site.name.clone(),
+        updates: updates(&site.node),
+        score: site.metrics.get(metric).copied(),
+    })
+    .collect()
 }

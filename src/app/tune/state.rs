@@ -1,5 +1,6 @@
 //! All that a search has tried, and the directory that keeps it.
 
+use super::rules::Rules;
 use super::space::{Point, Space};
 use super::task::{Changes, Task};
 use super::{Budget, Objective, TuneOptions};
@@ -31,6 +32,8 @@ pub struct State {
     hcddl: String,
     /// A digest of each input that must not change.
     inputs: BTreeMap<String, String>,
+    #[serde(default = "Rules::former")]
+    pub rules: Rules,
     pub candidates: Vec<Candidate>,
     pub stages: Vec<Stage>,
 }
@@ -66,7 +69,7 @@ pub enum Phase {
     Rung(usize),
     /// The finalists on fresh seeds.
     Final,
-    /// The winner on test data. It decides nothing.
+    /// The scenario, the winner and the best plain candidate on test data. It decides nothing.
     Test,
 }
 
@@ -77,7 +80,21 @@ pub struct Run {
     pub reached: bool,
     /// Seconds, joules and bytes at the target, or else at the end.
     pub costs: [f64; 3],
-    pub best_accuracy: f64,
+    /// The same when the run was over, which includes holding the target and learning that it was reached.
+    #[serde(default)]
+    pub totals: Option<[f64; 3]>,
+    /// Seconds from the target's commit until its evaluation is known. Before the test, the time includes them.
+    #[serde(default)]
+    pub lag_s: f64,
+    /// The best value of the target's metric, negated if lower is better.
+    #[serde(rename = "best_accuracy")]
+    pub best_score: f64,
+    /// It reached the target before every site had contributed.
+    #[serde(default)]
+    pub leaves_out_sites: bool,
+    /// After the search only.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites: Vec<SiteRun>,
     pub commits: u64,
     pub steps: u64,
     /// For samples and for clients; 0 without differential privacy.
@@ -87,7 +104,17 @@ pub struct Run {
     pub time_split: BTreeMap<String, TimeSplit>,
 }
 
+#[derive(Serialize, Deserialize)]
+pub struct SiteRun {
+    pub name: String,
+    pub updates: u64,
+    pub score: Option<f64>,
+}
+
 impl Run {
+    /// The `best_score` of a run without one. JSON has no infinity.
+    pub const NO_SCORE: f64 = -1e300;
+
     pub fn cost(&self, objective: Objective) -> f64 {
         self.costs[objective as usize]
     }
@@ -191,12 +218,16 @@ impl Store {
             format: FORMAT,
             hcddl: release::describe(),
             inputs: inputs.clone(),
+            rules: task.rules,
             candidates: vec![Candidate { point: space.origin(), changes: Changes::new(), digest }],
             stages: Vec::new(),
         });
         if let Some((name, _)) = inputs.iter().find(|(name, digest)| state.inputs.get(*name) != Some(digest))
         {
             return Err(refuse(&format!("holds a search with a different {name}")).into());
+        }
+        if !state.rules.fit(options) {
+            return Err(refuse("holds a search with a different --hold or --allow-unused-sites").into());
         }
         if !state.is_consistent(space) {
             return Err(refuse(&format!("has a damaged {FILE}")).into());

@@ -2,8 +2,9 @@
 
 use super::search::Search;
 use super::state::{BASELINE, Run, Stage, State, Store};
-use super::verdict::{Findings, reached, typical};
-use super::{Budget, Gain, Objective, TuneOptions, TuneVerdict, stage};
+use super::verdict::{Findings, confirmed, reached, typical};
+use super::{Budget, Gain, Objective, TuneOptions, TuneVerdict, details, stage};
+use hcddl_domain::text::in_line;
 use hcddl_report::figure::Quantity;
 use hcddl_sim::study::file::label;
 use hcddl_sim::study::trial::EPSILONS;
@@ -11,7 +12,8 @@ use hcddl_yaml::block::block;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-const BEST: &str = "best.yml";
+pub const BEST: &str = "best.yml";
+const ROWS_MAX: usize = 25;
 
 pub fn spent(state: &State, budget: Budget) -> String {
     format!("{} of {} spent", budget.text(state.spent(budget)), budget.text(budget.amount()))
@@ -56,12 +58,12 @@ pub fn changes(state: &State, candidate: usize) -> Vec<String> {
         .collect()
 }
 
-fn gain_text(gain: Gain) -> String {
+pub fn gain_text(gain: Gain) -> String {
     let (bound, [low, high]) = (if gain.is_lower_bound { "at least " } else { "" }, gain.interval);
     format!("{bound}{:.2}x ({low:.2} to {high:.2})", gain.factor)
 }
 
-pub fn headline(state: &State, findings: &Findings<'_>) -> String {
+pub fn headline(search: &Search<'_>, state: &State, findings: &Findings<'_>) -> String {
     let (runs, objective) = (state.searched(), findings.objective.name());
     let tried = runs.iter().skip(1).filter(|runs| !runs.is_empty()).count();
     let tried = if tried == 1 { "1 setting".to_owned() } else { format!("{tried} settings") };
@@ -78,11 +80,25 @@ pub fn headline(state: &State, findings: &Findings<'_>) -> String {
         (TuneVerdict::Unchanged, _) => {
             format!("None of {tried} beats your scenario in {objective}, so {BEST} is your scenario.")
         }
-        (TuneVerdict::Unreached, _) => format!(
-            "Neither your scenario nor any of {tried} reaches the target on half of the seeds. The highest validation accuracy was {:.3}. \
-             Lower `training.target_accuracy`, allow more rounds or time, or raise the budget.",
-            runs.iter().flatten().map(|run| run.best_accuracy).fold(0.0, f64::max)
-        ),
+        (TuneVerdict::Unreached, _) => {
+            let target = &search.task.target;
+            let best = runs
+                .iter()
+                .flatten()
+                .map(|run| run.best_score)
+                .filter(|score| *score > Run::NO_SCORE)
+                .reduce(f64::max);
+            let (side, sign) = if target.at_least.is_some() { ("highest", 1.0) } else { ("lowest", -1.0) };
+            let best = best
+                .map(|best| {
+                    format!(" The {side} validation {} was {:.3}.", in_line(&target.metric), sign * best)
+                })
+                .unwrap_or_default();
+            format!(
+                "Neither your scenario nor any of {tried} reaches the target on half of the seeds.{best} \
+                 Set an easier target, allow more rounds or time, or raise the budget."
+            )
+        }
     }
 }
 
@@ -100,6 +116,12 @@ pub fn comparison(findings: &Findings<'_>) -> Vec<Vec<String>> {
     let mut rows = vec![[data, "your scenario", BEST, "gain (95 % interval)"].map(str::to_owned).to_vec()];
     rows.push(row("seeds at target", &reached_of_all, None));
     rows.extend(Objective::ALL.map(|it| row(it.name(), &|runs| cost(runs, it), findings.gain(it))));
+    if findings.tuned.iter().any(|run| run.lag_s > 0.0) {
+        let mut cells = row("  until evaluated", &|runs| Quantity::Seconds.text(confirmed(runs)), None);
+        let gain = confirmed(&findings.baseline) / confirmed(&findings.tuned);
+        cells[3] = if gain.is_finite() { format!("{gain:.2}x") } else { String::new() };
+        rows.insert(3, cells);
+    }
     for (index, name) in EPSILONS.into_iter().enumerate() {
         let highest = |runs: &[&Run]| runs.iter().map(|run| run.epsilons[index]).fold(0.0, f64::max);
         if highest(&findings.baseline) > 0.0 {
@@ -112,16 +134,31 @@ pub fn comparison(findings: &Findings<'_>) -> Vec<Vec<String>> {
     rows
 }
 
-pub fn text(state: &State, findings: &Findings<'_>, best: Option<&Path>, report: &Path) -> String {
-    let mut lines = vec![headline(state, findings)];
+pub fn text(
+    search: &Search<'_>,
+    state: &State,
+    findings: &Findings<'_>,
+    best: Option<&Path>,
+    report: &Path,
+) -> String {
+    let mut lines = vec![headline(search, state, findings)];
     lines.extend(
         changes(state, findings.winner.unwrap_or(BASELINE)).iter().map(|change| format!("  {change}")),
     );
+    lines.extend(details::notes(search, state, findings));
     lines.push(String::new());
-    for row in comparison(findings) {
-        lines.push(row.iter().map(|cell| format!("{cell:17}")).collect::<String>().trim_end().to_owned());
+    for table in
+        [comparison(findings), details::site_table(search, findings)].iter().filter(|table| !table.is_empty())
+    {
+        let line = |row: &Vec<String>| {
+            row.iter().map(|cell| format!("{cell:18} ")).collect::<String>().trim_end().to_owned()
+        };
+        lines.extend(table.iter().take(ROWS_MAX).map(line));
+        lines.extend(
+            (table.len() > ROWS_MAX).then(|| format!("and {} more in the report", table.len() - ROWS_MAX)),
+        );
+        lines.push(String::new());
     }
-    lines.push(String::new());
     lines.extend(best.map(|path| format!("scenario: {}", path.display())));
     lines.push(format!("report: {}\n", report.display()));
     lines.join("\n")
@@ -136,13 +173,15 @@ pub fn write(
 ) -> anyhow::Result<Option<PathBuf>> {
     let costs = |runs: &[&Run]| {
         let [time, energy, bytes] = Objective::ALL.map(|objective| typical(runs, objective));
-        json!({"runs": runs.len(), "reached": reached(runs), "time_s": time, "energy_j": energy, "bytes": bytes})
+        json!({"runs": runs.len(), "reached": reached(runs), "time_s": time, "energy_j": energy, "bytes": bytes, "sites": details::sites(runs)})
     };
     let result = json!({
         "verdict": findings.verdict,
         "minimize": findings.objective.name(),
         "gain": findings.gain(findings.objective),
         "changes": state.candidates[findings.winner.unwrap_or(BASELINE)].changes,
+        "gain_over_fedavg": findings.gain_over_reference(),
+        "edges": details::edges(search, state, findings),
         "baseline": costs(&findings.baseline),
         "tuned": costs(&findings.tuned),
         "gradient_steps": state.stages.iter().map(Stage::steps).sum::<f64>() as u64,
@@ -158,6 +197,6 @@ pub fn write(
         Some(winner) => block(&stage::deployable(search.task, state, winner)?),
     };
     store
-        .write(BEST, &format!("# Written by hcddl tune. {}\n{scenario}", headline(state, findings)))
+        .write(BEST, &format!("# Written by hcddl tune. {}\n{scenario}", headline(search, state, findings)))
         .map(Some)
 }

@@ -1,12 +1,14 @@
 //! The user's scenario, and the variants of it that keep its data, model, devices and privacy settings.
 
 use super::TuneOptions;
+use super::rules::Rules;
+use crate::app::diagnosis::CentralEvaluation;
 use crate::app::{Context, Overrides, session};
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_plan::measure::evaluation::clients;
-use hcddl_plan::plan::{LocalWork, NodePlan, Plan, TierPlan};
+use hcddl_plan::plan::{LocalWork, NodePlan, Plan, Target, TierPlan};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Source, Written};
@@ -29,7 +31,9 @@ pub struct Task<'a> {
     pub scenario: Value,
     pub written: Written,
     pub plan: Plan,
-    pub target: f64,
+    pub target: Target,
+    pub rules: Rules,
+    pub central: CentralEvaluation,
     pub fingerprints: Fingerprints,
     /// Batches in an epoch of the average client.
     pub epoch: u64,
@@ -81,7 +85,9 @@ impl<'a> Task<'a> {
         let batches: u64 = clients(&plan).map(|node| learner.batches_per_epoch(node)).sum();
         Ok(Self {
             registry: cx.registry,
-            target: plan.stop.target_accuracy.unwrap_or_default(),
+            target: plan.target().expect("a scenario without one was refused"),
+            rules: Rules::of(options),
+            central: CentralEvaluation::of(&plan, learner.as_ref(), cx.registry),
             fingerprints: fingerprints(&written, Some(learner.as_ref())),
             epoch: batches.div_ceil(plan.learning.shards as u64).max(1),
             text,
@@ -122,6 +128,12 @@ impl<'a> Task<'a> {
         Ok((value, plan))
     }
 
+    /// Where a variant does not fit its devices.
+    pub fn misfits(&self, changes: &Changes) -> Result<Vec<String>, UserError> {
+        let (written, plan) = resolve(&self.variant(changes)?.0, self.registry)?;
+        Ok(hcddl_report::fit::warnings(&plan, written.learner(&plan, self.registry)?.as_ref(), self.registry))
+    }
+
     /// Identifies a variant.
     pub fn digest(&self, changes: &Changes) -> Result<String, UserError> {
         let mut scenario = self.variant(changes)?.0;
@@ -140,7 +152,10 @@ impl<'a> Task<'a> {
             policy.map_or(children, |it| if it.commits_several() { it.policy.updates(children) } else { 1 });
         let epochs = self.local_steps(plan) as f64 / self.epoch as f64 * updates as f64 / children as f64;
         let own = Some(self.plan.evaluation.every).filter(|every| *every > 0);
-        ((0.1 / epochs) as u64).clamp(1, own.unwrap_or(u64::MAX))
+        // Sites that are not given a version to train on must be sent it, so they are asked about once for each of their jobs.
+        let least =
+            if plan.extension().asks_sites && !self.rules.is_former { children / updates.max(1) } else { 1 };
+        ((0.1 / epochs) as u64).clamp(1, own.unwrap_or(u64::MAX)).max(least as u64)
     }
 
     pub fn local_steps(&self, plan: &Plan) -> u64 {
@@ -161,13 +176,13 @@ fn obstacle(plan: &Plan) -> Option<(&'static str, &'static str, &'static str)> {
     Some(if plan.timing_only {
         ("timing_only", "tuning needs accuracies, and a timing-only run has none", "remove it")
     } else if plan.learning.environment.is_some() {
-        ("environment", "tuning needs a target accuracy, and an environment has rewards", "use `hcddl study`")
+        ("environment", "tuning selects on validation data, and an environment has none", "use `hcddl study`")
     } else if plan.schedule.is_some() {
         ("schedule", "a schedule fits only the settings that it was recorded with", "remove it")
-    } else if plan.stop.target_accuracy.is_none() {
+    } else if plan.target().is_none() {
         (
             "training.target_accuracy",
-            "tuning needs a target accuracy",
+            "tuning needs a target accuracy, or a `training.target` on any other metric",
             "add one, or pass `--set training.target_accuracy=0.9`",
         )
     } else {

@@ -66,6 +66,16 @@ pub fn typical(runs: &[&Run], objective: Objective) -> f64 {
     if logs.is_empty() { f64::INFINITY } else { math::exp(mean(&logs)) }
 }
 
+/// The geometric mean of the time until a run knows that it has reached the target.
+pub fn confirmed(runs: &[&Run]) -> f64 {
+    let logs: Vec<f64> = runs
+        .iter()
+        .filter(|run| run.reached)
+        .map(|run| math::ln(run.cost(Objective::Time) + run.lag_s))
+        .collect();
+    if logs.is_empty() { f64::INFINITY } else { math::exp(mean(&logs)) }
+}
+
 fn beats(tuned: &[&Run], baseline: &[&Run], objective: Objective, quantile: f64) -> bool {
     let is_cheaper = gain(baseline, tuned, objective, quantile).is_some_and(|gain| gain.interval[0] > 1.0);
     is_reliable(tuned) && (!is_reliable(baseline) || is_cheaper && reached(tuned) >= reached(baseline))
@@ -92,10 +102,12 @@ pub struct Findings<'a> {
     /// The runs of the last stage; `tuned` is empty unless that was a test.
     pub baseline: Vec<&'a Run>,
     pub tuned: Vec<&'a Run>,
+    /// The best candidate of plain FedAvg with its runs in the test.
+    pub reference: Option<(usize, Vec<&'a Run>)>,
 }
 
 impl<'a> Findings<'a> {
-    pub fn of(state: &'a State, objective: Objective) -> Self {
+    pub fn of(state: &'a State, objective: Objective, reference: Option<usize>) -> Self {
         let winner = state.last_final().and_then(|stage| winner(stage, objective));
         let last = state.stages.last();
         let baseline = last.map(|stage| stage.runs_of(BASELINE)).unwrap_or_default();
@@ -107,7 +119,12 @@ impl<'a> Findings<'a> {
             Some(_) if beats(&tuned, &baseline, objective, 0.975) => TuneVerdict::Improved,
             Some(_) => TuneVerdict::Unconfirmed,
         };
-        Self { objective, verdict, winner, baseline, tuned }
+        let reference = test.zip(reference).map(|(stage, index)| (index, stage.runs_of(index)));
+        Self { objective, verdict, winner, baseline, tuned, reference }
+    }
+
+    pub fn gain_over_reference(&self) -> Option<Gain> {
+        gain(&self.reference.as_ref()?.1, &self.tuned, self.objective, 0.975)
     }
 
     pub fn gain(&self, objective: Objective) -> Option<Gain> {

@@ -30,6 +30,9 @@ pub fn space(task: &Task<'_>, only: &[String]) -> Result<Space, Usage> {
             }
             _ => Vec::new(),
         };
+        dimensions
+            .iter_mut()
+            .for_each(|dimension| dimension.is_basic = matches!(group, "local_steps" | "learning_rate"));
         for (index, tier) in space.tiers.iter().enumerate() {
             match tier.fixed_by.filter(|_| matches!(group, "policy" | "cohort")) {
                 Some(reason) => {
@@ -62,13 +65,13 @@ fn set(label: &str, key: &str, value: Value) -> Level {
 
 fn unordered(name: &str, inertia: f64, mut levels: Vec<Level>) -> Dimension {
     levels.insert(0, keep());
-    Dimension { name: name.to_owned(), levels, is_ordered: false, inertia }
+    Dimension { name: name.to_owned(), levels, is_ordered: false, inertia, is_basic: false }
 }
 
 /// `own` is the place of the user's setting among the levels.
 fn ordered(name: &str, inertia: f64, own: usize, mut levels: Vec<Level>) -> Dimension {
     levels.insert(own.min(levels.len()), keep());
-    Dimension { name: name.to_owned(), levels, is_ordered: true, inertia }
+    Dimension { name: name.to_owned(), levels, is_ordered: true, inertia, is_basic: false }
 }
 
 fn shapes(task: &Task<'_>, space: &mut Space) -> Vec<Dimension> {

@@ -75,6 +75,7 @@ fn dimension(axis: &Axis) -> Dimension {
         levels: axis.levels.iter().map(level).collect(),
         is_ordered: axis.levels.iter().all(|level| matches!(level.sets[..], [(_, Value::Number(_))])),
         inertia: 0.0,
+        is_basic: false,
     }
 }
 

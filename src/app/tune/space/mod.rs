@@ -28,6 +28,8 @@ pub struct Dimension {
     is_ordered: bool,
     /// The probability that a random point keeps the user's setting. Few points would work if everything changed at once.
     inertia: f64,
+    /// Whether it is the clients' learning rate or their local steps.
+    is_basic: bool,
 }
 
 pub struct Level {
@@ -53,6 +55,10 @@ enum Edit {
 impl Dimension {
     fn kept(&self) -> Option<usize> {
         self.levels.iter().position(|level| matches!(level.edit, Edit::Keep))
+    }
+
+    fn fedavg(&self) -> Option<usize> {
+        self.levels.iter().position(|level| matches!(level.edit, Edit::Policy(_, "fedavg")))
     }
 
     fn draw(&self, stream: &mut Stream) -> usize {
@@ -82,8 +88,51 @@ impl Space {
         self.dimensions.iter().map(Dimension::kept).collect()
     }
 
+    /// The nearest point of FedAvg in which only the learning rate and the local steps vary. `None` if the space has no
+    /// such points, or only such.
+    pub fn plain(&self, point: &[usize]) -> Option<Point> {
+        let basic = self.dimensions.iter().filter(|dimension| dimension.is_basic).count();
+        let level = |(dimension, level): (&Dimension, &usize)| {
+            if dimension.is_basic { Some(*level) } else { dimension.fedavg().or(dimension.kept()) }
+        };
+        (1..self.dimensions.len())
+            .contains(&basic)
+            .then(|| self.dimensions.iter().zip(point).map(level).collect())?
+    }
+
+    /// What those points are called. The policy stays where it is not searched.
+    pub fn plain_name(&self) -> &'static str {
+        let is_own = self.tiers.first().is_some_and(|root| root.policy.name == "fedavg");
+        if is_own || self.dimensions.iter().any(|dimension| dimension.fedavg().is_some()) {
+            "FedAvg"
+        } else {
+            "your policy"
+        }
+    }
+
+    /// The ordered dimensions in which a point has an outermost level, with that level.
+    pub fn edges(&self, point: &[usize]) -> Vec<String> {
+        let edge = |(dimension, level): (&Dimension, &usize)| {
+            let label = &dimension.levels[*level].label;
+            // Nothing lies below one step.
+            let is_outermost = *level + 1 == dimension.levels.len() || *level == 0 && label != "1";
+            (dimension.is_ordered && is_outermost && dimension.kept() != Some(*level))
+                .then(|| format!("{} ({label})", dimension.name))
+        };
+        self.dimensions.iter().zip(point).filter_map(edge).collect()
+    }
+
     pub fn random(&self, stream: &mut Stream) -> Point {
         self.dimensions.iter().map(|dimension| dimension.draw(stream)).collect()
+    }
+
+    /// A random point with the learning rate and the local steps of another.
+    pub fn random_around(&self, point: &[usize], stream: &mut Stream) -> Point {
+        self.dimensions
+            .iter()
+            .zip(point)
+            .map(|(dimension, level)| if dimension.is_basic { *level } else { dimension.draw(stream) })
+            .collect()
     }
 
     /// A point that takes some levels from `other`, and moves in one or two dimensions.

@@ -1,0 +1,81 @@
+//! What a run must do to count, and how the runs of a search evaluate.
+
+use super::TuneOptions;
+use super::state::{BASELINE, Phase};
+use super::task::Task;
+use hcddl_plan::measure::evaluation::DETAILED;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+const HOLD: u32 = 3;
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub struct Rules {
+    /// Consecutive evaluations that must meet the target during selection.
+    pub hold: u32,
+    pub needs_all_sites: bool,
+    /// A search of 0.2.0 goes on with the stages that it would have had.
+    pub is_former: bool,
+}
+
+impl Rules {
+    pub fn of(options: &TuneOptions) -> Self {
+        Self {
+            hold: options.hold.unwrap_or(HOLD),
+            needs_all_sites: !options.allow_unused_sites,
+            is_former: false,
+        }
+    }
+
+    pub fn former() -> Self {
+        Self { hold: 1, needs_all_sites: false, is_former: true }
+    }
+
+    /// Whether a search with these rules can go on with these options.
+    pub fn fit(self, options: &TuneOptions) -> bool {
+        self == Self::of(options) || self.is_former && options.hold.is_none_or(|hold| hold == 1)
+    }
+}
+
+/// Sets the target and the evaluation of a candidate's scenario. The test runs the files that the user would deploy.
+pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Value) {
+    let (rules, own) = (task.rules, &task.plan.evaluation);
+    let mut target = task.target.clone();
+    target.stop = true;
+    if phase != Phase::Test {
+        target.hold = target.hold.max(rules.hold);
+        // The validation set takes the place of the test set.
+        target.metric = target.metric.trim_start_matches("val_").to_owned();
+    }
+    if target != task.target {
+        scenario["training"]
+            .as_object_mut()
+            .into_iter()
+            .for_each(|keys| drop(keys.shift_remove("target_accuracy")));
+        scenario["training"]["target"] = json!(target);
+    }
+    let written = scenario["evaluation"].take();
+    let is_as_written = phase == Phase::Test && !rules.is_former;
+    let every = if is_as_written && candidate == BASELINE && own.every > 0 {
+        own.every.into()
+    } else {
+        written["every"].clone()
+    };
+    // Other metrics cost time, and some read test data. Those of sites decide the size of their reports.
+    let mut metrics = vec!["accuracy", "loss"];
+    let is_at_sites = task.plan.extension().asks_sites && !rules.is_former;
+    if !metrics.contains(&target.base()) && !DETAILED.contains(&target.base()) {
+        metrics = own.metrics.iter().map(String::as_str).collect();
+    } else if is_at_sites {
+        metrics.extend(&own.detailed);
+    }
+    let at_start = phase == Phase::Baseline || is_as_written && is_at_sites && own.at_start;
+    let mut evaluation = json!({"every": every, "metrics": metrics, "at_start": at_start});
+    if let Some(keys) = evaluation.as_object_mut() {
+        keys.retain(|key, _| key != "metrics" || !is_at_sites || written.get(key).is_some());
+        keys.extend(
+            written.get("noise_multiplier").map(|value| ("noise_multiplier".to_owned(), value.clone())),
+        );
+    }
+    scenario["evaluation"] = evaluation;
+}
