@@ -136,8 +136,8 @@ const LAYERS: [(&str, &[&str]); 25] = [
     (
         "crates/report",
         &[
-            "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "memory", "page",
-            "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress",
+            "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "fit", "memory",
+            "page", "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress",
         ],
     ),
     ("crates/view", &["folder", "read", "access", "assets", "routes", "server"]),

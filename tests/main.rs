@@ -32,6 +32,7 @@ mod mistakes;
 mod not_finite;
 mod personal;
 mod pieces;
+mod prediction;
 mod privacy;
 mod python;
 mod registry;

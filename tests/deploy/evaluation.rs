@@ -68,7 +68,8 @@ fn a_target_stops_the_run_at_the_simulated_version() {
         sites("topology: flat(4)\ntraining: {rounds: 500, target_accuracy: 0.8}\nevaluation: {every: 2}");
     run.wait(run.start_all());
     let summary = assert_as_simulated(&run);
-    assert_eq!((summary.reason, run.replayed()), (Reason::Target, summary.commits));
+    let commits = summary.commits + summary.metrics["commits_after_target"] as u64;
+    assert_eq!((summary.reason, run.replayed()), (Reason::Target, commits));
 }
 
 #[test]

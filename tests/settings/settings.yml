@@ -184,6 +184,7 @@ groups:
     training.rounds: ['11', '13']
     training.max_time: [5ms, 1h]
     training.target_accuracy: ['0.01', '1']
+    training.target: ['{metric: loss, at_most: <100|0>}']
     training.not_finite: [stop, skip]
     training.batch_size: ['5', '6']
     training.local: ['{steps: <1|3>}', '{epochs: <2|3>}']

@@ -33,10 +33,10 @@ pub fn write(path: &Path, bytes: impl AsRef<[u8]>) {
 }
 
 /// Two sites, of which neither has all classes or categories.
-struct Farms(tempfile::TempDir);
+pub struct Farms(tempfile::TempDir);
 
 impl Farms {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let farms = Self(tempfile::tempdir().unwrap());
         write(&farms.path("s.yml"), SCENARIO);
         // The invisible character must survive the way to the controller.
@@ -71,7 +71,7 @@ impl Farms {
         }
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
@@ -79,12 +79,12 @@ impl Farms {
         write(&self.path(name), change(fs::read_to_string(self.path(name)).unwrap()));
     }
 
-    fn json(&self, name: &str) -> Value {
+    pub fn json(&self, name: &str) -> Value {
         serde_json::from_slice(&fs::read(self.path(name)).unwrap()).unwrap()
     }
 
     /// Runs a command that must succeed or not, and must say all `expected`.
-    fn run(&self, arguments: &[&str], succeeds: bool, expected: &[&str]) -> String {
+    pub fn run(&self, arguments: &[&str], succeeds: bool, expected: &[&str]) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
         let output =
             command.args(arguments).current_dir(&self.0).env("HOME", self.0.path()).output().unwrap();
@@ -95,7 +95,7 @@ impl Farms {
     }
 
     /// Trains the scenario, and returns the summary.
-    fn train(&self, command: &str, out: &str, more: &[&str]) -> Value {
+    pub fn train(&self, command: &str, out: &str, more: &[&str]) -> Value {
         self.run(&[&[command, "s.yml", "--out", out], more].concat(), true, &[]);
         self.json(&format!("{out}/summary.json"))
     }

@@ -65,5 +65,10 @@ features:
       baselines: {sets: [evaluation.baselines=true]}
       metrics of each node: {sets: ['evaluation.metrics=[loss, clients]', 'evaluation.per_node=true']}
       target: {sets: ['training.target_accuracy=<0.4|0.9>']}
+      target on the loss: {sets: ['training.target={metric: loss, at_most: <0.9|1.1>, hold: <1|2>, stop: <true|false>}']}
       huge learning rate: {sets: ['training.optimizer={learning_rate: <30|1.0e+12>}', 'training.not_finite=<stop|skip>']}
       one evaluation: {sets: ['evaluation={every: 0, at_start: false}']}
+  - chance: 0.2
+    of:
+      profiled devices: {sets: ['devices.workers={name: pc, threads: <1|2>, speed: 0.01, ram: <100MB|1GB>, noise_time: 1us}']}
+      correlated latency: {sets: ['injections=[{where: all, add: "pareto(1ms, 1.5)", correlation: 0.9}]']}

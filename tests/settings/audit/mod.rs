@@ -1,13 +1,15 @@
 //! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
 //!
 //! A new feature is an entry in `audit.yml` or `private.yml`, and a new invariant a file listed in [`INVARIANTS`].
-//! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one. The folder of a scenario that fails is kept.
+//! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one, and `AUDIT_DEPLOY_ALL=1` deploys each.
+//! The folder of a scenario that fails is kept.
 
 mod data;
 mod deployed;
 mod outputs;
 mod resume;
 mod sensitivity;
+mod traffic;
 
 use super::catalogue::{Catalogue, Setting, Shape, choose, seeds};
 use super::read;
@@ -27,6 +29,7 @@ const INVARIANTS: &[(&str, Invariant)] = &[
     ("outputs are read back", outputs::check),
     ("a resumed run is the same run", resume::check),
     ("a deployment finishes and is read back", deployed::check),
+    ("a synchronous deployment sends what was simulated", traffic::check),
     ("one record moves no sum beyond its bound", sensitivity::of_records),
     ("one client moves no sum beyond its bound", sensitivity::of_clients),
 ];
@@ -96,7 +99,7 @@ impl Audit {
             sets,
             features: Vec::new(),
             input: "",
-            is_deployed: seed.is_multiple_of(self.deployed),
+            is_deployed: seed.is_multiple_of(self.deployed) || std::env::var_os("AUDIT_DEPLOY_ALL").is_some(),
             folder,
         }
     }

@@ -1,0 +1,98 @@
+//! The diagnosis finds a planted bottleneck, and its gain is that of removing it.
+
+use super::{folder, number};
+use hcddl::domain::Stream;
+
+fn pick<'a>(stream: &mut Stream, options: &[&'a str]) -> &'a str {
+    options[stream.below(options.len() as u64) as usize]
+}
+
+/// A scenario, and the causes that are right for it. None is listed for a straggler, which must not be named.
+fn planted(kind: &str, stream: &mut Stream) -> (String, String, Vec<String>) {
+    let (clusters, size) = (2 + stream.below(2), 2 + stream.below(3));
+    let is_tree = kind == "wan" || kind != "straggler" && stream.below(2) == 0;
+    let index = stream.below(clusters * size);
+    let (worker, factor) = (format!("worker{}", index + 1), 1 + stream.below(4));
+    let server = if is_tree { format!("local{}", index / size + 1) } else { "global".to_owned() };
+    let topology = if is_tree {
+        format!("{{name: tree, fanout: [{clusters}, {size}]}}")
+    } else {
+        format!("flat({})", clusters * size)
+    };
+    let policy = match kind {
+        "straggler" => pick(stream, &["async", "fedasync", "fedbuff(2)", "{name: fedavg, wait_for: 3}"]),
+        "server" => pick(stream, &["fedavg", "sync", "fedasync"]),
+        _ => pick(stream, &["fedavg", "sync", "fedprox", "fedadam"]),
+    };
+    let (mut devices, mut network) = (String::new(), String::new());
+    let causes = match kind {
+        "device" | "straggler" => {
+            devices = format!("slowdown: {{{worker}: {}}}", 30 * factor);
+            (kind == "device").then(|| format!("computing on {worker}")).into_iter().collect()
+        }
+        "uplink" | "downlink" => {
+            network =
+                format!("access_links: {{{worker}: {{{}: {}kbps}}}}", &kind[..kind.len() - 4], 300 * factor);
+            let (from, to) = if kind == "uplink" { (&worker, &server) } else { (&server, &worker) };
+            vec![format!("the link from {from} to {to}")]
+        }
+        "server" => {
+            devices = format!("slowdown: {{global: {}}}", 400 * factor);
+            vec!["computing on global".to_owned()]
+        }
+        _ => {
+            network =
+                format!("wan: {{{}}}", pick(stream, &["latency: 80ms", "bandwidth: 1Mbps, latency: 2ms"]));
+            vec!["the links between global and the local servers".to_owned()]
+        }
+    };
+    if is_tree && kind != "wan" {
+        network = format!("wan: {{latency: 2ms, bandwidth: 100Mbps}}, {network}");
+    }
+    let scenario = format!(
+        "topology: {topology}\nseed: {}\ntiming_only: true\nmodel: {{name: mlp, hidden: [{}]}}\ntraining: {{rounds: 40, local: {{steps: 8}}}}\n\
+         tiers: {{global: {{policy: {policy}}}}}\ndevices: {{heterogeneity: 'uniform(1, 2)', {devices}}}\n\
+         network: {{lan: {{bandwidth: 100Mbps, latency: '{}'}}, {network}}}\n",
+        stream.below(1000),
+        pick(stream, &["32", "64", "128"]),
+        pick(stream, &["1ms", "lognormal(2ms, 0.5)", "uniform(1ms, 4ms)"]),
+    );
+    (scenario, worker, causes)
+}
+
+#[test]
+fn a_planted_bottleneck_is_found_in_nine_of_ten_scenarios_of_each_kind() {
+    for kind in ["device", "uplink", "downlink", "server", "wan", "straggler"] {
+        let mut wrong = Vec::new();
+        for seed in 0..20 {
+            let (scenario, worker, causes) = planted(kind, &mut Stream::new(seed, kind, 0, 0));
+            let farms = folder(&scenario);
+            farms.train("sim", "run", &[]);
+            let found = farms.json("run/diagnosis.json")["cause"].as_str().unwrap().to_owned();
+            let is_right = causes.contains(&found)
+                || causes.is_empty() && !found.split([' ', ',']).any(|word| word == worker);
+            wrong.extend((!is_right).then(|| format!("{found}\n{scenario}")));
+        }
+        println!("{kind}: {} of 20 wrong", wrong.len());
+        assert!(wrong.len() <= 2, "{kind}: {}", wrong.join("\n"));
+    }
+}
+
+#[test]
+fn the_gain_is_simulated_and_the_report_repeats_it() {
+    let farms = folder(
+        "topology: flat(4)\nmodel: softmax\ntraining: {rounds: 10}\nnetwork: {lan: {profile: ideal}}\n\
+         devices: {default: fixed(10ms), slowdown: {worker2: 6, worker3: 2}}",
+    );
+    // The next slowest takes over, so the gain is 3 although the whole path is one device's.
+    let line = "computing on worker2 (100 % of the critical path); without that cost, commits come 3.0 times as fast";
+    farms.run(&["sim", "s.yml", "--out", "run"], true, &[line]);
+    assert!((number(&farms.json("run/diagnosis.json")["gain"]) - 3.0).abs() < 1e-6);
+    farms.run(&["report", "run", "--out", "page"], true, &[]);
+    assert!(std::fs::read_to_string(farms.path("page/report.html")).unwrap().contains(line));
+    farms.run(
+        &["sim", "s.yml", "--out", "equal", "--set=devices.slowdown={}"],
+        true,
+        &["computing on the workers"],
+    );
+}
