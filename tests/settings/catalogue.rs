@@ -47,14 +47,21 @@ pub fn seeds(variable: &str, count: u64) -> std::ops::Range<u64> {
     })
 }
 
-/// Bit i of `options` chooses between the two values of the template's `<a|b>` number i.
-pub fn choose(template: &str, options: u64) -> String {
-    let parts = template.split(['<', '>']).enumerate().map(|(index, part)| match part.split_once('|') {
-        Some((first, _)) if (options >> (index / 2)) & 1 == 0 => first,
-        Some((_, second)) => second,
-        None => part,
+/// Each `<a|b|..>` of the template takes the next digit of `options`, in the base of its number of values.
+pub fn choose(template: &str, mut options: u64) -> String {
+    let parts = template.split(['<', '>']).map(|part| {
+        let values: Vec<&str> = part.split('|').collect();
+        let digit = options % values.len() as u64;
+        options /= values.len() as u64;
+        values[digit as usize]
     });
     parts.collect()
+}
+
+#[test]
+fn a_template_gives_each_combination_of_its_values() {
+    let all: Vec<String> = (0..6).map(|options| choose("<a|b|c>-<x|y>", options)).collect();
+    assert_eq!(all, ["a-x", "b-x", "c-x", "a-y", "b-y", "c-y"]);
 }
 
 impl Shape {

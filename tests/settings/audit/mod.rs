@@ -133,6 +133,8 @@ impl<'a> Case<'a> {
                 refusal.location().is_some_and(|place| !place.path.is_empty()),
                 "names no key: {refusal}"
             );
+            ensure!(!refusal.to_string().contains("not YAML"), "the audit's own input is wrong: {refusal}");
+            println!("{}: {refusal}", self.seed);
             return Ok(vec!["refused"]);
         }
         let run = self.simulate(cx, "run").context("`check` accepts what `sim` refuses")?;
