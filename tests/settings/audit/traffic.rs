@@ -38,7 +38,11 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     // Deployed privacy noise is secret.
     ensure!(plan.is_private() || deployed.weight_digest == simulated.weight_digest, "the weights differ");
     // Training goes on until a target's score is known, so what is sent meanwhile depends on timing.
-    if ends_early {
+    // Under client privacy the sample of clients is secret too, and Poisson sampling decides their number.
+    let samples_secretly = |tier: &hcddl::plan::TierPlan| {
+        tier.private.is_some() && tier.select.as_ref().is_some_and(|select| select.name == "poisson")
+    };
+    if ends_early || plan.tiers.iter().any(samples_secretly) {
         return Ok(false);
     }
     let traffic = |run: &Summary| (run.messages, run.bytes_up, run.bytes_down, run.bytes_by_tier.clone());

@@ -292,7 +292,7 @@ fn add_former_lives(summary: &mut Summary, observed: &Observed, tiers: &BTreeMap
     summary.client_fits = summary.client_fits.max(fits);
     summary.gradient_steps = summary.gradient_steps.max(all);
     let bytes = |is_up: bool| {
-        let tiers = tiers.iter().filter(|(tier, _)| (tier.ends_with("up") || *tier == "peers") == is_up);
+        let tiers = tiers.iter().filter(|(tier, _)| tier.ends_with("down") != is_up);
         tiers.fold(0u64, |sum, (_, bytes)| sum.saturating_add(*bytes))
     };
     summary.bytes_up = summary.bytes_up.max(bytes(true));
