@@ -58,8 +58,7 @@ fn plain_simulations_of_both_scenarios_give_the_reported_gain() {
         stages.iter().flat_map(|stage| stage["seeds"].as_array().unwrap()).all(|seed| !seeds.contains(seed))
     );
     let time = |name: &str, seed: &Value| {
-        let case =
-            crate::common::scenario(&dir.path().join(name), &[&format!("seed={seed}"), "evaluation.every=1"]);
+        let case = crate::common::scenario(&dir.path().join(name), &[&format!("seed={seed}")]);
         case.run().summary.time_to_target_s.unwrap()
     };
     let logs: Vec<f64> = seeds

@@ -92,6 +92,22 @@ fn a_winner_uses_the_data_of_every_site_unless_that_is_waived() {
         true,
         &["best.yml is your scenario", "without some site's data"],
     );
-    farms.run(&[&command[..], &["--out=lax", "--allow-unused-sites"]].concat(), true, &["cuts the time"]);
+    farms.run(
+        &[&command[..], &["--out=lax", "--allow-unused-sites"]].concat(),
+        true,
+        &["fedavg(wait_for=1)"],
+    );
     assert_eq!(farms.json("lax/result.json")["tuned"]["sites"][1]["share"], 0.0);
+}
+
+#[test]
+fn a_small_budget_is_not_spent_on_plain_fedavg_and_a_larger_one_adds_it() {
+    let farms = super::folder(include_str!("../../bench/tune/stragglers.yml"));
+    let command = ["tune", "s.yml", "--out=tuned", "--seed=1"];
+    farms.run(&[&command[..], &["--budget=40000steps"]].concat(), true, &["too small to tune FedAvg"]);
+    let result = farms.json("tuned/result.json");
+    // Only a policy that does not wait for the stragglers gains so much.
+    assert!(number(&result["gain"]["factor"]) > 10.0 && result["gain_over_fedavg"].is_null(), "{result}");
+    farms.run(&[&command[..], &["--budget=120000steps"]].concat(), true, &["Over FedAvg with a tuned"]);
+    assert!(number(&farms.json("tuned/result.json")["gain_over_fedavg"]["factor"]) > 2.0);
 }

@@ -72,6 +72,10 @@ pub fn notes(search: &Search<'_>, state: &State, findings: &Findings<'_>) -> Vec
             ),
             _ => format!("With a tuned learning rate and local steps alone, {plain} misses the target."),
         });
+    } else if search.has_plain() && !findings.tuned.is_empty() {
+        notes.push(format!(
+            "The budget was too small to tune {plain} for comparison; that alone may give much of the gain."
+        ));
     }
     let edges = edges(search, state, findings);
     if !edges.is_empty() {

@@ -1,7 +1,7 @@
 //! Decides what runs next: brackets of successive halving over seeds, then the final, then the test.
 //!
 //! A bracket tries new candidates on one seed and gives the better half more seeds, twice. Later brackets mostly vary
-//! the best candidates so far. The first ones tune plain FedAvg, which the winner is later compared with.
+//! the best candidates so far. If the budget allows, the first ones tune plain FedAvg, for comparison with the winner.
 
 use super::ranking::{Score, sorted};
 use super::space::{Point, Space};
@@ -30,6 +30,8 @@ const PATIENCE: usize = 25;
 /// Plain FedAvg is tuned for at most so many brackets, and this fraction of the budget.
 const PLAIN_BRACKETS: usize = 3;
 const PLAIN_SHARE: f64 = 0.2;
+/// What a new candidate costs with its promotions, in runs of the candidate that limits it.
+const RUNS_PER_CANDIDATE: f64 = 1.5;
 /// Duplicate or invalid points in a row after which the space counts as exhausted.
 const ATTEMPTS: usize = 1000;
 
@@ -77,13 +79,38 @@ impl Search<'_> {
             && candidate.point.as_ref().is_some_and(|point| self.space.plain(point).as_ref() == Some(point))
     }
 
-    /// The best candidate of plain FedAvg.
+    /// Whether plain FedAvg is a part of the space.
+    pub fn has_plain(&self) -> bool {
+        !self.task.rules.is_former
+            && self.space.origin().is_some_and(|origin| self.space.plain(&origin).is_some())
+    }
+
+    fn best_plain(&self, state: &State) -> Option<usize> {
+        let mut ranked = state.ranking(self.options.minimize).into_iter().map(|(index, _)| index);
+        ranked.find(|index| self.is_plain(&state.candidates[*index]))
+    }
+
+    /// The best candidate of plain FedAvg, if that was tuned.
     pub fn reference(&self, state: &State) -> Option<usize> {
-        state
-            .ranking(self.options.minimize)
-            .into_iter()
-            .map(|(index, _)| index)
-            .find(|index| self.is_plain(&state.candidates[*index]))
+        self.best_plain(state).filter(|_| state.stages.iter().any(|stage| stage.is_plain))
+    }
+
+    /// The candidate to beat. Plain FedAvg competes with itself, or a fast leader would cut all its runs short.
+    fn rival(&self, state: &State, is_plain: bool) -> usize {
+        if is_plain {
+            self.best_plain(state).unwrap_or(BASELINE)
+        } else {
+            state.leader(self.options.minimize)
+        }
+    }
+
+    /// A small budget goes to the search alone: one bracket of plain FedAvg could take all of it.
+    fn affords_plain_bracket(&self, state: &State) -> bool {
+        let (stages, budget) = (|| state.stages.iter().filter(|stage| stage.is_plain), self.options.budget);
+        let runs = RUNS_PER_CANDIDATE * self.options.candidates.div_ceil(2) as f64;
+        let spent: f64 = stages().map(|stage| stage.spent(budget)).sum();
+        stages().filter(|stage| stage.phase == Phase::Rung(0)).count() < PLAIN_BRACKETS
+            && spent + runs * self.price(state, &[self.rival(state, true)]) <= PLAIN_SHARE * budget.amount()
     }
 
     fn check_baseline(&self, state: &State) -> Result<(), Usage> {
@@ -150,15 +177,16 @@ impl Search<'_> {
 
     /// Gives the better half of the last rung more seeds, as far as they can still win.
     fn promote(&self, state: &mut State) -> bool {
-        let Some(Stage { phase: Phase::Rung(rung @ 0..2), candidates, .. }) = state.stages.last() else {
+        let Some(Stage { phase: Phase::Rung(rung @ 0..2), candidates, is_plain, .. }) = state.stages.last()
+        else {
             return false;
         };
         let (rung, runs, objective) = (*rung, state.searched(), self.options.minimize);
-        let seeds = RUNGS[rung].0.end as usize;
+        let (seeds, is_plain) = (RUNGS[rung].0.end as usize, *is_plain);
         let score =
             |index: usize| (index, Score::of(&runs[index][..seeds.min(runs[index].len())], &[], objective));
         let ranked = sorted(candidates.iter().copied().map(score));
-        let best = sorted(ranked.iter().copied().chain([score(state.leader(objective))]))[0].1;
+        let best = sorted(ranked.iter().copied().chain([score(self.rival(state, is_plain))]))[0].1;
         let is_close = |own: &Score| {
             own.missed <= best.missed && own.log_ratio <= best.log_ratio + math::ln(BEHIND_MAX[rung])
         };
@@ -169,7 +197,7 @@ impl Search<'_> {
         if promoted.is_empty() {
             return false;
         }
-        self.push(state, Phase::Rung(rung + 1), promoted, RUNGS[rung + 1].0.clone());
+        self.push_rung(state, rung + 1, promoted, is_plain);
         true
     }
 
@@ -180,21 +208,16 @@ impl Search<'_> {
         if since.filter(|stage| stage.phase == Phase::Rung(0)).count() >= PATIENCE {
             return false;
         }
+        let is_plain = self.has_plain() && self.affords_plain_bracket(state);
+        let ranked = ranking.iter().map(|(index, _)| &state.candidates[*index]);
         let parents: Vec<Point> =
-            ranking.iter().filter_map(|(index, _)| state.candidates[*index].point.clone()).collect();
+            ranked.filter(|it| !is_plain || self.is_plain(it)).filter_map(|it| it.point.clone()).collect();
         let mut stream = Stream::new(self.options.seed, "tuning", state.stages.len() as u64, 0);
         let mut seen: BTreeSet<String> =
             state.candidates.iter().map(|it| json!(it.changes).to_string()).collect();
         // A deadline may have kept some candidates from running.
         let untried = state.searched().into_iter().enumerate().filter(|(_, runs)| runs.is_empty());
         let mut new: Vec<usize> = untried.map(|(index, _)| index).collect();
-        let brackets = state.stages.iter().filter(|stage| stage.phase == Phase::Rung(0)).count();
-        let has_room = brackets == 0
-            || brackets < PLAIN_BRACKETS
-                && state.spent(self.options.budget) < PLAIN_SHARE * self.options.budget.amount();
-        let is_plain = has_room
-            && !self.task.rules.is_former
-            && self.space.origin().is_some_and(|origin| self.space.plain(&origin).is_some());
         let follows_plain = !is_plain
             && ranking.len() > 1
             && state.candidates[1..].iter().all(|candidate| self.is_plain(candidate));
@@ -232,7 +255,7 @@ impl Search<'_> {
         if new.is_empty() {
             return false;
         }
-        self.push(state, Phase::Rung(0), new, RUNGS[0].0.clone());
+        self.push_rung(state, 0, new, is_plain);
         true
     }
 
@@ -247,25 +270,41 @@ impl Search<'_> {
     }
 
     fn push(&self, state: &mut State, phase: Phase, candidates: Vec<usize>, seeds: Range<u64>) {
+        state.stages.push(self.stage(state, phase, candidates, seeds, false));
+    }
+
+    fn push_rung(&self, state: &mut State, rung: usize, candidates: Vec<usize>, is_plain: bool) {
+        state.stages.push(self.stage(state, Phase::Rung(rung), candidates, RUNGS[rung].0.clone(), is_plain));
+    }
+
+    fn stage(
+        &self,
+        state: &State,
+        phase: Phase,
+        candidates: Vec<usize>,
+        seeds: Range<u64>,
+        is_plain: bool,
+    ) -> Stage {
         // Far from the small seeds with which users will check the result.
         let first = 1_000_000 + Stream::new(self.options.seed, "tuning seeds", 0, 0).below(1_000_000_000);
-        state.stages.push(Stage {
+        Stage {
             phase,
+            is_plain,
             candidates,
             seeds: seeds.map(|seed| first + seed).collect(),
-            trial: self.limits(state, phase),
+            trial: self.limits(state, phase, is_plain),
             budget: self.options.budget,
             wall_time_s: 0.0,
             is_done: false,
             runs: Vec::new(),
-        });
+        }
     }
 
-    fn limits(&self, state: &State, phase: Phase) -> Trial {
+    fn limits(&self, state: &State, phase: Phase, is_plain: bool) -> Trial {
         let mut trial = Trial { on_validation: phase != Phase::Test, ..Trial::default() };
         let Some(baseline) = state.baseline().filter(|_| phase != Phase::Test) else { return trial };
         let objective = self.options.minimize;
-        let runs = state.searched().swap_remove(state.leader(objective));
+        let runs = state.searched().swap_remove(self.rival(state, is_plain));
         let reached: Vec<&Run> = runs.into_iter().filter(|run| run.reached).collect();
         // Local steps can be nearly free for the objective, but never for the budget.
         let epoch = self.task.epoch * self.task.plan.learning.shards as u64;

@@ -50,6 +50,9 @@ pub struct Candidate {
 #[derive(Serialize, Deserialize)]
 pub struct Stage {
     pub phase: Phase,
+    /// Whether it tunes plain FedAvg.
+    #[serde(default)]
+    pub is_plain: bool,
     pub candidates: Vec<usize>,
     pub seeds: Vec<u64>,
     pub trial: Trial,
@@ -81,16 +84,16 @@ pub struct Run {
     /// Seconds, joules and bytes at the target, or else at the end.
     pub costs: [f64; 3],
     /// The same when the run was over, which includes holding the target and learning that it was reached.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub totals: Option<[f64; 3]>,
     /// Seconds from the target's commit until its evaluation is known. Before the test, the time includes them.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub lag_s: f64,
     /// The best value of the target's metric, negated if lower is better.
     #[serde(rename = "best_accuracy")]
     pub best_score: f64,
     /// It reached the target before every site had contributed.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub leaves_out_sites: bool,
     /// After the search only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -102,6 +105,10 @@ pub struct Run {
     /// By kind of node, after the search only.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub time_split: BTreeMap<String, TimeSplit>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 #[derive(Serialize, Deserialize)]
@@ -125,6 +132,10 @@ impl Run {
 }
 
 impl Stage {
+    pub fn spent(&self, budget: Budget) -> f64 {
+        if matches!(budget, Budget::Time(_)) { self.wall_time_s } else { self.steps() }
+    }
+
     pub fn runs_of(&self, candidate: usize) -> Vec<&Run> {
         self.runs.iter().filter(|run| run.candidate == candidate).collect()
     }
@@ -141,9 +152,7 @@ impl Stage {
 impl State {
     /// In the unit of the budget.
     pub fn spent(&self, budget: Budget) -> f64 {
-        let spent =
-            |stage: &Stage| if matches!(budget, Budget::Time(_)) { stage.wall_time_s } else { stage.steps() };
-        self.stages.iter().map(spent).sum()
+        self.stages.iter().map(|stage| stage.spent(budget)).sum()
     }
 
     pub fn baseline(&self) -> Option<&Run> {
