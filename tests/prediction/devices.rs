@@ -95,6 +95,16 @@ fn a_profile_scales_with_the_workload_and_warns_far_beyond_it() {
     ] {
         assert!(compute(out, set) > 5.0 * plain, "{set}");
     }
-    assert!(!farms.run(&["check", "s.yml"], true, &[]).contains("its profile"));
+    assert!(!farms.run(&["check", "s.yml"], true, &[]).contains("warning"));
     farms.run(&["check", "s.yml", "--set=model.hidden=[2048, 2048]"], true, &["its profile measured only"]);
+}
+
+#[test]
+fn steps_that_are_paced_to_a_fixed_time_are_not_scaled() {
+    let farms = super::folder(
+        "topology: flat(1)\nmodel: softmax\ntraining: {rounds: 4}\ndevices: {workers: fixed(20ms)}\ndeploy: {paced: true}",
+    );
+    farms.run(&["profile", "s.yml", "--local", "--out", "profile"], true, &[]);
+    let profile = std::fs::read_to_string(farms.path("profile/profile.yml")).unwrap();
+    assert!(profile.contains("step_time") && !profile.contains("speed"), "{profile}");
 }

@@ -10,6 +10,7 @@ use hcddl_plan::footprint::step_flops;
 use hcddl_plan::measure::evaluation::clients;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_replay::profile::Rounds;
+use hcddl_replay::profile::scaled::has_fixed_pace;
 use hcddl_runtime::record::rundir::file_name;
 use hcddl_runtime::record::utc;
 use std::collections::BTreeSet;
@@ -77,6 +78,7 @@ fn other_sizes(run: &Seen<'_>) -> Option<[Vec<String>; 2]> {
     let (plan, learning) = (&run.session.plan, &run.session.plan.learning);
     let flops = clients(plan).map(|node| step_flops(run.learner.as_ref(), node)).fold(0.0, f64::max);
     if flops == 0.0
+        || has_fixed_pace(plan)
         || learning.learner.is_some()
         || learning.environment.is_some()
         || learning.overlap

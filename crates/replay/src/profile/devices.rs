@@ -48,6 +48,10 @@ pub(super) fn assemble<'a>(
     let mut section = Map::from_iter([("default".to_owned(), json!("pc"))]);
     section.extend(classes.next().map(|(_, device)| ("workers".to_owned(), device)));
     section.extend(servers.map(|device| ("servers".to_owned(), device)));
+    // Beside both, it would have no effect and draw a warning.
+    if section.contains_key("workers") && (section.contains_key("servers") || plan.peers.is_some()) {
+        section.shift_remove("default");
+    }
     let mut section = Value::Object(section);
     for (class, device) in classes {
         class

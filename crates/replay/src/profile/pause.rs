@@ -93,6 +93,6 @@ mod tests {
         let found = profile(&[7, 20], &[30, 40]);
         assert_eq!(found.pauses, []);
         assert_eq!(found.network["lan"]["latency"]["samples"][99], "410000000ns");
-        assert_eq!(found.devices["workers"]["step_time"]["samples"][99], "420000000ns");
+        assert_eq!(found.devices["workers"]["step_time"]["mean"], "36000000ns");
     }
 }

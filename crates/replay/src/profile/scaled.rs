@@ -158,10 +158,19 @@ fn server(device: Value, jobs: &[Timed], slope: f64) -> Value {
     fitted(device, jobs, took - slope * work, slope)
 }
 
+/// Whether a deployment stretches steps to a written time, whatever the model costs.
+#[must_use]
+pub fn has_fixed_pace(plan: &Plan) -> bool {
+    let mut devices =
+        plan.nodes.iter().filter(|node| node.role.trains()).map(|node| &plan.hosts[node.host.index()].device);
+    plan.deploy.settings.paced
+        && devices.any(|device| device.step_time.is_some() || device.sample_time.is_some())
+}
+
 /// Fits the devices of runs with the same nodes. `None` if they trained nothing whose cost is modelled.
 #[must_use]
 pub fn fit(runs: &[Workload<'_>], registry: &Registry) -> Option<Scaled> {
-    let Workload { dir, plan, .. } = runs.first()?;
+    let Workload { dir, plan, .. } = runs.first().filter(|run| !has_fixed_pace(run.plan))?;
     let machines: Vec<Option<Machine>> =
         plan.nodes.iter().map(|node| Machine::read(dir, &node.name)).collect();
     let references: Vec<Value> = machines.iter().map(|machine| reference(plan, *machine)).collect();
