@@ -120,6 +120,7 @@ fn a_run_leaves_its_files_and_its_plan_repeats_it() {
     names.sort();
     let expected = [
         "commits.csv",
+        "diagnosis.json",
         "live",
         "metrics.csv",
         "model.safetensors",

@@ -319,7 +319,7 @@ fn a_run_from_scenario_to_report() {
     let page = fs::read_to_string(at.join("r/report.html")).unwrap();
     for part in [
         "Critical path",
-        "10 % faster saves",
+        "without that cost, commits come",
         "activity of each node over time",
         "aggregator weighted",
         "device speeds are defaults",

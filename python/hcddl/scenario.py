@@ -65,6 +65,21 @@ class Privacy(TypedDict, total=False):
     """The privacy accountant: `rdp`, or `pld`, which is tighter but slower."""
 
 
+class Target(TypedDict, total=False):
+    """A bound on any metric."""
+    metric: str
+    """A column of metrics.csv, such as `auroc`, `mae` or `worst_site_accuracy`."""
+    at_least: Union[float, None]
+    """The metric must be at least this."""
+    at_most: Union[float, None]
+    """The metric must be at most this."""
+    hold: int
+    """The number of consecutive evaluations that must meet the bound. The time to target is that of the
+    first."""
+    stop: bool
+    """Whether the run ends there. With `false`, only the time to target is recorded, as a study may want."""
+
+
 class Training(TypedDict, total=False):
     """Stopping criteria and local training."""
     rounds: Union[int, None]
@@ -130,6 +145,9 @@ class Training(TypedDict, total=False):
     text. They are never sent or checkpointed. Saved models include them."""
     update: Union[str, None]
     """What workers send: `gradient`, `delta` or `model`. A tier may override it. Default: set by the policy."""
+    target: Union[Target, None]
+    """Ends the run when any metric reaches a bound, as in `{metric: mae, at_most: 3}`. It replaces
+    `target_accuracy`."""
 
 
 class Evaluation(TypedDict, total=False):
@@ -546,8 +564,8 @@ class Injection(_Injection, total=False):
     replace: Union[Union[Choice, Amount], None]
     """Latency to use instead of the link's own. Takes the same values as `add`."""
     correlation: float
-    """Autocorrelation of successive latencies on a link, at least 0 and below 1. Mean and variance do not
-    change."""
+    """Correlation of successive latencies on a link, as a Gaussian copula: at least 0 and below 1. Their
+    distribution does not change."""
     slow_down: Union[float, None]
     """Compute times are multiplied by this."""
 

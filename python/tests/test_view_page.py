@@ -9,7 +9,7 @@ import time
 
 import pytest
 from playwright.sync_api import expect, sync_playwright
-from view_support import SCENARIO, started
+from view_support import SCENARIO, STUDY, started
 
 import hcddl
 
@@ -148,19 +148,27 @@ def test_names_and_log_lines_stay_text(page, tmp_path):
     assert page.locator("em").count() == 0
 
 
-def test_the_bottleneck_is_named(page):
-    tree = {"names": ["root", "east", "a", "b", "west", "c"], "roles": "sswwsw", "parents": [None, 0, 1, 1, 0, 4]}
-    peers = {"names": list("abc"), "roles": "ppp", "parents": [None] * 3, "links": [[0, 1], [1, 2]]}
-    script = """async ([nodes, states]) =>
-        (await import("./bottleneck.js")).bottleneck((await import("./nodes.js")).treeOf(nodes), states).sentence"""
-    for nodes, states, sentence in (
-        (tree, "wwcwww", "root is waiting for east, and east for a, which is computing."),
-        (tree, "swcwsw", "root is sending and waiting for a and west (1 computing, 1 sending)."),
-        (tree, "cwwwww", "root is computing while 5 nodes are waiting."),
-        (tree, "wswwlc", "root is waiting for east, which is sending; west is lost."),
-        (peers, "wcc", "a is waiting for b, which is computing."),
-    ):
-        assert page.evaluate(script, [nodes, states]) == sentence
+def test_the_bottleneck_is_that_of_the_critical_path(page, tmp_path):
+    slow = {"devices.slowdown.worker2": 100}
+    for policy, cause in (("sync", "worker2"), ("async", "the workers")):
+        hcddl.simulate(SCENARIO, set={**slow, "tiers.global.policy": policy}, out=tmp_path / "runs" / f"{policy}-run")
+        page.get_by_role("link", name=re.compile(rf"\b{policy}-run")).click()
+        expect(page.locator(".bottleneck")).to_contain_text(f"Bottleneck: computing on {cause}")
+        page.go_back()
+
+
+def test_a_study_opens_with_its_winner_and_a_search_is_one_row(page, tmp_path):
+    axes = {"training.optimizer.learning_rate": [1e-6, 0.25]}
+    hcddl.study(
+        {**STUDY, "axes": axes, "seeds": {"data": 3, "init": 1, "interleaving": 1}}, out=tmp_path / "runs/rates"
+    )
+    target = {**SCENARIO, "training": {"rounds": 30, "target_accuracy": 0.5}}
+    hcddl.tune(target, budget="500steps", out=tmp_path / "runs/tuned")
+    page.reload()
+    expect(page.locator("tbody tr:visible")).to_have_count(2)
+    page.get_by_role("link", name="rates").click()
+    expect(page.locator(".bottleneck")).to_contain_text("Best: 0.25, with a median accuracy")
+    expect(page.get_by_text("A line is the median of up to 3 seeds")).to_be_visible()
 
 
 def test_clusters_collapse_and_open_on_a_narrow_dark_screen(page, tmp_path):

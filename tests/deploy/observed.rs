@@ -75,7 +75,7 @@ fn all_nodes_are_on_one_timeline() {
         unexplained.filter(|piece| piece.start > 0.0).map(|piece| piece.end - piece.start).sum();
     assert!(unexplained < 0.3 * end, "{unexplained} of {end} s hang on nothing that was recorded");
     let messages: u64 = column(dir, "links.csv", "messages").iter().map(|n| n.parse::<u64>().unwrap()).sum();
-    assert_eq!(messages, read.summary.messages);
+    assert_eq!(messages, 2 * read.summary.messages, "links also carry an acknowledgement of each");
     assert!(fs::read_to_string(dir.join("nodes.csv")).unwrap().lines().count() == run.plan.nodes.len() + 1);
     assert_eq!(column(dir, "hosts.csv", "source"), ["estimate"]);
     assert!(read.summary.energy_j >= 0.0 && read.summary.time_split["worker"].send > 0.0);
@@ -190,7 +190,7 @@ fn each_peer_has_the_scores_of_its_simulation() {
     assert_eq!(summary.metrics.get("loss[peer2]"), column("twin/metrics.csv", "loss[peer2]").last());
 }
 
-/// Two short runs on the devices tell the simulator what they are like.
+/// Short runs on the devices tell the simulator what they are like.
 #[test]
 fn a_profile_is_measured_by_short_runs() {
     let dir = tempfile::tempdir().unwrap();
@@ -208,14 +208,8 @@ fn a_profile_is_measured_by_short_runs() {
     assert_eq!(kept, text);
     assert!(dir.path().join("out/certificate.json").is_file());
     // What it prints is a part of a scenario.
-    let fitted = format!("topology: flat(2)\nmodel: softmax\ntraining: {{rounds: 3}}\n{text}");
-    let written = hcddl::scenario::parse("p.yml", &fitted, &[]).unwrap();
-    let plan = hcddl::scenario::resolve(&written, &hcddl::Registry::default()).unwrap();
-    let worker = plan.nodes.iter().find(|node| node.name == "worker1").unwrap();
-    let step = plan.hosts[worker.host.index()].device.step_time.as_ref().expect("a step time").mean();
-    let step = step.expect("a mean").0;
-    assert!((10_000_000..40_000_000).contains(&step), "{text}");
+    let fitted = format!("topology: flat(2)\nmodel: softmax\ntraining: {{rounds: 3, batch: 8}}\n{text}");
     fs::write(dir.path().join("p.yml"), fitted).unwrap();
-    let checked = hcddl(dir.path(), &["check", "p.yml"]);
-    assert!(checked.status.success(), "{}", String::from_utf8_lossy(&checked.stderr));
+    let round = crate::common::scenario(&dir.path().join("p.yml"), &[]).run().summary.virtual_time_s / 3.0;
+    assert!((0.008..0.06).contains(&round), "{round} s with {text}");
 }

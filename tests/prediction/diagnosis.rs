@@ -22,7 +22,7 @@ fn planted(kind: &str, stream: &mut Stream) -> (String, String, Vec<String>) {
     let policy = match kind {
         "straggler" => pick(stream, &["async", "fedasync", "fedbuff(2)", "{name: fedavg, wait_for: 3}"]),
         "server" => pick(stream, &["fedavg", "sync", "fedasync"]),
-        _ => pick(stream, &["fedavg", "sync", "fedprox", "fedadam"]),
+        _ => pick(stream, &["fedavg", "sync", "fedavgm", "fedadam"]),
     };
     let (mut devices, mut network) = (String::new(), String::new());
     let causes = match kind {

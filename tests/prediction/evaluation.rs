@@ -1,21 +1,24 @@
 //! Evaluation at the sites is made of ordinary messages and jobs.
 
-use super::number;
-use crate::sites::Farms;
+use super::{folder, number};
+use crate::sites::{Farms, SCENARIO, table, write};
 
 const EVERY: &str = "--set=evaluation.every=1";
 const WIDE: &str = "--set=model={name: mlp, hidden: [2000]}";
 
 #[test]
 fn a_site_is_sent_only_the_models_that_it_does_not_get_for_training() {
-    let farms = Farms::new();
+    let farms = folder(&SCENARIO.replace("flat(2)", "flat(3)"));
+    for part in ["train", "test"] {
+        write(&farms.path(&format!("farms/north/{part}.csv")), table(20, ["cat", "fox"], "short"));
+    }
     for (name, more, models) in [
-        ("broadcast", "tiers.global.traffic=broadcast", 2),
-        ("pull", "tiers.global.traffic=pull", 2),
-        ("secure", "tiers.global.secure={}", 2),
-        ("tree", "topology={name: tree, fanout: [1, 2]}", 3),
-        ("sampled", "tiers.global.policy={name: fedavg, clients: 1}", 6),
-        ("lossy codec", "tiers.global.compression.down=fp16", 10),
+        ("broadcast", "tiers.global.traffic=broadcast", 3),
+        ("pull", "tiers.global.traffic=pull", 3),
+        ("secure", "tiers.global.secure={}", 3),
+        ("tree", "topology={name: tree, fanout: [1, 3]}", 4),
+        ("sampled", "tiers.global.policy={name: fedavg, clients: 1}", 11),
+        ("lossy codec", "tiers.global.compression.down=fp16", 15),
     ] {
         let with = farms.train("sim", name, &[WIDE, EVERY, "--set", more]);
         let without = farms.train(
@@ -106,7 +109,7 @@ fn a_failed_site_gives_no_score_and_a_restarted_node_asks_again() {
 
 #[test]
 fn work_outside_the_time_has_lines_of_its_own() {
-    let farms = super::folder(
+    let farms = folder(
         "topology: flat(2)\nmodel: mlp\ntraining: {rounds: 60}\nevaluation: {every: 1}\ndevices: {servers: {name: pc, gflops: 1}}",
     );
     farms.run(

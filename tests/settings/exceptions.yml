@@ -11,6 +11,9 @@
 - key: training.optimizer* | training.schedule* | dataset.* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
+- key: training.drop_last
+  when: ['training.split=vertical']
+  reason: A round is one batch, so the run ends before its first epoch does.
 - key: network.*.bandwidth | network.*.up | network.*.down | network.access_links.* | network.*.shared | network.*.profile | network.contention | traces.max
   when: ['network.*.shared=* | network.links=*50kbps* | network.*.loss=0.3']
   reason: Another link on the path, or packet loss, limits the throughput.
@@ -68,7 +71,7 @@
   when: ['*.policy=*fedasync*', '*.aggregator=*dp_f*']
   reason: A private aggregator clips the weighted update, so the weight of a long one cancels out.
 - key: attacks.z
-  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for*']
+  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for*']
   reason: ALIE scales the deviation of a commit's honest updates, which is 0 for fewer than two.
 - key: partition*
   when: ['attacks=*0.7*drawn*']
