@@ -158,16 +158,16 @@ def test_the_bottleneck_is_that_of_the_critical_path(page, tmp_path):
 
 
 def test_a_study_opens_with_its_winner_and_a_search_is_one_row(page, tmp_path):
-    axes = {"training.optimizer.learning_rate": [1e-6, 0.25]}
-    hcddl.study(
-        {**STUDY, "axes": axes, "seeds": {"data": 3, "init": 1, "interleaving": 1}}, out=tmp_path / "runs/rates"
-    )
+    axes = {"tiers.global.optimizer": {"timid": "sgd(0.000001)", "bold": "sgd(0.25)"}}
+    study = {**STUDY, "axes": axes, "seeds": {"data": 3, "init": 1, "interleaving": 1}}
+    (tmp_path / "rates.yml").write_text(json.dumps(study))
+    hcddl.study(tmp_path / "rates.yml", out=tmp_path / "runs/rates")
     target = {**SCENARIO, "training": {"rounds": 30, "target_accuracy": 0.5}}
     hcddl.tune(target, budget="500steps", out=tmp_path / "runs/tuned")
     page.reload()
     expect(page.locator("tbody tr:visible")).to_have_count(2)
     page.get_by_role("link", name="rates").click()
-    expect(page.locator(".bottleneck")).to_contain_text("Best: 0.25, with a median accuracy")
+    expect(page.locator(".bottleneck")).to_contain_text("Best: bold, with a median accuracy")
     expect(page.get_by_text("A line is the median of up to 3 seeds")).to_be_visible()
 
 

@@ -63,7 +63,7 @@ pub fn notes(search: &Search<'_>, state: &State, findings: &Findings<'_>) -> Vec
             .filter(|text| !text.is_empty())
             .unwrap_or("your scenario".to_owned());
         notes.push(match findings.gain_over_reference() {
-            _ if findings.winner == Some(*reference) => {
+            _ if findings.winner.is_some_and(|winner| search.is_plain(&state.candidates[winner])) => {
                 format!("The winner is {plain} with a tuned learning rate and local steps.")
             }
             Some(gain) if reached(runs) > 0 => format!(

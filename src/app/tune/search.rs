@@ -74,7 +74,7 @@ impl Search<'_> {
         Ok(true)
     }
 
-    fn is_plain(&self, candidate: &Candidate) -> bool {
+    pub fn is_plain(&self, candidate: &Candidate) -> bool {
         !self.task.rules.is_former
             && candidate.point.as_ref().is_some_and(|point| self.space.plain(point).as_ref() == Some(point))
     }
