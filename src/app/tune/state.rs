@@ -51,7 +51,7 @@ pub struct Candidate {
 pub struct Stage {
     pub phase: Phase,
     /// Whether it tunes plain FedAvg.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_plain: bool,
     pub candidates: Vec<usize>,
     pub seeds: Vec<u64>,
