@@ -45,6 +45,7 @@ fn simulations_report_replay_and_resume() {
         project.succeeds(&["replay", "whole", "--data-dir", data]);
         project.succeeds(&["sim", "--resume", "half", "--data-dir", data]);
         let (mut today, then) = (summary(project, "half"), summary(project, "whole"));
+        // The releases did not report these. Every metric that they did report must be equal.
         today["metrics"].as_object_mut().unwrap().retain(|key, _| !key.starts_with("worst_site_"));
         for key in ["weight_digest", "trace_digest", "metrics", "best"] {
             assert_eq!(today[key], then[key], "{key} of {name}");
