@@ -32,6 +32,22 @@ impl readers::Image for Image {
         self.was_transparent
     }
 
+    fn deep_range(&self) -> Option<[u16; 2]> {
+        let values = self.image.as_flat_samples_u16().map(|_| self.image.to_rgb16())?;
+        Some([*values.iter().min()?, *values.iter().max()?])
+    }
+
+    fn window(&mut self, [black, white]: [u16; 2]) {
+        if self.image.as_flat_samples_u16().is_some() {
+            let (mut image, span) = (self.image.to_rgb16(), u32::from(white.saturating_sub(black).max(1)));
+            image.iter_mut().for_each(|value| {
+                *value =
+                    (u32::from(value.saturating_sub(black)).min(span) * u32::from(u16::MAX) / span) as u16
+            });
+            self.image = image.into();
+        }
+    }
+
     fn size(&self) -> [u32; 2] {
         [self.image.width(), self.image.height()]
     }

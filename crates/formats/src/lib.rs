@@ -1,6 +1,7 @@
 //! Readers of Parquet, workbooks, images, NumPy arrays and pickles. A program that links this crate, as with
 //! `use hcddl_formats as _`, has them in every dataset of its registry.
 
+mod durations;
 mod images;
 #[doc(hidden)]
 pub mod npy;
@@ -14,7 +15,7 @@ mod workbook;
 use hcddl_data::dataset::readers::Readers;
 
 const READERS: Readers = Readers {
-    parquet: |path| Ok(Box::new(parquet::Parquet::open(path)?)),
+    parquet: |path, is_former| Ok(Box::new(parquet::Parquet::open(path, is_former)?)),
     workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
     image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
     floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),

@@ -25,6 +25,8 @@ struct Column {
     at: usize,
     name: String,
     meaning: Meaning,
+    is_utc: bool,
+    keeps_digits: bool,
     /// The definition level of a cell that is not null.
     present: i16,
 }
@@ -93,6 +95,13 @@ impl Column {
             ColumnReader::Int32ColumnReader(reader) => {
                 self.batch(reader, to, |v| meaning.integer((*v).into(), (*v as u32).into()))
             }
+            ColumnReader::Int64ColumnReader(reader)
+                if self.keeps_digits && matches!(meaning, Meaning::Plain | Meaning::Unsigned) =>
+            {
+                self.each(reader, to, |v, to| {
+                    to.push_integer(if meaning == Meaning::Plain { (*v).into() } else { (*v as u64).into() })
+                })
+            }
             ColumnReader::Int64ColumnReader(reader) => {
                 self.batch(reader, to, |v| meaning.integer(*v, *v as u64))
             }
@@ -116,13 +125,25 @@ impl Column {
         to: &mut Record,
         cell: impl Fn(&T::T) -> Cell<'_>,
     ) -> Result<(), ParquetError> {
+        self.each(reader, to, |value, to| to.push(cell(value)))
+    }
+
+    fn each<T: DataType>(
+        &self,
+        reader: &mut ColumnReaderImpl<T>,
+        to: &mut Record,
+        push: impl Fn(&T::T, &mut Record),
+    ) -> Result<(), ParquetError> {
         let (mut levels, mut values) = (Vec::new(), Vec::new());
         let (rows, ..) = reader.read_records(BATCH_ROWS, Some(&mut levels), None, &mut values)?;
         let mut values = values.iter();
         to.start(0);
         for row in 0..rows {
             let is_null = levels.get(row).is_some_and(|level| *level < self.present);
-            to.push(if is_null { Cell::Empty } else { values.next().map_or(Cell::Empty, &cell) });
+            match if is_null { None } else { values.next() } {
+                Some(value) => push(value, to),
+                None => to.push(Cell::Empty),
+            }
         }
         Ok(())
     }
@@ -134,17 +155,20 @@ fn reader(path: &Path) -> Result<SerializedFileReader<File>> {
 }
 
 impl Parquet {
-    pub fn open(path: &Path) -> Result<Self> {
-        let (mut columns, mut repeated) = (Vec::new(), Vec::new());
-        for (at, column) in
-            reader(path)?.metadata().file_metadata().schema_descr().columns().iter().enumerate()
-        {
+    pub fn open(path: &Path, is_former: bool) -> Result<Self> {
+        let (mut columns, mut repeated, file) = (Vec::new(), Vec::new(), reader(path)?);
+        let metadata = file.metadata().file_metadata();
+        let durations = crate::durations::ticks(metadata).filter(|_| !is_former).unwrap_or_default();
+        for (at, column) in metadata.schema_descr().columns().iter().enumerate() {
             let name = column.path().string();
             match column.max_rep_level() {
                 0 => columns.push(Column {
                     at,
+                    // Durations are days, as in spreadsheets.
+                    meaning: durations.get(&name).map_or(Meaning::of(column), |ticks| Meaning::Scaled(ticks * DAY_SECONDS)),
                     name,
-                    meaning: Meaning::of(column),
+                    is_utc: matches!(column.logical_type_ref(), Some(LogicalType::Timestamp(time)) if time.is_adjusted_to_u_t_c),
+                    keeps_digits: !is_former,
                     present: column.max_def_level(),
                 }),
                 _ => repeated.push(name),
@@ -186,6 +210,10 @@ impl Source for Parquet {
 
     fn names(&self) -> Option<Vec<String>> {
         Some(self.columns.iter().map(|column| column.name.clone()).collect())
+    }
+
+    fn is_utc(&self, column: usize) -> bool {
+        self.columns[column].is_utc
     }
 
     fn warning(&self) -> Option<String> {

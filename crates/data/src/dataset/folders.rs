@@ -69,6 +69,8 @@ struct Options {
     normalise: Normalise,
     /// The grey level behind transparent pixels, from 0 (black) to 255. Default: 255 (white).
     background: Option<u8>,
+    /// The values of 16-bit images that become black and white, such as `[0, 4095]`. Default: `[0, 65535]`.
+    window: Option<[u16; 2]>,
     /// The class names, in the order of the model's outputs. Default: the training folders, sorted.
     classes: Option<Vec<String>>,
     #[serde(skip)]
@@ -84,6 +86,8 @@ struct Part {
     order: Vec<u32>,
     /// Images with transparent pixels.
     transparent: usize,
+    /// The darkest and the brightest value of the 16-bit images.
+    deep_range: Option<[u16; 2]>,
 }
 
 /// Each class of any split with its number of training images, sorted by name. No image is opened.
@@ -107,6 +111,14 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
         let right = CROPS.contains(&fraction) && options.resize.is_some();
         OptionError::check(right, "centre_crop", fraction, "0.25 to 1, together with `resize`")?;
     }
+    if let Some([black, white]) = options.window {
+        OptionError::check(
+            black < white,
+            "window",
+            format!("[{black}, {white}]"),
+            "a lower value, then a higher one",
+        )?;
+    }
     let Listing { train, test, validation, mut notes } =
         Listing::of(directory, seed, options.isolates_images)?;
     let found = || train.iter().map(|(name, _)| name.clone()).collect();
@@ -123,6 +135,16 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
         notes.push(format!(
             "{transparent} images have transparent pixels, which become white; `background: 0` makes them black"
         ));
+    }
+    match (train.deep_range, options.window) {
+        (Some([darkest, brightest]), None) if brightest - darkest < u16::MAX / 4 => notes.push(format!(
+            "the 16-bit images keep only {} of 256 levels; set `window` to [{}, {}] to keep their detail",
+            (brightest >> 8) - (darkest >> 8) + 1,
+            darkest & !0xff,
+            brightest | 0xff
+        )),
+        (None, Some(_)) => notes.push("`window` has no effect: no training image has 16 bits".to_owned()),
+        _ => {}
     }
     let [width, height] = size.unwrap_or_default().map(|side| side as usize);
     let channels = if options.grey { 1 } else { 3 };
@@ -176,6 +198,9 @@ fn part(
             )?;
             part.pixels.reserve_exact(bytes as usize);
         }
+        let ranges = part.deep_range.into_iter().chain(image.deep_range());
+        part.deep_range = ranges.reduce(|a, b| [a[0].min(b[0]), a[1].max(b[1])]);
+        options.window.into_iter().for_each(|window| image.window(window));
         part.transparent += usize::from(image.was_transparent());
         if let Some(fraction) = options.centre_crop {
             image.centre_crop([width, height], fraction);
@@ -184,4 +209,13 @@ fn part(
         part.classes.push(*class);
     }
     Ok(part)
+}
+
+/// The darkest and the brightest value of a folder's 16-bit training images, judged by some of each class.
+#[must_use]
+pub fn deep_range(directory: &Path) -> Option<[u16; 2]> {
+    let train = Listing::of(directory, 0, false).ok()?.train;
+    let some = train.iter().flat_map(|(_, images)| images.iter().step_by(images.len() / 100 + 1));
+    let ranges = some.map_while(|path| read_image(path, WHITE).ok()?.deep_range());
+    ranges.reduce(|a, b| [a[0].min(b[0]), a[1].max(b[1])])
 }

@@ -17,7 +17,8 @@ type OpenWorkbook = fn(&Path, sheet: Option<&str>, columns: &[&str]) -> Opened<d
 
 /// A reader for each format that needs a large library.
 pub struct Readers {
-    pub parquet: fn(&Path) -> Opened<dyn Source, TableError>,
+    /// Runs and models of 0.2.0 read durations as ticks, and round long integers.
+    pub parquet: fn(&Path, is_former: bool) -> Opened<dyn Source, TableError>,
     pub workbook: OpenWorkbook,
     pub image: fn(&Path, background: u8) -> Opened<dyn Image>,
     /// An image as it is stored, without orientation or background.
@@ -45,6 +46,10 @@ pub trait Image {
     /// Width and height.
     fn size(&self) -> [u32; 2];
     fn was_transparent(&self) -> bool;
+    /// The darkest and the brightest value, if the image has 16 bits.
+    fn deep_range(&self) -> Option<[u16; 2]>;
+    /// Stretches these values of a 16-bit image from black to white.
+    fn window(&mut self, window: [u16; 2]);
     /// Scales the image, keeping its aspect ratio, until `size` is this `fraction` of it, and cuts out the centre.
     fn centre_crop(&mut self, size: [u32; 2], fraction: f64);
     /// Appends the pixels at this size, channel by channel.
