@@ -1,0 +1,30 @@
+//! What the name of a column suggests.
+
+use super::header::UNNAMED;
+
+pub(super) fn has_word(name: &str, words: &[&str]) -> bool {
+    name.to_lowercase().split(|c: char| !c.is_alphanumeric()).any(|word| words.contains(&word))
+}
+
+pub(super) fn is_identifier_name(name: &str) -> bool {
+    let lower = name.to_lowercase();
+    let is_camel_case = ["Id", "ID"]
+        .iter()
+        .any(|end| name.strip_suffix(end).is_some_and(|start| start.ends_with(char::is_lowercase)));
+    is_camel_case
+        || name.strip_prefix(UNNAMED) == Some("0")
+        || ["index", "idx", "row", "rowid", "rownames", "__index_level_0__"].contains(&lower.as_str())
+        || has_word(name, &["id", "uid", "uuid", "mrn"])
+}
+
+pub(super) fn is_subject_name(name: &str) -> bool {
+    let letters = name.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
+    let subjects =
+        ["patient", "subject", "participant", "person", "user", "customer", "student", "speaker", "employee"];
+    let is_suffix = |rest: &str| ["", "id", "no", "nr", "num", "number", "code", "name"].contains(&rest);
+    subjects.iter().any(|subject| letters.strip_prefix(subject).is_some_and(is_suffix))
+}
+
+pub(super) fn is_birth_name(name: &str) -> bool {
+    name.to_lowercase().contains("birth") || has_word(name, &["dob", "born"])
+}
