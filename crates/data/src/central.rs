@@ -3,6 +3,7 @@
 
 use super::augment::Pipeline;
 use super::dataset::look::counts;
+use super::dataset::table::ModelNeeds;
 use super::dataset::{
     Average, BuildData, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set,
 };
@@ -97,6 +98,9 @@ pub(crate) fn reader_of(
     let (build, mut choice, options): (_, _, DataOptions) = taken::<DataSet, _>(data, tables)?;
     let protection = Protection::of(data);
     protection.map_or(Ok(()), |protection| protection.check(data))?;
+    if choice.name != "table" {
+        ModelNeeds::take(&mut choice);
+    }
     // Only these hold out test samples themselves.
     if !["table", "folders", "documents"].contains(&choice.name.as_str()) {
         Protection::take(&mut choice);
@@ -121,8 +125,9 @@ pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64
         }
     }
     if let Some(share) = options.validation {
-        validation(share, data, seed)?;
+        validation(share, data, seed, options.is_site && options.protection.is_none())?;
     }
+    data.test.assign_blocks();
     Ok(())
 }
 
@@ -248,7 +253,7 @@ fn share_of(key: &str, share: f64) -> Result<f64, OptionError> {
 }
 
 /// Moves a share of the training samples into a validation set; both keep their order.
-fn validation(share: f64, data: &mut DataSet, seed: u64) -> Result<(), OptionError> {
+fn validation(share: f64, data: &mut DataSet, seed: u64, is_optional: bool) -> Result<(), OptionError> {
     let key = "validation";
     let (share, len) = (share_of(key, share)?, data.train.len());
     if data.validation.is_some() {
@@ -257,12 +262,15 @@ fn validation(share: f64, data: &mut DataSet, seed: u64) -> Result<(), OptionErr
         return Err(OptionError { hint, ..OptionError::new(key, message, "") });
     }
     let count = whole(share * len as f64);
-    if count == 0 {
+    if count == 0 && !is_optional {
         let message = format!("a fraction of {share} of {len} training samples is less than one sample");
         return Err(OptionError::new(key, message, "a larger fraction, or more data"));
     }
-    let units = data.train.hold_out_units(&data.train.indexes(), share, seed, key);
+    let units = data.train.hold_out(&data.train.indexes(), share, seed, key);
     let (held, kept) = units.unwrap_or_else(|| held_out(len, count, Stream::new(seed, key, 0, 0)));
+    if held.is_empty() && is_optional {
+        return Ok(());
+    }
     if held.is_empty() || kept.is_empty() {
         let message = format!(
             "a fraction of {share} of the records or groups takes {} of {len} training samples",
@@ -349,6 +357,7 @@ fn deal(
             return Err(OptionError { hint, ..OptionError::new("test_share", message, "") });
         }
         (data.test, held) = test_of(share_of("test_share", share)?, &mut shards, &data.train, seed)?;
+        data.test.assign_blocks();
     } else if choice.name == "natural" {
         held = test_by_owner(data, &shards, plan.drawn);
     }
@@ -388,7 +397,7 @@ fn test_of(
     for (i, shard) in shards.iter_mut().enumerate() {
         let kept = whole((1.0 - share) * shard.len() as f64);
         let stream = Stream::new(seed, "test share", i as u64, 0);
-        let units = train.hold_out_units(shard, share, seed, "test share");
+        let units = train.hold_out(shard, share, seed, "test share");
         let (held, kept) = units.unwrap_or_else(|| held_out(shard.len(), shard.len() - kept, stream));
         if kept.is_empty() {
             let message = format!("{share} leaves shard {i} none of its {} samples to train on", shard.len());

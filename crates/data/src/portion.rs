@@ -40,6 +40,9 @@ struct Metadata {
     /// Of the training, test and validation samples.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     units: Vec<Option<Units>>,
+    /// Of the test samples.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    blocks: Vec<u8>,
 }
 
 /// The layout of format 3.
@@ -119,7 +122,8 @@ impl Portion {
             .filter(|_| whole.train.private_keys().is_some())
             .map(|samples| samples.units.clone())
             .collect();
-        let metadata = Metadata { names, table: whole.table_schema().cloned(), units };
+        let metadata =
+            Metadata { names, table: whole.table_schema().cloned(), units, blocks: data.test.blocks.clone() };
         Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
 
@@ -168,7 +172,7 @@ impl Portion {
     #[must_use]
     pub fn into_partitioned(self) -> Partitioned {
         let Self { mut data, shards, sizes, held, metadata, .. } = self;
-        data.names = metadata.names;
+        (data.names, data.test.blocks) = (metadata.names, metadata.blocks);
         let splits = [&mut data.train, &mut data.test].into_iter().chain(&mut data.validation);
         splits.zip(metadata.units).for_each(|(samples, units)| samples.units = units);
         if let Some(schema) = metadata.table {

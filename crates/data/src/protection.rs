@@ -95,8 +95,12 @@ impl Protection {
             ("limit_test", "remove it, or shorten the file"),
             ("long_tail", "remove it"),
             ("test_rows", "put the test rows into a file of their own, and name it in `test`"),
+            ("time", "remove it, and put the latest rows into a file that `test` names"),
+            ("ordered", "remove it, and put the latest rows into a file that `test` names"),
         ];
-        match positional.into_iter().find(|(key, _)| self.isolates_units() && !option(key).is_null()) {
+        match positional.into_iter().find(|(key, _)| {
+            self.isolates_units() && !matches!(option(key), Value::Null | Value::Bool(false))
+        }) {
             Some((key, hint)) => Err(depends_on_others(key, &format!("`{key}: {}`", option(key)), hint)),
             None => Ok(()),
         }

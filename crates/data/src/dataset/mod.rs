@@ -12,6 +12,7 @@ pub mod documents;
 mod files;
 #[doc(hidden)]
 pub mod folders;
+pub(crate) mod holdout;
 mod idx;
 mod images;
 mod leaf;
@@ -81,6 +82,9 @@ pub(crate) struct DataOptions {
     pub augment: Vec<Pick<dyn Augment>>,
     #[serde(skip)]
     pub protection: Option<crate::protection::Protection>,
+    /// A site that is too small for a validation set has none.
+    #[serde(skip)]
+    pub is_site: bool,
 }
 
 /// All data sets.

@@ -2,6 +2,7 @@
 
 mod fingerprint;
 
+use super::holdout::picked;
 use super::{Places, Scale};
 use crate::batch::{Batch, IGNORE};
 use hcddl_kernels::cache::prefetch;
@@ -26,6 +27,12 @@ pub struct Samples {
     /// Set under differential privacy, and where records have groups.
     #[serde(skip)]
     pub(crate) units: Option<crate::dataset::unit::Units>,
+    /// Each one's time, if they have one.
+    #[serde(skip)]
+    pub(super) times: Vec<f64>,
+    /// See [`Samples::block`].
+    #[serde(skip)]
+    pub(crate) blocks: Vec<u8>,
 }
 
 /// Input values of all rows.
@@ -85,6 +92,8 @@ impl Samples {
             places: None,
             origin: None,
             units: None,
+            times: Vec::new(),
+            blocks: Vec::new(),
         };
         assert_eq!(samples.values(), samples.len() * row_len, "features and labels do not match");
         samples
@@ -106,6 +115,8 @@ impl Samples {
             places: None,
             origin: None,
             units: None,
+            times: Vec::new(),
+            blocks: Vec::new(),
         };
         assert_eq!(samples.values(), rows * row_len, "features and sequences do not match");
         let labels = match &samples.targets {
@@ -400,6 +411,8 @@ impl Samples {
             places,
             origin: self.origin.clone(),
             units: self.units.as_ref().map(|units| units.select(indexes)),
+            times: picked(&self.times, indexes),
+            blocks: picked(&self.blocks, indexes),
         }
     }
 

@@ -16,6 +16,9 @@ pub(crate) struct Units {
     pub keys: Vec<u64>,
     /// Whether DP-SGD counts, samples and clips whole units.
     pub are_private: bool,
+    /// Whether no privacy depends on them, so that a split may look at all keys.
+    #[serde(skip)]
+    pub are_public: bool,
     /// The site of each sample in a validation set that joins several sites; otherwise empty.
     pub sites: Vec<u32>,
 }
@@ -25,6 +28,7 @@ impl Units {
         Self {
             keys: indexes.iter().map(|index| self.keys[*index as usize]).collect(),
             are_private: self.are_private,
+            are_public: self.are_public,
             sites: indexes.iter().filter_map(|index| self.sites.get(*index as usize)).copied().collect(),
         }
     }
@@ -93,21 +97,6 @@ impl Samples {
             self.owners().into_iter().flat_map(|owners| owners.names[owners.of[index] as usize].bytes()),
         );
         bytes
-    }
-
-    /// Splits positions in `indexes` into those of about `share` of the units and the others; `None` without units.
-    pub(crate) fn hold_out_units(
-        &self,
-        indexes: &[u32],
-        share: f64,
-        seed: u64,
-        purpose: &str,
-    ) -> Option<(Vec<u32>, Vec<u32>)> {
-        let keys = &self.units.as_ref()?.keys;
-        Some(
-            (0..indexes.len() as u32)
-                .partition(|at| draw(keys[indexes[*at as usize] as usize], seed, purpose) < share),
-        )
     }
 
     pub(crate) fn indexes(&self) -> Vec<u32> {

@@ -115,9 +115,11 @@ fn consecutive(sizes: impl Iterator<Item = u32>) -> Vec<Vec<u32>> {
 /// Each part is freed once it is copied, so the peak memory is one site more than the result.
 fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let (mut features, mut labels) = (empty.train.features().clone(), empty.train.targets().clone());
-    let mut starts = vec![0];
+    let (mut starts, mut blocks) = (vec![0], Vec::new());
     let mut units: Option<Units> = None;
+    let has_blocks = parts.iter().any(|part| !part.blocks.is_empty());
     for part in parts {
+        blocks.extend((0..part.len()).filter(|_| has_blocks).map(|at| part.block(at).unwrap_or(at as u8)));
         if let Some(own) = &part.units {
             let all = units.get_or_insert_with(|| own.select(&[]));
             all.keys.extend(&own.keys);
@@ -149,6 +151,6 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
         true => Samples::sequences(features, labels, 1, starts),
         false => Samples::new(features, labels, empty.shape.row_len()),
     };
-    all.units = units;
+    (all.units, all.blocks) = (units, blocks);
     all
 }

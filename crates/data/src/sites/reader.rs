@@ -94,7 +94,7 @@ impl<'a> SiteReader<'a> {
         Ok(Self {
             build,
             choice,
-            common: shared,
+            common: DataOptions { is_site: true, ..shared },
             table,
             documents,
             encoder: OnceLock::new(),
@@ -243,7 +243,7 @@ impl<'a> SiteReader<'a> {
         let mut data = (self.build)(&choice, self.tables, &DataContext { data_dir: None, seed: self.seed })?;
         // The names of skipped files may be the names of people.
         let folder = directory.display().to_string();
-        let is_harmless = |quoted: &str| [&*folder, "test", "background: 0"].contains(&quoted);
+        let is_harmless = |quoted: &str| [&*folder, "test", "background: 0", "window"].contains(&quoted);
         for note in &mut data.notes {
             if self.is_redacting && !note.split('`').skip(1).step_by(2).all(is_harmless) {
                 *note = format!(

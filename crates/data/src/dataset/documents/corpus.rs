@@ -181,13 +181,12 @@ impl Corpus {
         let (total, records) = (rows.record_count() as usize, std::mem::take(&mut rows.records));
         let (fraction, purpose) = (self.options.test_fraction.unwrap_or(TEST_FRACTION), "test documents");
         let all = rows.into_samples(self.options.label.is_some());
-        let (test, train) =
-            all.hold_out_units(&all.indexes(), fraction, seed, purpose).unwrap_or_else(|| {
-                let wanted = (fraction * total as f64 - 1e-9).ceil() as usize;
-                let held: BTreeSet<u32> =
-                    shuffled(total, seed, purpose).into_iter().skip(1).take(wanted).collect();
-                (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]))
-            });
+        let (test, train) = all.hold_out(&all.indexes(), fraction, seed, purpose).unwrap_or_else(|| {
+            let wanted = (fraction * total as f64 - 1e-9).ceil() as usize;
+            let held: BTreeSet<u32> =
+                shuffled(total, seed, purpose).into_iter().skip(1).take(wanted).collect();
+            (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]))
+        });
         (all.select(&train), all.select(&test))
     }
 

@@ -73,6 +73,7 @@ impl Fields {
             format!("{} texts are truncated to {} tokens, as in training", rows.truncated, self.length)
         });
         Ok(Inputs {
+            identifiers: Vec::new(),
             samples: rows.into_samples(true),
             keys: vec![(
                 "text".to_owned(),

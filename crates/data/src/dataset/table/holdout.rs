@@ -1,19 +1,21 @@
 //! Chooses test rows while the file streams by, so that they never enter the statistics.
 
-use crate::dataset::unit::draw;
-use hcddl_domain::Stream;
+use super::error::{Result, TableError};
+use super::options::TableOptions;
+use super::survey::{Part, Split};
+use crate::dataset::holdout::{drawn, latest};
+use hcddl_domain::{OptionError, Stream};
 
-#[derive(Debug)]
+const PURPOSE: &str = "table holdout";
+
+#[derive(Clone, Debug)]
 pub(super) enum Holdout {
     Nothing,
     Everything,
     /// All rows after so many more.
     After(u64),
-    /// Each unit by its own draw.
-    Units {
-        fraction: f64,
-        seed: u64,
-    },
+    /// Decided in an earlier pass.
+    Listed(std::vec::IntoIter<bool>),
     /// The rows of each class form blocks of `1 / fraction`, and one random row of each block is held out.
     Stratified {
         fraction: f64,
@@ -31,12 +33,46 @@ pub(super) struct Block {
 }
 
 impl Holdout {
-    pub fn stratified(fraction: f64, seed: u64) -> Self {
-        Self::Stratified { fraction, stream: Stream::new(seed, "table holdout", 0, 0), classes: Vec::new() }
+    /// The test rows of a training file. Unless they are drawn row by row, this reads the file.
+    pub fn of(part: &mut Part, options: &TableOptions, seed: u64) -> Result<Self> {
+        let fraction = options.fraction();
+        if options.test.is_some() || fraction == 0.0 {
+            return Ok(Self::Nothing);
+        }
+        if options.test_rows.is_none() && !options.has_units() && !options.has_times() {
+            return Ok(Self::Stratified {
+                fraction,
+                stream: Stream::new(seed, PURPOSE, 0, 0),
+                classes: Vec::new(),
+            });
+        }
+        part.survey(options, Self::Everything, &mut [])?;
+        let all = part.rows(Split::Test);
+        if let Some(rows) = options.test_rows {
+            OptionError::check(
+                (1..all).contains(&rows),
+                "test_rows",
+                rows,
+                &format!("1 to {} of the {all} rows", all - 1),
+            )?;
+            return Ok(Self::After(all - rows));
+        }
+        if !options.has_times() {
+            return Ok(Self::Listed(
+                drawn(&part.units, fraction, (seed, PURPOSE), !options.isolates_rows).into_iter(),
+            ));
+        }
+        if all > 1 && part.times.iter().all(|time| *time == part.times[0]) {
+            let message = "has no rows or groups that begin later than others";
+            return Err(TableError::file(&part.file.path, message, "name another column, or remove `time`")
+                .at("time"));
+        }
+        let owners = if options.has_units() { &[][..] } else { &part.owners };
+        Ok(Self::Listed(latest(&part.times, owners, fraction).into_iter()))
     }
 
-    /// Whether the next row, of this class and unit, is a test row.
-    pub fn takes(&mut self, class: usize, unit: Option<u64>) -> bool {
+    /// Whether the next row, of this class, is a test row.
+    pub fn takes(&mut self, class: usize) -> bool {
         match self {
             Self::Nothing => false,
             Self::Everything | Self::After(0) => true,
@@ -44,9 +80,7 @@ impl Holdout {
                 *rows -= 1;
                 false
             }
-            Self::Units { fraction, seed } => {
-                unit.is_some_and(|key| draw(key, *seed, "table holdout") < *fraction)
-            }
+            Self::Listed(rows) => rows.next().unwrap_or(false),
             Self::Stratified { fraction, stream, classes } => {
                 classes.resize(classes.len().max(class + 1), Block::default());
                 let block = &mut classes[class];

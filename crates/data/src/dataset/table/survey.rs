@@ -8,11 +8,11 @@ use super::notation::Notation;
 use super::options::{Format, Scalar, TableOptions, texts};
 use super::outputs::Outputs;
 use super::profile::Profile;
-use super::schema::{CLASSES_MAX, Kind};
+use super::schema::{CLASSES_MAX, Kind, TableSchema};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
 use crate::dataset::unit::RecordKeys;
-use hcddl_domain::OptionError;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// A training file and its test rows, surveyed but not loaded.
@@ -39,36 +39,34 @@ pub(super) struct Part {
     pub group: Option<usize>,
     /// The unit of each row with a label; empty if rows have no units.
     pub units: Vec<u64>,
+    pub time: Option<usize>,
+    /// Likewise, if rows have times.
+    pub times: Vec<f64>,
+    pub owners: Vec<u32>,
     /// `None` for the rows without a label.
     pub splits: Vec<Option<Split>>,
     pub unlabelled: Tally,
 }
 
 impl TableData {
-    /// Reads the files once and keeps only statistics. `seed` chooses the test rows if there is no test file.
+    /// Reads the files and keeps only statistics. `seed` chooses the test rows if there is no test file.
     ///
     /// # Errors
     /// [`TableError`] if a file cannot be read or has no usable labels.
     pub fn open(options: &TableOptions, seed: u64) -> Result<Self> {
         let mut train = Part::training(options)?;
         let mut profiles = train.profiles(options);
-        let holdout = match (&options.test, options.test_rows) {
-            (None, Some(rows)) => {
-                train.survey(options, Holdout::Everything, &mut [])?;
-                let all = train.rows(Split::Test);
-                OptionError::check(
-                    (1..all).contains(&rows),
-                    "test_rows",
-                    rows,
-                    &format!("1 to {} of the {all} rows", all - 1),
-                )?;
-                Holdout::After(all - rows)
+        let holdout = Holdout::of(&mut train, options, seed)?;
+        train.survey(options, holdout.clone(), &mut profiles)?;
+        let names = train.file.header.names.iter();
+        let kinds: Vec<_> =
+            profiles.iter().zip(names).map(|(profile, name)| profile.as_ref()?.misread_kind(name)).collect();
+        if kinds.iter().any(Option::is_some) {
+            for (profile, kind) in profiles.iter_mut().zip(kinds) {
+                profile.iter_mut().for_each(|profile| profile.restart(kind, options));
             }
-            (None, None) if options.has_units() => Holdout::Units { fraction: options.fraction(), seed },
-            (None, None) if options.fraction() > 0.0 => Holdout::stratified(options.fraction(), seed),
-            _ => Holdout::Nothing,
-        };
-        train.survey(options, holdout, &mut profiles)?;
+            train.survey(options, holdout, &mut profiles)?;
+        }
         let test = options.test.as_ref().map(|path| train.test_file(path, options)).transpose()?;
         Ok(Self { options: options.clone(), parts: [train].into_iter().chain(test).collect(), profiles })
     }
@@ -77,14 +75,25 @@ impl TableData {
     #[must_use]
     pub fn summary(&self, min_count: u64) -> Summary {
         let Part { file, splits, .. } = &self.parts[0];
-        let column = |(name, profile): (&String, &Option<Profile>)| match profile {
-            Some(profile) => profile.summary(name, min_count.max(1), splits.len() as u64),
-            None => ColumnSummary { name: name.clone(), ..ColumnSummary::default() },
+        let column = |((name, profile), notation): ((&String, &Option<Profile>), &Notation)| {
+            let own = match profile {
+                Some(profile) => profile.summary(name, min_count.max(1), splits.len() as u64),
+                None => ColumnSummary { name: name.clone(), ..ColumnSummary::default() },
+            };
+            let decimal =
+                (notation.is_decimal_known || notation.is_decimal_assumed).then_some(notation.decimal);
+            ColumnSummary {
+                decimal,
+                zone: notation.zone,
+                day_first: own.day_first.or(notation.day_first),
+                ..own
+            }
         };
         let (train_rows, test_rows) = (self.rows(Split::Train), self.rows(Split::Test));
         let origin = match (self.parts.get(1), self.options.test_rows) {
             (Some(test), _) => format!("from {}", quoted(&test.file.name())),
             (None, Some(_)) => "from the end".to_owned(),
+            (None, None) if self.options.has_times() => "held out as the latest".to_owned(),
             (None, None) if self.options.group.is_some() => "held out at random, in whole groups".to_owned(),
             (None, None) if self.options.label.is_some() && !self.options.has_units() => {
                 "held out at random, stratified by class".to_owned()
@@ -99,10 +108,35 @@ impl TableData {
                 "{}; {train_rows} training rows, {test_rows} test rows {origin}",
                 file.describe()
             ),
+            is_split_at_random: self.parts.len() == 1
+                && test_rows > 0
+                && self.options.test_rows.is_none()
+                && !self.options.has_times()
+                && !self.options.has_units(),
             has_names: file.has_names(),
             min_count,
-            columns: file.header.names.iter().zip(&self.profiles).map(column).collect(),
+            columns: file.header.names.iter().zip(&self.profiles).zip(&file.notations).map(column).collect(),
         }
+    }
+
+    /// Warnings about numbers that may stand for gaps, and about subjects on both sides of the split.
+    pub(super) fn doubts(&self, schema: &TableSchema) -> Vec<String> {
+        let (train, min_count) =
+            (&self.parts[0], self.options.min_count.unwrap_or(0).max(super::SITE_MIN_COUNT));
+        let used = schema.features.iter().map(|feature| &feature.name).chain(schema.outputs());
+        let markers = used.filter_map(|name| {
+            let (value, rows) = self.profiles[train.file.columns.find(name)?].as_ref()?.marker(min_count)?;
+            Some(format!("{value} in the column {} (rows: {rows}) looks like a code for a missing value; if so, set `missing: {value}`", quoted(name)))
+        });
+        let tested: BTreeSet<&u64> =
+            self.parts[1..].iter().filter(|_| train.group.is_some()).flat_map(|test| &test.units).collect();
+        let shared = train.units.iter().filter(|unit| tested.contains(unit)).collect::<BTreeSet<_>>().len();
+        let shared = (shared > 0).then(|| {
+            format!(
+                "{shared} of its groups are also in the test file, so the score may not hold for new ones"
+            )
+        });
+        markers.chain(shared).map(|text| train.file.about(&text)).collect()
     }
 
     pub(super) fn rows(&self, split: Split) -> u64 {
@@ -114,7 +148,7 @@ impl Part {
     fn new(
         mut file: TableFile,
         outputs: Vec<usize>,
-        [owner, group]: [Option<usize>; 2],
+        [owner, group, time]: [Option<usize>; 3],
         options: &TableOptions,
     ) -> Result<Self> {
         if options.isolates_rows {
@@ -126,12 +160,15 @@ impl Part {
             owner,
             group,
             units: Vec::new(),
+            time,
+            times: Vec::new(),
+            owners: Vec::new(),
             splits: Vec::new(),
             unlabelled: Tally::default(),
         })
     }
 
-    fn training(options: &TableOptions) -> Result<Self> {
+    pub fn training(options: &TableOptions) -> Result<Self> {
         let names = options.outputs();
         let wanted: Vec<&str> = names.iter().map(String::as_str).collect();
         let file = TableFile::open(&options.train, &options.reading().format, &wanted)?;
@@ -141,10 +178,11 @@ impl Part {
         let outputs = wanted.iter().map(|name| find(key, name)).collect::<Result<_>>()?;
         let owner = options.owner.as_ref().map(Scalar::text).map(|name| find("owner", &name)).transpose()?;
         let group = options.group.as_ref().map(|name| find("group", &name.text())).transpose()?;
-        Self::new(file, outputs, [owner, group], options)
+        let time = options.time.as_ref().map(|name| find("time", &name.text())).transpose()?;
+        Self::new(file, outputs, [owner, group, time], options)
     }
 
-    fn test_file(&self, path: &Path, options: &TableOptions) -> Result<Self> {
+    pub fn test_file(&self, path: &Path, options: &TableOptions) -> Result<Self> {
         let names = &self.file.header.names;
         let wanted: Vec<&str> = self.outputs.iter().map(|at| names[*at].as_str()).collect();
         let file = TableFile::open(
@@ -160,12 +198,13 @@ impl Part {
         let outputs = wanted.iter().map(|name| file.require(name)).collect::<Result<_>>()?;
         let owner = self.owner.and_then(|at| file.columns.find(&names[at]));
         let group = self.group.map(|at| file.require(&names[at])).transpose()?;
-        let mut test = Self::new(file, outputs, [owner, group], options)?;
+        let time = self.time.and_then(|at| file.columns.find(&names[at]));
+        let mut test = Self::new(file, outputs, [owner, group, time], options)?;
         test.survey(options, Holdout::Everything, &mut [])?;
         Ok(test)
     }
 
-    fn rows(&self, split: Split) -> u64 {
+    pub fn rows(&self, split: Split) -> u64 {
         self.splits.iter().filter(|own| **own == Some(split)).count() as u64
     }
 
@@ -176,12 +215,23 @@ impl Part {
                 day_first: file.notations[at].day_first.or(options.day_first),
                 ..file.notations[at]
             };
-            options.schema.is_none().then(|| Profile::new(notation, kind, is_kept))
+            options.schema.is_none().then(|| Profile::new(notation, kind, is_kept, options))
         };
         let mut profiles: Vec<_> = (0..file.notations.len()).map(|at| new(at, None, false)).collect();
         for (name, column) in &options.columns {
             if let Some(at) = file.columns.column(name) {
-                profiles[at] = new(at, column.settings().kind, true);
+                profiles[at] =
+                    new(at, column.settings().kind, true).filter(|_| column.settings().words.is_none());
+            }
+        }
+        if let Some(schema) = &options.needs.inherited {
+            for (feature, at) in schema
+                .features
+                .iter()
+                .filter_map(|feature| Some((feature, file.columns.find(&feature.name)?)))
+            {
+                profiles[at] =
+                    new(at, Some(feature.kind), true).filter(|_| schema.encoding(feature).words == 0);
             }
         }
         for at in texts(options.skip.as_ref())
@@ -197,7 +247,7 @@ impl Part {
         profiles
     }
 
-    fn survey(
+    pub fn survey(
         &mut self,
         options: &TableOptions,
         mut holdout: Holdout,
@@ -208,6 +258,8 @@ impl Part {
         let (missing, mut labels) = (Missing::new(&reading.missing), Counter::default());
         let (mut splits, mut unlabelled) = (Vec::new(), Tally::default());
         let (mut strata, mut records, mut units) = (Strata::default(), RecordKeys::default(), Vec::new());
+        let (mut times, mut owners, mut owner_names, mut buffer) =
+            (Vec::new(), Vec::new(), Counter::default(), String::new());
         let label_at = options.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
             let class = match label_at {
@@ -217,9 +269,16 @@ impl Part {
             let has_unit = class.is_some() && options.has_units();
             let unit = has_unit.then(|| self.unit_of(record, &missing, &mut records)).transpose()?;
             units.extend(unit);
-            let split = class.map(|class| {
-                if holdout.takes(strata.of(class, &labels), unit) { Split::Test } else { Split::Train }
-            });
+            if class.is_some() && options.has_times() {
+                times.push(self.time_of(record, &missing, options.day_first)?);
+                owners.extend(self.owner.map(|at| owner_names.add(record.cell(at).key(&mut buffer)) as u32));
+            }
+            let split =
+                class.map(
+                    |class| {
+                        if holdout.takes(strata.of(class, &labels)) { Split::Test } else { Split::Train }
+                    },
+                );
             splits.push(split);
             match class {
                 None => unlabelled.add(record.row, ""),
@@ -250,7 +309,15 @@ impl Part {
         if !profiles.is_empty() && listed.is_empty() && are_measurements(&labels, splits.len()) {
             return Err(self.not_classes(labels.len()));
         }
-        (self.splits, self.unlabelled, self.units) = (splits, unlabelled, units);
+        if let (Holdout::Listed(_), Some(Some(profile))) =
+            (holdout, label_at.and_then(|at| profiles.get_mut(at)))
+        {
+            // A class that only the held-out groups or times have is still one that the model should know.
+            labels.counts.iter().for_each(|(label, rows)| profile.add_absent_label(label, *rows));
+        }
+        (self.splits, self.unlabelled, self.units, self.times, self.owners) =
+            (splits, unlabelled, units, times, owners);
+        self.align_times();
         Ok(())
     }
 

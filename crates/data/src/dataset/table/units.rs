@@ -1,11 +1,39 @@
-//! The unit of a row: its group, or the row itself.
+//! What ties a row to others: its unit, which is its group or the row itself, and its time.
 
 use super::cell::{Missing, Record};
+use super::date::EXCEL_1970;
 use super::error::{Result, TableError, quoted};
 use super::survey::Part;
 use crate::dataset::unit::{RecordKeys, group_key};
+use std::collections::BTreeMap;
 
 impl Part {
+    pub(super) fn time_of(&self, record: &Record, missing: &Missing, day_first: Option<bool>) -> Result<f64> {
+        let Some(at) = self.time else { return Ok(record.row as f64) };
+        let (cell, notation) = (record.cell(at), self.file.notations[at]);
+        let number = cell.number(notation.decimal).filter(|value| !missing.has_number(*value));
+        // Dates count from Excel's first day here, so that they sort with its serial numbers.
+        let date = || Some(cell.date(notation.day_first.or(day_first))? + EXCEL_1970);
+        number.or_else(date).ok_or_else(|| {
+            let message = format!(
+                "has no date or number in row {}, column {}",
+                record.row,
+                quoted(&self.file.header.names[at])
+            );
+            let hint = "correct the cell, or use `ordered: true` if the rows are in time order";
+            TableError::file(&self.file.path, message, hint).quoting(quoted(&cell.to_string())).at("time")
+        })
+    }
+
+    /// Gives all rows of a group the time of its first.
+    pub(super) fn align_times(&mut self) {
+        let mut firsts = BTreeMap::new();
+        for (unit, time) in self.units.iter().zip(&self.times) {
+            firsts.entry(*unit).and_modify(|first| *first = time.min(*first)).or_insert(*time);
+        }
+        self.times.iter_mut().zip(&self.units).for_each(|(time, unit)| *time = firsts[unit]);
+    }
+
     pub(super) fn unit_of(
         &self,
         record: &Record,

@@ -1,0 +1,77 @@
+//! Holds out samples that depend on each other together: whole units, or the latest in time.
+
+use super::Samples;
+use super::unit::draw;
+use std::collections::BTreeMap;
+
+/// Consecutive parts of a test period whose errors count as independent.
+const PERIODS: usize = 8;
+
+/// Which samples belong to about `share` of the units. If `may_adapt`, neither side stays empty while there are two units.
+pub(crate) fn drawn(keys: &[u64], share: f64, (seed, purpose): (u64, &str), may_adapt: bool) -> Vec<bool> {
+    let draws: Vec<f64> = keys.iter().map(|key| draw(*key, seed, purpose)).collect();
+    let (least, most) =
+        draws.iter().fold((1.0f64, 0.0f64), |(least, most), draw| (least.min(*draw), most.max(*draw)));
+    let bound = if may_adapt && share > 0.0 { share.max(least.next_up()).min(most) } else { share };
+    draws.into_iter().map(|draw| draw < bound).collect()
+}
+
+/// Which samples are the latest `share` of their owner's. Samples of one time stay together, and the earliest always stay.
+/// Without `owners`, all have one.
+pub(crate) fn latest(times: &[f64], owners: &[u32], share: f64) -> Vec<bool> {
+    let mut by_owner = BTreeMap::<Option<&u32>, Vec<f64>>::new();
+    times.iter().enumerate().for_each(|(at, time)| by_owner.entry(owners.get(at)).or_default().push(*time));
+    by_owner.values_mut().for_each(|own| own.sort_unstable_by(f64::total_cmp));
+    let is_held = |(at, time): (usize, &f64)| {
+        let own = &by_owner[&owners.get(at)];
+        *time > own[0]
+            && own.get(((1.0 - share) * own.len() as f64).round() as usize).is_some_and(|cut| time >= cut)
+    };
+    times.iter().enumerate().map(is_held).collect()
+}
+
+impl Samples {
+    /// Splits positions in `indexes` into about `share` and the others; `None` if samples have neither units nor times.
+    pub(crate) fn hold_out(
+        &self,
+        indexes: &[u32],
+        share: f64,
+        seed: u64,
+        purpose: &str,
+    ) -> Option<(Vec<u32>, Vec<u32>)> {
+        let is_held = if self.times.is_empty() {
+            let units = self.units.as_ref()?;
+            drawn(&picked(&units.keys, indexes), share, (seed, purpose), units.are_public)
+        } else {
+            // A group may have several owners, and must not be cut.
+            let owners = self.owners().filter(|_| self.units.is_none()).map_or(&[][..], |owners| &owners.of);
+            latest(&picked(&self.times, indexes), &picked(owners, indexes), share)
+        };
+        Some((0..indexes.len() as u32).partition(|at| is_held[*at as usize]))
+    }
+
+    /// Gives test samples that depend on each other the same block.
+    pub(crate) fn assign_blocks(&mut self) {
+        let mut times = self.times.clone();
+        times.sort_unstable_by(f64::total_cmp);
+        let period = |time: &f64| (times.partition_point(|other| other < time) * PERIODS / times.len()) as u8;
+        self.blocks = match &self.units {
+            Some(units) if self.by_unit(&self.indexes()).len() < self.len() => {
+                units.keys.iter().map(|key| *key as u8).collect()
+            }
+            _ => self.times.iter().map(period).collect(),
+        };
+    }
+
+    /// The block of a test sample, unless samples are independent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn block(&self, index: usize) -> Option<u8> {
+        self.blocks.get(index).copied()
+    }
+}
+
+/// The values of some samples; none if the samples have none.
+pub(super) fn picked<T: Copy>(values: &[T], indexes: &[u32]) -> Vec<T> {
+    indexes.iter().filter_map(|index| values.get(*index as usize)).copied().collect()
+}
