@@ -240,19 +240,28 @@ class Run(_Directory):
         return state_dict(self.weights, origin, self._stored_summary().seeds[1], module)
 
     def predict(
-        self, data: Any, *, max_tokens: int = 64, temperature: float = 0.0, seed: int = 0, chat: bool = False
+        self,
+        data: Any,
+        *,
+        max_tokens: int = 64,
+        temperature: float = 0.0,
+        seed: int = 0,
+        chat: bool = False,
+        data_options: dict[str, Any] | None = None,
     ) -> pa.Table:
         """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts.
 
         A pretrained language model continues each text or list of messages by up to `max_tokens`. A `temperature`
         above 0 samples with `seed`. With `chat`, each text is a user's message.
+        `data_options` say how a table differs from the training file, as in `{"decimal": ","}`.
         """
         from ._commands import _call, _unsigned
 
         generate = (_unsigned("max_tokens", max_tokens), temperature, _unsigned("seed", seed), chat)
         with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:
             file = as_file(data, Path(folder), reads_documents(self.dir / "model.safetensors"))
-            return as_table(*_call(predict, self.dir, file, generate))
+            options = [f"{key}={str(value).lower()}" for key, value in (data_options or {}).items()]
+            return as_table(*_call(predict, self.dir, file, generate, options))
 
     def export(self, format: str, *, out: str | os.PathLike[str] | None = None) -> list[Path]:
         """Writes the run in a format of `hcddl export`, such as `peft` or `onnx`, and returns the files."""

@@ -180,6 +180,15 @@ class Evaluation(TypedDict, total=False):
     """Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's
     largest effect. 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the
     square root of the number of evaluations, divided by `training.privacy.epsilon` if that is set."""
+    keep: Union[str, None]
+    """Which version is saved as `model.safetensors` and gives the run's scores. Default: `last`."""
+    patience: Union[int, None]
+    """Early stopping: ends the run after so many evaluations without a new best on the validation set."""
+    threshold: Union[str, None]
+    """Chooses the decision threshold between two classes for this metric on the validation set. Default: a
+    probability of 0.5."""
+    own_models: Union[bool, None]
+    """Whether each peer's model, or each client's personal one, is saved in `own_models/`."""
 
 
 class Secure(TypedDict, total=False):

@@ -135,19 +135,23 @@ pub fn report(py: Python<'_>, directory: PathBuf, out: Option<PathBuf>, stop: St
 
 type Columns<T> = Vec<(String, Vec<T>)>;
 
-/// Applies a model to a file and returns the text columns and the numeric ones.
+/// Applies a model to a file and returns the text columns, the numeric ones and the identifiers.
 #[pyfunction]
 pub fn predict(
     py: Python<'_>,
     model: PathBuf,
     input: PathBuf,
     generate: (usize, f32, u64, bool),
+    data_options: Vec<String>,
     stop: Stop<'_>,
-) -> Outcome<(Columns<String>, Columns<f64>)> {
+) -> Outcome<(Columns<String>, Columns<f64>, Columns<String>)> {
     let mut options = app::PredictOptions::new(model, input);
+    options.data_options = data_options;
     let own = &mut options.generate;
     (own.max_tokens, own.temperature, own.seed, own.chat) = generate;
-    call(py, stop, false, move |cx| app::predict(cx, &options).map(|table| (table.text, table.numbers)))
+    call(py, stop, false, move |cx| {
+        app::predict(cx, &options).map(|table| (table.text, table.numbers, table.identifiers))
+    })
 }
 
 /// The name and description of each shipped example.

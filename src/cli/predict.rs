@@ -17,6 +17,9 @@ pub struct PredictArgs {
     /// CSV file for the predictions and probabilities [default: standard output]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// How a table differs in notation from the training file, such as decimal=, or day_first=false; may be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    data_option: Vec<String>,
     /// Most tokens that a language model adds to each line or record
     #[arg(long, value_name = "N", default_value_t = GenerateOptions::default().max_tokens)]
     max_tokens: usize,
@@ -35,19 +38,33 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
     let mut generate = GenerateOptions::default();
     (generate.max_tokens, generate.temperature) = (args.max_tokens, args.temperature);
     (generate.seed, generate.chat) = (args.seed, args.chat);
-    let options = PredictOptions { model: args.model, input: args.input, out: args.out, generate };
-    let predictions = app::predict(&context(registry), &options)?;
-    let Some(out) = options.out else {
-        let mut csv = Vec::new();
-        predictions.write_csv(&mut csv)?;
-        output::result(&String::from_utf8(csv)?)?;
-        return Ok(Ending::Done);
+    let options = PredictOptions {
+        model: args.model,
+        input: args.input,
+        out: args.out,
+        generate,
+        data_options: args.data_option,
     };
-    output::result(&format!("{}: {} predictions\n", out.display(), predictions.rows()))?;
-    if let Some(accuracy) = predictions.accuracy {
+    let (mut rows, mut labelled, mut correct) = (0, 0, 0.0);
+    app::predict::in_parts(&context(registry), &options, &mut |part| {
+        if options.out.is_none() {
+            let mut csv = Vec::new();
+            part.write_part(&mut csv, rows == 0)?;
+            output::result(&String::from_utf8(csv)?)?;
+        }
+        (rows, labelled, correct) = (
+            rows + part.rows(),
+            labelled + part.accuracy.map_or(0, |_| part.labelled),
+            correct + part.correct(),
+        );
+        Ok(())
+    })?;
+    let Some(out) = options.out else { return Ok(Ending::Done) };
+    output::result(&format!("{}: {rows} predictions\n", out.display()))?;
+    if labelled > 0 {
         output::result(&format!(
-            "accuracy {accuracy:.4} on the {} with a known label\n",
-            predictions.labelled
+            "accuracy {:.4} on the {labelled} with a known label\n",
+            correct / labelled as f64
         ))?;
     }
     Ok(Ending::Done)

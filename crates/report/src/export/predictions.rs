@@ -13,6 +13,8 @@ pub struct Predictions {
     pub text: Vec<(String, Vec<String>)>,
     /// `probability_CLASS` for each class. Regression has `prediction`, or `prediction_TARGET` for each of several targets.
     pub numbers: Vec<(String, Vec<f64>)>,
+    /// The input's own columns that identify a table's rows. They are written last.
+    pub identifiers: Vec<(String, Vec<String>)>,
     /// The number of rows for which the input names one of the model's classes.
     pub labelled: usize,
     /// The accuracy on those rows, if there are any.
@@ -29,6 +31,9 @@ impl Predictions {
         if model.is_classifier() {
             // The first of equal classes wins, as in evaluation.
             let best = |row: usize| {
+                if let Some(threshold) = model.threshold {
+                    return usize::from(outputs[1][row] >= threshold);
+                }
                 (1..outputs.len()).fold(0, |best, class| {
                     if outputs[class][row] > outputs[best][row] { class } else { best }
                 })
@@ -46,7 +51,36 @@ impl Predictions {
             (false, 1) => "prediction".to_owned(),
             (false, _) => format!("prediction_{name}"),
         };
-        Self { text, numbers: names.iter().map(heading).zip(outputs).collect(), labelled, accuracy }
+        let is_taken = |name: &str| name.starts_with("prediction") || name.starts_with("probability_");
+        let identifiers = inputs
+            .identifiers
+            .into_iter()
+            .map(|(name, cells)| (if is_taken(&name) { format!("input_{name}") } else { name }, cells));
+        Self {
+            text,
+            numbers: names.iter().map(heading).zip(outputs).collect(),
+            identifiers: identifiers.collect(),
+            labelled,
+            accuracy,
+        }
+    }
+
+    /// Appends the predictions for the next rows of the same input.
+    #[doc(hidden)]
+    pub fn append(&mut self, more: Self) {
+        let correct = self.correct() + more.correct();
+        self.labelled += more.labelled;
+        self.accuracy = self.accuracy.or(more.accuracy).map(|_| correct / self.labelled as f64);
+        let texts = self.text.iter_mut().chain(&mut self.identifiers);
+        texts.zip(more.text.into_iter().chain(more.identifiers)).for_each(|(own, more)| own.1.extend(more.1));
+        self.numbers.iter_mut().zip(more.numbers).for_each(|(own, more)| own.1.extend(more.1));
+    }
+
+    /// The number of labelled rows that were predicted rightly.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn correct(&self) -> f64 {
+        (self.accuracy.unwrap_or(0.0) * self.labelled as f64).round()
     }
 
     /// Names the columns of [`SavedModel::generate`].
@@ -55,7 +89,7 @@ impl Predictions {
     pub fn generated(rows: Vec<(String, String)>) -> Self {
         let (prompts, continuations) = rows.into_iter().unzip();
         let text = vec![("text".to_owned(), prompts), ("prediction".to_owned(), continuations)];
-        Self { text, numbers: Vec::new(), labelled: 0, accuracy: None }
+        Self { text, numbers: Vec::new(), identifiers: Vec::new(), labelled: 0, accuracy: None }
     }
 
     /// The number of rows.
@@ -70,16 +104,31 @@ impl Predictions {
     /// # Errors
     /// Those of the writer.
     pub fn write_csv(&self, to: &mut dyn Write) -> io::Result<()> {
+        self.write_part(to, true)
+    }
+
+    /// The same, with a header only for the first part of a table.
+    #[doc(hidden)]
+    pub fn write_part(&self, to: &mut dyn Write, is_first: bool) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(to);
-        csv.write_record(
-            self.text.iter().map(|(name, _)| name).chain(self.numbers.iter().map(|(name, _)| name)),
-        )?;
+        if is_first {
+            let names =
+                self.text.iter().map(|(name, _)| name).chain(self.numbers.iter().map(|(name, _)| name));
+            csv.write_record(
+                names
+                    .chain(self.identifiers.iter().map(|(name, _)| name))
+                    .map(|name| escape(name).to_string()),
+            )?;
+        }
         for row in 0..self.rows() {
-            for (_, column) in &self.text {
-                csv.write_field(escape(column.get(row).map_or("", String::as_str)).as_bytes())?;
-            }
+            let text = |(_, column): &(String, Vec<String>)| {
+                escape(column.get(row).map_or("", String::as_str)).to_string()
+            };
             // Unlike `Display`, `Debug` writes tiny probabilities with an exponent.
-            csv.write_record(self.numbers.iter().map(|(_, column)| format!("{:?}", column[row])))?;
+            let numbers = self.numbers.iter().map(|(_, column)| format!("{:?}", column[row]));
+            csv.write_record(
+                self.text.iter().map(text).chain(numbers).chain(self.identifiers.iter().map(text)),
+            )?;
         }
         csv.flush()
     }

@@ -1,6 +1,6 @@
 //! One image, or all images below a folder.
 
-use super::{Inputs, Pixels, Signature};
+use super::{Inputs, Pixels, Signature, Visit};
 use crate::dataset::Samples;
 use crate::dataset::files::wrong;
 use crate::dataset::images::{is_image, name, read_image, select, skipped_note};
@@ -9,7 +9,12 @@ use hcddl_domain::OptionError;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-pub(super) fn read(signature: &Signature, how: &Pixels, path: &Path) -> Result<Inputs, OptionError> {
+pub(super) fn read(
+    signature: &Signature,
+    how: &Pixels,
+    path: &Path,
+    visit: Visit<'_>,
+) -> Result<Inputs, OptionError> {
     let Input::Values { channels: channels @ (1 | 3), height, width } = signature.shape.input else {
         return Err(wrong(
             path,
@@ -19,36 +24,46 @@ pub(super) fn read(signature: &Signature, how: &Pixels, path: &Path) -> Result<I
     };
     let (files, skipped) = find(path)?;
     let (size, len) = ([width as u32, height as u32], signature.shape.row_len());
-    crate::memory::ensure(files.len() as u64 * len as u64, "the images")?;
-    let (mut pixels, mut resized) = (Vec::with_capacity(files.len() * len), 0);
-    for file in &files {
-        let mut image = read_image(file, how.background)?;
-        resized += usize::from(image.size() != size);
-        if let Some(fraction) = how.centre_crop {
-            image.centre_crop(size, fraction);
+    let (classes, mut resized) = (signature.output_names(), 0);
+    let label = |file: &PathBuf| {
+        let folder = name(file.parent()?);
+        classes.iter().position(|class| *class == folder).map(|class| class as u16)
+    };
+    let mut encode = |files: &[PathBuf]| -> Result<Inputs, OptionError> {
+        let mut pixels = Vec::with_capacity(files.len() * len);
+        for file in files {
+            let mut image = read_image(file, how.background)?;
+            resized += usize::from(image.size() != size);
+            how.window.into_iter().for_each(|window| image.window(window));
+            if let Some(fraction) = how.centre_crop {
+                image.centre_crop(size, fraction);
+            }
+            image.append(size, channels == 1, &mut pixels);
         }
-        image.append(size, channels == 1, &mut pixels);
+        pixels
+            .iter_mut()
+            .for_each(|pixel| *pixel = ((u32::from(*pixel) * u32::from(how.white) + 127) / 255) as u8);
+        Ok(Inputs {
+            keys: vec![("file".to_owned(), files.iter().map(|file| file.display().to_string()).collect())],
+            labels: files.iter().map(label).collect(),
+            ..Inputs::new(Samples::from_bytes(pixels, vec![0; files.len()], len, how.scale.clone()))
+        })
+    };
+    let mut parts = files.chunks(signature.part_len());
+    let last = parts.next_back().unwrap_or_default();
+    for part in parts {
+        if !visit(encode(part)?) {
+            return Err(wrong(path, "was not read to its end", ""));
+        }
     }
-    pixels
-        .iter_mut()
-        .for_each(|pixel| *pixel = ((u32::from(*pixel) * u32::from(how.white) + 127) / 255) as u8);
+    let last = encode(last)?;
     let mut warnings: Vec<String> = skipped_note(path, &skipped).into_iter().collect();
     if resized > 0 && !how.resized {
         warnings.push(format!(
             "{resized} images were resized to the {width}x{height} pixels of the training images"
         ));
     }
-    let classes = signature.output_names();
-    let label = |file: &PathBuf| {
-        let folder = name(file.parent()?);
-        classes.iter().position(|class| *class == folder).map(|class| class as u16)
-    };
-    Ok(Inputs {
-        samples: Samples::from_bytes(pixels, vec![0; files.len()], len, how.scale.clone()),
-        keys: vec![("file".to_owned(), files.iter().map(|file| file.display().to_string()).collect())],
-        labels: files.iter().map(label).collect(),
-        warnings,
-    })
+    Ok(Inputs { warnings, ..last })
 }
 
 /// The images, sorted, and the skipped entries.

@@ -6,11 +6,12 @@ mod text;
 
 use super::documents::{self, Fields};
 use super::images::CROPS;
-use super::table::TableSchema;
+use super::table::{Encoded, TableSchema};
 use super::{DataSet, Features, Labels, Names, Samples, Scale};
 use crate::shape::{DataShape, Input};
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::path::Path;
 
 /// What a model's inputs and outputs mean. Model files store it, so fields keep their names.
@@ -46,7 +47,7 @@ pub enum Preprocessing {
 }
 
 /// How images are encoded.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Pixels {
     /// The normalisation.
     pub scale: Scale,
@@ -59,7 +60,30 @@ pub struct Pixels {
     /// The fraction of the shorter side that is kept; `None` if images are stretched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     centre_crop: Option<f64>,
+    /// The values of 16-bit images that become black and white.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    window: Option<[u16; 2]>,
 }
+
+impl Pixels {
+    /// The options of `folders` that encode images of this shape in the same way.
+    #[must_use]
+    pub fn options(&self, shape: DataShape) -> serde_json::Value {
+        let Input::Values { channels, height, width } = shape.input else { return serde_json::Value::Null };
+        let by_channel = |values: &[f32]| values.iter().step_by(height * width).copied().collect::<Vec<_>>();
+        let normalise = match &self.scale {
+            Scale::Same { mean, deviation, .. } => json!([mean, deviation]),
+            Scale::Each { divisor: 1.0, .. } => json!("per_pixel"),
+            Scale::Each { mean, deviation, .. } => json!([by_channel(mean), by_channel(deviation)]),
+        };
+        let Self { background, centre_crop, window, .. } = self;
+        json!({"resize": self.resized.then_some([width, height]), "grey": channels == 1, "normalise": normalise,
+            "background": background, "centre_crop": centre_crop, "window": window})
+    }
+}
+
+/// Receives a part of the input, and returns whether it wants more.
+pub type Visit<'a> = &'a mut dyn FnMut(Inputs) -> bool;
 
 /// Encoded input. A prediction is made for each sample, or for each step if the model tags sequences.
 pub struct Inputs {
@@ -67,6 +91,8 @@ pub struct Inputs {
     pub samples: Samples,
     /// Named columns that say what each prediction is about.
     pub keys: Vec<(String, Vec<String>)>,
+    /// Likewise, the columns of a table that identify its rows.
+    pub identifiers: Vec<(String, Vec<String>)>,
     /// The true class for each prediction; empty if the input has no labels.
     pub labels: Vec<Option<u16>>,
     /// What was skipped or not recognised.
@@ -75,7 +101,7 @@ pub struct Inputs {
 
 impl Inputs {
     fn new(samples: Samples) -> Self {
-        Self { samples, keys: Vec::new(), labels: Vec::new(), warnings: Vec::new() }
+        Self { samples, keys: Vec::new(), identifiers: Vec::new(), labels: Vec::new(), warnings: Vec::new() }
     }
 }
 
@@ -119,6 +145,7 @@ impl Signature {
                 background: number("background").map_or(super::images::WHITE, |level| level as u8),
                 resized: choice.options.get("resize").is_some_and(|size| !size.is_null()),
                 centre_crop: choice.options.get("centre_crop").and_then(serde_json::Value::as_f64),
+                window: choice.options.get("window").and_then(|window| Deserialize::deserialize(window).ok()),
             }),
             _ => Preprocessing::Values,
         };
@@ -180,11 +207,16 @@ impl Signature {
         u32::from(self.names.tokens.get(1).is_some_and(|token| token == "<unknown>"))
     }
 
-    /// Reads and encodes a file, or a folder of images.
+    /// Samples that are encoded at a time: whole batches, with about a million values.
+    fn part_len(&self) -> usize {
+        50 * (20_000 / (self.shape.row_len() + self.shape.output_len())).clamp(1, 100)
+    }
+
+    /// Reads and encodes a file, or a folder of images. Tables and images come in parts, of which the last is returned.
     ///
     /// # Errors
     /// The input cannot be read or does not fit the model.
-    pub fn encode(&self, path: &Path) -> Result<Inputs, OptionError> {
+    pub fn encode(&self, path: &Path, visit: Visit<'_>) -> Result<Inputs, OptionError> {
         let is_array = has_extension(path, &[".npy", ".npz"]);
         let is_image = path.is_dir() || super::images::is_image(path);
         let unfit = |allowed: &str| Err(super::files::wrong(path, "is not what this model reads", allowed));
@@ -193,17 +225,18 @@ impl Signature {
                 unfit("a table with the columns of the training data")
             }
             Preprocessing::Table(schema) => {
-                let encoded = schema.encode(path).map_err(super::table::TableError::into_option_error)?;
-                let samples = Samples::new(
-                    Features::Floats(encoded.features),
-                    unlabelled(encoded.rows),
-                    schema.width(),
-                );
-                Ok(Inputs {
-                    labels: encoded.classes.unwrap_or_default(),
-                    warnings: encoded.warnings,
-                    ..Inputs::new(samples)
-                })
+                let inputs = |part: Encoded| Inputs {
+                    labels: part.classes.unwrap_or_default(),
+                    identifiers: part.identifiers,
+                    warnings: part.warnings,
+                    ..Inputs::new(Samples::new(
+                        Features::Floats(part.features),
+                        unlabelled(part.rows),
+                        schema.width(),
+                    ))
+                };
+                let last = schema.encode_in_parts(path, self.part_len(), &mut |part| visit(inputs(part)));
+                last.map(inputs).map_err(super::table::TableError::into_option_error)
             }
             Preprocessing::Words | Preprocessing::Characters { .. } if is_array || is_image => {
                 unfit("a text file")
@@ -212,7 +245,7 @@ impl Signature {
             Preprocessing::Words => text::words(self, path),
             Preprocessing::Characters { window } => text::characters(self, path, *window),
             _ if is_array || has_extension(path, &[".csv", ".tsv"]) => arrays::read(self, path, is_array),
-            Preprocessing::Pixels(pixels) => images::read(self, pixels, path),
+            Preprocessing::Pixels(pixels) => images::read(self, pixels, path, visit),
             Preprocessing::Values => unfit("numbers in an .npy, .npz or .csv file"),
         }
     }

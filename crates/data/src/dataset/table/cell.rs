@@ -31,7 +31,7 @@ impl<'a> Cell<'a> {
         match self {
             Self::Number(value) => number::bounded(value),
             Self::Text(text) => {
-                number::parse(text, decimal).or_else(|| Some(date::time(text)? / DAY_SECONDS))
+                number::parse(text, decimal).or_else(|| Some(date::time(text)?.0 / DAY_SECONDS))
             }
             Self::Empty | Self::Date(_) => None,
         }
@@ -154,6 +154,15 @@ impl Record {
         self.text.clear();
         self.typed.clear();
         self.row = row;
+    }
+
+    /// Appends a whole number. One that an f64 would round stays text, so that long codes keep their digits.
+    pub fn push_integer(&mut self, value: i128) {
+        if value.unsigned_abs() < 1_000_000_000_000_000 {
+            self.push(Cell::Number(value as f64));
+        } else {
+            self.push(Cell::Text(&value.to_string()));
+        }
     }
 
     pub fn push(&mut self, cell: Cell<'_>) {

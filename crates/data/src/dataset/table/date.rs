@@ -3,12 +3,36 @@
 use chrono::{Month, NaiveDate, NaiveDateTime, NaiveTime};
 
 pub const DAY_SECONDS: f64 = 86_400.0;
+/// The serial number of 1970-01-01.
+pub(super) const EXCEL_1970: f64 = 25_569.0;
 
 /// The two readings of a text such as `01/02/2024`. They are equal if the order is plain from its form.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Readings {
     day_first: Option<f64>,
     month_first: Option<f64>,
+    /// `None` without a time of day.
+    pub zone: Option<Zone>,
+}
+
+/// What a time of day refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Zone {
+    Local,
+    /// Seconds ahead of UTC.
+    Offset(i32),
+}
+
+/// An Excel serial date from 1927 to 2119, or a Unix time from 1973 to 2128 in any unit down to nanoseconds.
+pub(super) fn of_number(number: f64) -> Option<f64> {
+    let seconds = [1.0, 1e3, 1e6, 1e9]
+        .into_iter()
+        .map(|ticks| number / ticks)
+        .find(|seconds| (1e8..5e9).contains(seconds));
+    seconds
+        .map(|seconds| seconds / DAY_SECONDS)
+        .or((1e4..8e4).contains(&number).then_some(number - EXCEL_1970))
 }
 
 impl Readings {
@@ -39,12 +63,13 @@ pub(super) fn parse(text: &str) -> Option<Readings> {
     if !(6..=48).contains(&text.len()) || !text.bytes().any(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    let (date, seconds) = match text.find(':') {
+    let (date, seconds, zone) = match text.find(':') {
         Some(colon) => {
             let gap = text[..colon].rfind([' ', 'T'])?;
-            (&text[..gap], time(&text[gap + 1..])?)
+            let (seconds, zone) = time(&text[gap + 1..])?;
+            (&text[..gap], seconds, Some(zone))
         }
-        None => (text, 0.0),
+        None => (text, 0.0, None),
     };
     let mut parts = date.split(['-', '/', '.', ' ', ',']).filter(|part| !part.is_empty());
     let (a, b, c) = (parts.next()?, parts.next()?, parts.next()?);
@@ -59,8 +84,11 @@ pub(super) fn parse(text: &str) -> Option<Readings> {
     } else {
         [of(c, b, a), of(c, a, b)]
     };
-    (parts.next().is_none() && day_first.or(month_first).is_some())
-        .then_some(Readings { day_first, month_first })
+    (parts.next().is_none() && day_first.or(month_first).is_some()).then_some(Readings {
+        day_first,
+        month_first,
+        zone,
+    })
 }
 
 fn midnight(year: &str, month: &str, day: &str) -> Option<f64> {
@@ -76,7 +104,7 @@ fn midnight(year: &str, month: &str, day: &str) -> Option<f64> {
 }
 
 /// Seconds since midnight; in UTC if the text has an offset.
-pub(super) fn time(text: &str) -> Option<f64> {
+pub(super) fn time(text: &str) -> Option<(f64, Zone)> {
     let end = text.find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.').unwrap_or(text.len());
     let mut parts = text[..end].splitn(3, ':');
     let (hour, minute): (u8, u8) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
@@ -90,5 +118,7 @@ pub(super) fn time(text: &str) -> Option<f64> {
         _ => return None,
     };
     let seconds = f64::from(hour) * 3600.0 + f64::from(minute) * 60.0 + second - f64::from(offset);
-    (hour <= 24 && minute < 60 && second < 61.0).then_some(seconds)
+    let is_local = matches!(text[end..].trim(), "" | "AM" | "am" | "PM" | "pm");
+    (hour <= 24 && minute < 60 && second < 61.0)
+        .then_some((seconds, if is_local { Zone::Local } else { Zone::Offset(offset) }))
 }

@@ -1,6 +1,7 @@
 //! A file as named columns and data rows, whatever its format.
 
 use super::cell::{Cell, Record};
+use super::date::Zone;
 use super::error::{Result, TableError, Tally, listed, quoted};
 use super::format::{self, Source};
 use super::header::{self, Header};
@@ -26,12 +27,13 @@ pub(super) struct TableFile {
     first_row: u64,
     /// `Total` is a value of the first column, and does not mark a row of sums.
     total_is_data: bool,
+    /// As [`Format::is_input`].
+    pub is_input: bool,
 }
 
 /// Rows of a scan that were not plain data.
 #[derive(Debug, Default)]
 pub(super) struct Irregular {
-    pub empty: Tally,
     remarks: Tally,
     short: Tally,
 }
@@ -40,7 +42,8 @@ impl TableFile {
     /// `wanted` are columns that the header should have.
     pub fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Self> {
         let source = format::open(path, format, wanted)?;
-        let head = head(source.as_ref(), format.skip_rows.unwrap_or(0))?;
+        let keeps_empty = format.is_input && source.names().is_some();
+        let head = head(source.as_ref(), format.skip_rows.unwrap_or(0), keeps_empty)?;
         let no_rows = || TableError::file(path, "has no data rows", "name a file with at least one row");
         let header = match source.names() {
             _ if head.is_empty() => return Err(no_rows()),
@@ -56,8 +59,9 @@ impl TableFile {
         }
         let data = &head[header.titles + usize::from(header.record.is_some())..];
         let first_row = header.record.as_ref().map_or(head[header.titles].row, |record| record.row + 1);
-        let total_is_data = data.iter().filter(|record| is_total(record)).count() > 1;
-        let last_seen = data.last().ok_or_else(no_rows)?.row;
+        let total_is_data = format.is_input || data.iter().filter(|record| is_total(record)).count() > 1;
+        let last_seen =
+            data.last().map(|record| record.row).or(format.is_input.then_some(0)).ok_or_else(no_rows)?;
         let mut evidence: Vec<Evidence> = (0..header.names.len()).map(|at| Evidence::of(data, at)).collect();
         // In a sorted log, the first day above 12 may come late.
         source.scan(&mut |record| {
@@ -68,6 +72,9 @@ impl TableFile {
             open.for_each(|(at, column)| column.add(record.cell(at)));
             Ok(evidence.iter().any(Evidence::lacks_date_order))
         })?;
+        for (_, column) in evidence.iter_mut().enumerate().filter(|(at, _)| source.is_utc(*at)) {
+            column.zone = Some(Zone::Offset(0));
+        }
         let notations = notation::decide(&evidence, source.separator(), format.decimal);
         Ok(Self {
             path: path.to_owned(),
@@ -77,6 +84,7 @@ impl TableFile {
             source,
             first_row,
             total_is_data,
+            is_input: format.is_input,
         })
     }
 
@@ -151,9 +159,10 @@ impl TableFile {
             if record.row < self.first_row {
                 return Ok(true);
             }
-            if record.filled().next().is_none() {
-                irregular.empty.add(record.row, "");
-            } else if self.is_remark(record) {
+            if record.filled().next().is_none() && !(self.is_input && record.len() >= width) {
+                return Ok(true);
+            }
+            if self.is_remark(record) {
                 irregular.remarks.add(record.row, "");
             } else if (width..record.len()).any(|at| record.cell(at) != Cell::Empty) {
                 let message =
@@ -227,10 +236,10 @@ fn is_total(record: &Record) -> bool {
     ["total", "total:", "totals", "grand total"].iter().any(|word| word.eq_ignore_ascii_case(first))
 }
 
-fn head(source: &dyn Source, skip_rows: u64) -> Result<Vec<Record>> {
+fn head(source: &dyn Source, skip_rows: u64, keeps_empty: bool) -> Result<Vec<Record>> {
     let (mut head, mut cells) = (Vec::new(), 0);
     source.scan(&mut |record| {
-        if record.row > skip_rows && record.filled().next().is_some() {
+        if record.row > skip_rows && (keeps_empty || record.filled().next().is_some()) {
             cells += record.len();
             head.push(record.clone());
         }

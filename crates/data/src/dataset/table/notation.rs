@@ -1,6 +1,7 @@
 //! Detects how each column of a file writes numbers and dates.
 
 use super::cell::{Cell, Record};
+use super::date::Zone;
 use super::number::{Decimal, formatted};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -8,7 +9,22 @@ pub(super) struct Notation {
     pub decimal: Decimal,
     /// The column has numbers such as `1,234`, and nothing in the file shows what they mean.
     pub is_decimal_assumed: bool,
+    pub is_decimal_known: bool,
     pub day_first: Option<bool>,
+    /// Of the first time of day.
+    pub zone: Option<Zone>,
+}
+
+impl Notation {
+    /// A file that does not show its decimal mark has that of the training file.
+    pub fn or_decimal(self, recorded: Option<&Decimal>) -> Self {
+        match recorded {
+            Some(&decimal) if !self.is_decimal_known && decimal != self.decimal => {
+                Self { decimal, is_decimal_assumed: false, ..self }
+            }
+            _ => self,
+        }
+    }
 }
 
 /// Counts of the cells that show a column's notation, or that depend on it.
@@ -21,6 +37,7 @@ pub(super) struct Evidence {
     ambiguous_comma: bool,
     ambiguous_point: bool,
     ambiguous_date: bool,
+    pub zone: Option<Zone>,
 }
 
 impl Evidence {
@@ -31,6 +48,9 @@ impl Evidence {
     }
 
     pub fn add(&mut self, cell: Cell<'_>) {
+        if matches!(cell, Cell::Date(_)) {
+            self.zone = Some(Zone::Local);
+        }
         let Cell::Text(text) = cell else { return };
         match (formatted(text, Decimal::Point), formatted(text, Decimal::Comma)) {
             (Some(_), None) => self.commas -= 1,
@@ -41,6 +61,7 @@ impl Evidence {
             }
             (None, None) => {
                 let Some(readings) = cell.readings() else { return };
+                self.zone = self.zone.or(readings.zone);
                 self.ambiguous_date |= readings.is_ambiguous();
                 self.days_first += readings.evidence().map_or(0, |day_first| if day_first { 1 } else { -1 });
             }
@@ -66,6 +87,8 @@ pub(super) fn decide(columns: &[Evidence], separator: Option<u8>, chosen: Option
             decimal: if is_comma { Decimal::Comma } else { Decimal::Point },
             is_decimal_assumed: known.is_none()
                 && (column.ambiguous_comma || column.ambiguous_point && has_semicolons),
+            is_decimal_known: known.is_some(),
+            zone: column.zone,
             day_first: vote(column.days_first, days_first),
         }
     };

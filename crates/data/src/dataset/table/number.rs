@@ -17,6 +17,12 @@ pub(super) enum Decimal {
     Comma,
 }
 
+impl Decimal {
+    pub fn mark(self) -> char {
+        if self == Self::Comma { ',' } else { '.' }
+    }
+}
+
 #[inline]
 pub(super) fn bounded(value: f64) -> Option<f64> {
     (value.abs() <= MAGNITUDE_MAX).then_some(value)

@@ -3,11 +3,13 @@
 use super::cell::{Missing, Record};
 use super::error::{Result, TableError, quoted};
 use super::file::TableFile;
+use super::notation::Notation;
 use super::options::Reading;
 
 pub(super) struct Outputs<'a> {
     file: &'a TableFile,
     pub columns: Vec<usize>,
+    pub notations: Vec<Notation>,
     reading: &'a Reading,
     /// A listed class is never missing, even if it is called `NA`.
     classes: &'a [String],
@@ -22,7 +24,10 @@ impl<'a> Outputs<'a> {
         reading: &'a Reading,
         classes: &'a [String],
     ) -> Self {
+        let notation =
+            |at: &usize| file.notations[*at].or_decimal(reading.decimals.get(&file.header.names[*at]));
         Self {
+            notations: columns.iter().map(notation).collect(),
             file,
             columns,
             reading,
@@ -40,7 +45,7 @@ impl<'a> Outputs<'a> {
 
     pub fn target(&mut self, record: &Record, number: usize) -> Result<Option<f64>> {
         let at = self.columns[number];
-        if let Some(value) = record.cell(at).number(self.file.notations[at].decimal) {
+        if let Some(value) = record.cell(at).number(self.notations[number].decimal) {
             return Ok((!self.missing.has_number(value)).then_some(value));
         }
         let key = record.cell(at).key(&mut self.buffer);

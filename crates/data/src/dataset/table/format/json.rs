@@ -10,11 +10,12 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 pub(super) struct Json {
     file: TextFile,
     columns: Counter,
+    is_former: bool,
 }
 
 impl Json {
     /// Reads the whole file, because any row may bring a new key.
-    pub fn open(file: TextFile) -> Result<Self> {
+    pub fn open(file: TextFile, is_former: bool) -> Result<Self> {
         let (mut columns, mut rows) = (Counter::default(), 0);
         let mut is_columnar = false;
         objects(&file, &mut |object| {
@@ -31,7 +32,7 @@ impl Json {
         if is_columnar {
             return Err(not_records(&file));
         }
-        Ok(Self { file, columns })
+        Ok(Self { file, columns, is_former })
     }
 }
 
@@ -94,7 +95,7 @@ fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Re
     Ok(())
 }
 
-fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, Cell<'a>)) {
+fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, &'a Value)) {
     let mut below = |key: &str, value: &'a Value| {
         let len = name.len();
         name.extend([if len == 0 { "" } else { "." }, key]);
@@ -104,10 +105,7 @@ fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, C
     match value {
         Value::Object(map) => map.iter().for_each(|(key, value)| below(key, value)),
         Value::Array(items) => items.iter().enumerate().for_each(|(at, value)| below(&at.to_string(), value)),
-        Value::Null => visit(name, Cell::Empty),
-        Value::Bool(value) => visit(name, Cell::of_bool(*value)),
-        Value::Number(value) => visit(name, value.as_f64().map_or(Cell::Empty, Cell::Number)),
-        Value::String(text) => visit(name, Cell::Text(text)),
+        leaf => visit(name, leaf),
     }
 }
 
@@ -115,14 +113,24 @@ impl Source for Json {
     fn scan(&self, visit: Visit<'_>) -> Result<()> {
         let (mut record, mut name) = (Record::default(), String::new());
         objects(&self.file, &mut |object| {
-            let mut cells = vec![Cell::Empty; self.columns.len()];
+            let mut cells = vec![&Value::Null; self.columns.len()];
             leaves(object, &mut name, &mut |name, cell| {
                 if let Some(at) = self.columns.position(name) {
                     cells[at] = cell;
                 }
             });
             record.start(record.row + 1);
-            cells.into_iter().for_each(|cell| record.push(cell));
+            for value in cells {
+                match value {
+                    Value::Bool(value) => record.push(Cell::of_bool(*value)),
+                    Value::Number(value) => match value.as_i128().filter(|_| !self.is_former) {
+                        Some(whole) => record.push_integer(whole),
+                        None => record.push(value.as_f64().map_or(Cell::Empty, Cell::Number)),
+                    },
+                    Value::String(text) => record.push(Cell::Text(text)),
+                    _ => record.push(Cell::Empty),
+                }
+            }
             visit(&record)
         })
     }

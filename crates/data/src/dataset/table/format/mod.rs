@@ -27,6 +27,11 @@ pub trait Source: std::fmt::Debug + Send + Sync {
         None
     }
 
+    /// Whether the typed dates of a column are in UTC, rather than clock times.
+    fn is_utc(&self, _column: usize) -> bool {
+        false
+    }
+
     fn separator(&self) -> Option<u8> {
         None
     }
@@ -60,7 +65,7 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
         return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
     }
     if start.starts_with(b"PAR1\x15") {
-        return (Readers::of("Parquet files", path)?.parquet)(path);
+        return (Readers::of("Parquet files", path)?.parquet)(path, format.is_former);
     }
     if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
         return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted);
@@ -73,7 +78,7 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
     let comments = start.split_inclusive(|byte| *byte == b'\n').take_while(|line| json::is_comment(line));
     let first = start[comments.map(<[u8]>::len).sum()..].trim_ascii_start();
     if first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{") {
-        return Ok(Box::new(json::Json::open(text)?));
+        return Ok(Box::new(json::Json::open(text, format.is_former)?));
     }
     Ok(Box::new(delimited::Delimited::new(text, &start, format)))
 }
