@@ -53,7 +53,7 @@ fn init_writes_a_scenario_that_learns() {
     for (data, shown) in [("a b.csv", "stratified"), ("pair", "from `test.csv`"), ("sites", "site `q`")] {
         run(dir.path(), &format!("$0 init pair/s.yml --force --data '{data}' --label 'y: #1'"), 0);
         let (checked, _) = run(dir.path(), "$0 check pair/s.yml", 0);
-        mentions(&checked, &[shown, "an identifier", "numeric, scaled by mean", "one-hot: `j0`, `j1`, `j2`"]);
+        mentions(&checked, &[shown, "an identifier", "numeric, centre", "one-hot: `j0`, `j1`, `j2`"]);
         let (summary, _) = run(dir.path(), "$0 sim pair/s.yml --json --set training.rounds=3", 0);
         assert_eq!(serde_json::from_str::<Value>(&summary).unwrap()["accuracy"], 1.0, "{data}");
     }

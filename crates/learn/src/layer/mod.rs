@@ -2,6 +2,7 @@
 
 mod activation;
 mod batch_norm;
+mod categories;
 mod chain;
 pub(crate) mod conv2d;
 pub mod costed;
@@ -27,6 +28,8 @@ mod sine;
 
 pub use activation::{Activate, Activation};
 pub use batch_norm::{BatchNorm, Statistics};
+#[doc(hidden)]
+pub use categories::Categories;
 pub use chain::Chain;
 pub use conv2d::Conv2d;
 pub use costed::Costed;

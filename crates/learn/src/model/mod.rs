@@ -16,7 +16,7 @@ pub mod layers;
 mod lenet;
 mod linear;
 mod llm;
-mod mlp;
+pub(crate) mod mlp;
 mod mobilenet;
 mod network;
 #[doc(hidden)]

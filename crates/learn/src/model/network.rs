@@ -4,7 +4,7 @@ mod pretrained;
 
 use super::pretrained::PretrainedModel;
 use super::{DataShape, Init};
-use crate::batch::Batch;
+use crate::batch::{Batch, Targets};
 use crate::frozen::Layout;
 use crate::layer::{Backward, Chain, Forward, Infer, Layer, Linear, Pass, Role, Tensor, infer};
 use crate::local::Statistic;
@@ -25,6 +25,8 @@ pub struct Network {
     /// The trainable tensors, numbered within the whole model: freezing must not change the initial values of the others.
     drawn: Vec<(Tensor, u64)>,
     frozen_len: usize,
+    /// Factors on the gradient of each class's samples; empty for none. Reported losses are not weighted.
+    pub(crate) class_weights: Vec<f32>,
     /// It computes in place of the chain, which then only has its sizes.
     pretrained: Option<Box<dyn PretrainedModel>>,
 }
@@ -147,6 +149,7 @@ impl Network {
             init,
             drawn,
             frozen_len: 0,
+            class_weights: Vec::new(),
             pretrained: None,
         }
     }
@@ -422,6 +425,11 @@ impl Network {
         let mut loss = self.loss.apply(isa, outputs, &batch.targets, self.chain.output_len(), delta);
         if let Some(custom) = self.layers().last().and_then(Layer::custom_loss) {
             loss.sum = custom.apply(outputs, &batch.targets, delta) * loss.count as f64;
+        }
+        if let (Targets::Classes(classes), [_, ..]) = (&batch.targets, &self.class_weights[..]) {
+            for (row, class) in delta.chunks_exact_mut(self.class_weights.len()).zip(classes) {
+                row.iter_mut().for_each(|slope| *slope *= self.class_weights[*class as usize]);
+            }
         }
         loss
     }

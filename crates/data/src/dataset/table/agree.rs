@@ -1,10 +1,12 @@
 //! Derives one schema from the summaries of one or more tables.
 
+use super::encoding::Encoding;
 use super::error::{Result, TableError, listed, quoted};
 use super::explain::{self, Decision};
 use super::merged::{Merged, Site};
+use super::names::is_birth_name;
 use super::options::{ColumnSettings, Scalar, TableOptions, texts};
-use super::schema::{Kind, TableSchema, Target};
+use super::schema::{Feature, Kind, TableSchema, Target};
 use super::summary::{Content, Summary};
 use super::vocabulary::Lookup;
 use crate::dataset::DataSet;
@@ -26,6 +28,7 @@ pub struct Agreement {
 enum Role {
     Feature(Option<ColumnSettings>),
     Output,
+    Time,
     Unused(&'static str),
 }
 
@@ -47,9 +50,13 @@ pub fn agree(sites: &[(&str, &Summary)], options: &TableOptions) -> Result<Agree
     };
     let mut agreement =
         Agreement { schema, decisions: sites.iter().map(file).collect(), warnings: Vec::new() };
+    let columns = Merged::all(&sites, !options.needs.is_former);
     match options.schema {
         Some(_) => agreement.complete(options)?,
-        None => agreement.derive(&sites, options)?,
+        None => agreement.derive(&sites, &columns, options)?,
+    }
+    if !options.needs.is_former && !options.isolates_rows {
+        agreement.schema.record_notations(&columns);
     }
     agreement.schema.validate(if options.schema.is_some() { "schema" } else { "" })?;
     Ok(agreement)
@@ -82,18 +89,48 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
         assign("owner", &owner.text(), Role::Unused("the owner of each row"))?;
     }
     let owner = options.owner.as_ref().map(Scalar::text);
-    if let Some(group) =
-        options.group.as_ref().map(Scalar::text).filter(|group| Some(group) != owner.as_ref())
+    let skipped = texts(options.skip.as_ref());
+    if let Some(group) = options
+        .group
+        .as_ref()
+        .map(Scalar::text)
+        .filter(|group| Some(group) != owner.as_ref() && !skipped.contains(group))
     {
         assign("group", &group, Role::Unused("the group of each row"))?;
     }
-    for name in texts(options.skip.as_ref()) {
+    for name in skipped {
         assign("skip", &name, Role::Unused("left out: listed under `skip`"))?;
     }
     for (name, column) in &options.columns {
         assign("columns", name, Role::Feature(Some(column.settings())))?;
     }
+    if let Some(role @ Role::Feature(None)) =
+        options.time.as_ref().and_then(|name| roles.get_mut(lookup.column(&name.text())?))
+    {
+        *role = Role::Time;
+    }
     Ok((roles, outputs))
+}
+
+impl TableSchema {
+    fn record_notations(&mut self, columns: &[Merged<'_>]) {
+        let lookup = Lookup::new(&columns.iter().map(|column| column.name.to_owned()).collect::<Vec<_>>());
+        let find = |name: &str| Some(&columns[lookup.find(name)?]);
+        for feature in self.features.iter_mut().filter(|feature| feature.kind == Kind::Date) {
+            let Some(column) = find(&feature.name) else { continue };
+            feature.day_first = feature.day_first.or(column.shared(|column| column.day_first));
+            if let Some(zone) = column.parts.iter().find_map(|(_, column)| column.zone) {
+                self.reading.zones.entry(feature.name.clone()).or_insert(zone);
+            }
+        }
+        let numeric =
+            self.features.iter().filter(|feature| feature.kind == Kind::Numeric).map(|feature| &feature.name);
+        for name in numeric.chain(self.targets.iter().map(|target| &target.name)) {
+            self.reading.decimals.extend(
+                find(name).and_then(|column| Some((name.clone(), column.shared(|column| column.decimal)?))),
+            );
+        }
+    }
 }
 
 impl Agreement {
@@ -132,8 +169,19 @@ impl Agreement {
             }
             feature.day_first =
                 feature.day_first.or(options.day_first.filter(|_| feature.kind == Kind::Date));
-            self.decisions.push(Decision::column(&feature.name, explain::feature(feature, 0)));
         }
+        let explained = |feature: &Feature| {
+            Decision::column(&feature.name, explain::feature(feature, schema.encoding(feature), 0))
+        };
+        self.decisions.extend(schema.features.iter().map(explained));
+        for (key, _) in
+            [("bins", options.bins), ("words", options.words)].iter().filter(|(_, count)| count.is_some())
+        {
+            self.warnings.push(format!(
+                "`dataset.{key}` has no effect on a written schema; write them under `schema.encodings`"
+            ));
+        }
+        schema.arrange_classes(options, &[])?;
         self.decisions.extend(schema.targets.iter().map(explain::target));
         self.decisions.push(Decision {
             subject: "other columns".to_owned(),
@@ -142,20 +190,24 @@ impl Agreement {
         Ok(())
     }
 
-    fn derive(&mut self, sites: &[Site<'_>], options: &TableOptions) -> Result<()> {
-        let columns = Merged::all(sites);
-        let (roles, outputs) = roles(&columns, options)?;
+    fn derive(&mut self, sites: &[Site<'_>], columns: &[Merged<'_>], options: &TableOptions) -> Result<()> {
+        let (roles, outputs) = roles(columns, options)?;
+        self.record_split(sites, options);
         let min_count = sites.iter().map(|site| site.summary.min_count).max().unwrap_or(1);
         for at in outputs {
             columns[at].require_everywhere()?;
             match options.label {
-                Some(_) => self.add_label(&columns[at], min_count)?,
+                Some(_) => self.add_label(&columns[at], options, min_count)?,
                 None => self.add_target(&columns[at], options),
             }
         }
         for (column, role) in columns.iter().zip(roles) {
             let text = match role {
                 Role::Output => continue,
+                Role::Time if column.content()? == Content::Values(Kind::Date) => {
+                    self.add_feature(column, None, options, min_count)?
+                }
+                Role::Time => "the time of each row".to_owned(),
                 Role::Unused(text) => text.to_owned(),
                 Role::Feature(settings) => self.add_feature(column, settings.as_ref(), options, min_count)?,
             };
@@ -175,11 +227,31 @@ impl Agreement {
         Ok(())
     }
 
-    fn add_label(&mut self, column: &Merged<'_>, min_count: u64) -> Result<()> {
+    /// Other rows, or another seed, draw test rows that the initial model may have been trained on.
+    fn record_split(&mut self, sites: &[Site<'_>], options: &TableOptions) {
+        let counts = |site: &Site<'_>| {
+            let means: Vec<f32> =
+                site.summary.columns.iter().map(|column| column.moments.mean as f32).collect();
+            format!("{} {means:?}", site.summary.train_rows)
+        };
+        let drawn: String = sites.iter().filter(|site| site.summary.is_split_at_random).map(counts).collect();
+        let split = (!drawn.is_empty()).then(|| hcddl_domain::digest::of_bytes(drawn.as_bytes()).to_string());
+        if split.is_some() && options.needs.inherited.is_some() && split != self.schema.reading.random_split {
+            let text = "the test rows are drawn anew, so the score is too high if the initial model was trained on some of them; \
+                        a `test` file, `time` or `group` keeps them apart";
+            self.warnings.push(text.to_owned());
+        }
+        self.schema.reading.random_split = split;
+    }
+
+    fn add_label(&mut self, column: &Merged<'_>, options: &TableOptions, min_count: u64) -> Result<()> {
         let (levels, name) = (column.levels(), quoted(column.name));
         let mut merged = String::new();
         if self.schema.classes.is_empty() {
-            if levels.len() < 2 {
+            self.schema.classes =
+                options.needs.classes(levels.iter().map(|level| level.spellings[0].clone()).collect());
+            self.warnings.extend(column.other_spellings());
+            if self.schema.classes.len() < 2 {
                 let rows = if min_count > 1 {
                     format!(" with {min_count} or more rows at a site")
                 } else {
@@ -188,7 +260,6 @@ impl Agreement {
                 let message = format!("the column {name} has fewer than two classes{rows}");
                 return Err(TableError::new("label", message, "name another column, or list the `classes`"));
             }
-            self.schema.classes = levels.iter().map(|level| level.spellings[0].clone()).collect();
             let single: Vec<&String> =
                 levels.iter().filter(|level| level.rows == 1).map(|level| &level.spellings[0]).collect();
             if !single.is_empty() {
@@ -197,6 +268,7 @@ impl Agreement {
             let respelled = levels.iter().filter(|level| level.spellings.len() > 1);
             merged.extend(respelled.map(|level| format!("; {} count as one", listed(&level.spellings, 4))));
         }
+        self.schema.arrange_classes(options, &levels)?;
         self.schema.label = Some(column.name.to_owned());
         self.decisions.push(Decision::column(
             column.name,
@@ -209,12 +281,31 @@ impl Agreement {
         let moments = column.moments();
         let (mean, std) =
             if options.standardise == Some(false) { (0.0, 1.0) } else { (moments.mean, moments.scale()) };
-        let target = Target { name: column.name.to_owned(), mean, std };
+        let known = options
+            .needs
+            .inherited
+            .iter()
+            .flat_map(|schema| &schema.targets)
+            .find(|target| target.name == column.name);
+        let target = known.cloned().unwrap_or(Target { name: column.name.to_owned(), mean, std });
+        self.warnings.extend(column.other_units());
         self.decisions.push(explain::target(&target));
         self.schema.targets.push(target);
     }
 
     /// Returns the decision in words.
+    fn keep(&mut self, column: &Merged<'_>, (feature, encoding): (Feature, Encoding)) -> Result<String> {
+        column.require_everywhere()?;
+        self.warnings.extend(column.other_units().filter(|_| feature.kind == Kind::Numeric));
+        if encoding.trend == Some(false) && is_birth_name(column.name) {
+            self.warnings.push(format!("{} tells the model no age, because dates give only cycles; set `trend: true` for it under `columns`", quoted(column.name)));
+        }
+        let text = explain::feature(&feature, &encoding, column.missing());
+        self.schema.push(feature, encoding);
+        Ok(text)
+    }
+
+    /// Likewise.
     fn add_feature(
         &mut self,
         column: &Merged<'_>,
@@ -223,13 +314,38 @@ impl Agreement {
         min_count: u64,
     ) -> Result<String> {
         let name = quoted(column.name);
-        let reason = match column.content()? {
+        if let Some(inherited) = options.needs.feature(column, settings) {
+            if settings.is_some_and(|settings| settings.contradict(&inherited.0, &inherited.1)) {
+                let message =
+                    format!("the model that training starts from reads the column {name} otherwise");
+                return Err(TableError::new(
+                    "columns",
+                    message,
+                    "remove the column's settings, or start from a new model",
+                ));
+            }
+            return self.keep(column, inherited);
+        }
+        let content = column.content()?;
+        let is_text = matches!(content, Content::Identifier | Content::Mixed) && column.is_prose();
+        if let Some(words) =
+            settings.and_then(|settings| settings.words).or(options.words.filter(|_| is_text))
+        {
+            return self.keep(
+                column,
+                (
+                    Feature::new(column.name.to_owned(), Kind::Categorical),
+                    Encoding { words, ..Encoding::default() },
+                ),
+            );
+        }
+        if content == Content::Identifier && !is_text && !options.needs.is_former {
+            self.schema.reading.identifiers.push(column.name.to_owned());
+        }
+        let reason = match content {
             Content::Values(kind) if settings.is_some() || !column.is_constant(kind) => {
-                column.require_everywhere()?;
-                let feature = column.feature(kind, settings, options, &mut self.warnings);
-                let text = explain::feature(&feature, column.missing());
-                self.schema.features.push(feature);
-                return Ok(text);
+                let derived = column.feature(kind, settings, options, &mut self.warnings);
+                return self.keep(column, derived);
             }
             _ if settings.is_some() => {
                 return Err(TableError::new(

@@ -1,13 +1,17 @@
 //! Turns rows into a model's inputs. Training and prediction share this code.
 
-use super::cell::{Cell, Missing, Record, boolean};
-use super::error::{Result, TableError, Tally, quoted};
+use super::cell::{Cell, Missing, Record};
+use super::encoding::Encoding;
+use super::error::{Result, Tally, quoted};
 use super::file::TableFile;
-use super::notation::Notation;
-use super::number::Decimal;
+use super::read::ValueReader;
 use super::schema::{Feature, Kind, TableSchema};
-use super::vocabulary::Lookup;
+use super::vocabulary::{Lookup, is_digits};
+use super::words;
 use hcddl_domain::math;
+
+/// A scaled value beyond this is far from the training rows.
+const FAR: f64 = 10.0;
 
 /// Whether warnings may quote cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,29 +36,45 @@ pub(super) struct Encoder<'a> {
 
 struct Column<'a> {
     feature: &'a Feature,
+    encoding: &'a Encoding,
     at: usize,
-    notation: Notation,
+    reader: ValueReader<'a>,
     categories: Lookup,
+    ramps: Vec<[f64; 3]>,
+    usual: [f64; 2],
     buffer: String,
-    readable: u64,
-    unreadable: Tally,
-    ambiguous: Tally,
+    unknown: Tally,
+    padded: Tally,
+    far: Tally,
+}
+
+/// The values that draw no warning in prediction.
+fn usual(feature: &Feature, encoding: &Encoding) -> [f64; 2] {
+    let Feature { mean, std, .. } = *feature;
+    match encoding.bins[..] {
+        [low, .., high] => [low - 2.0 * (high - low), high + 2.0 * (high - low)],
+        _ if (mean, std) == (0.0, 1.0) || encoding.trend == Some(false) => [f64::MIN, f64::MAX],
+        _ if encoding.is_binary == Some(true) => [-2.0, 3.0],
+        _ => [mean - FAR * std, mean + FAR * std],
+    }
 }
 
 impl<'a> Encoder<'a> {
     pub fn new(schema: &'a TableSchema, file: &'a TableFile) -> Result<Self> {
         let column = |feature: &'a Feature| {
-            let at = file.require(&feature.name)?;
-            let notation = file.notations[at];
+            let (at, encoding) = (file.require(&feature.name)?, schema.encoding(feature));
             Ok(Column {
                 feature,
+                encoding,
                 at,
-                notation: Notation { day_first: notation.day_first.or(feature.day_first), ..notation },
+                reader: ValueReader::new(schema, feature, file, at),
                 categories: Lookup::new(&feature.categories),
+                ramps: encoding.ramps().collect(),
+                usual: usual(feature, encoding),
                 buffer: String::new(),
-                readable: 0,
-                unreadable: Tally::default(),
-                ambiguous: Tally::default(),
+                unknown: Tally::default(),
+                padded: Tally::default(),
+                far: Tally::default(),
             })
         };
         let columns = schema.features.iter().map(column).collect::<Result<_>>()?;
@@ -65,53 +85,40 @@ impl<'a> Encoder<'a> {
     pub fn push(&mut self, record: &Record, to: &mut Vec<f32>) {
         for column in &mut self.columns {
             let cell = record.cell(column.at);
-            let is_missing = match column.feature.kind {
-                Kind::Categorical => column.push_category(cell, record.row, &self.missing, to),
+            match (column.feature.kind, column.encoding.words) {
+                (Kind::Categorical, 0) => column.push_category(cell, record.row, &self.missing, to),
+                (Kind::Categorical, inputs) => words::push(&cell.to_string(), inputs, to),
                 _ => column.push_value(cell, record.row, &self.missing, to),
-            };
-            if column.feature.indicator {
-                to.push(f32::from(is_missing));
             }
         }
+    }
+
+    /// Refuses the rows so far if the file and the model disagree on what one of them means.
+    pub fn check(&self) -> Result<()> {
+        self.columns.iter().try_for_each(|column| column.reader.check())
     }
 
     /// Warns about the cells that could not be read, and refuses a column that mostly consists of them.
     pub fn finish(self, quoting: Quoting) -> Result<Vec<String>> {
+        self.check()?;
         let mut warnings = Vec::new();
-        for Column { feature, at, readable, unreadable, ambiguous, .. } in &self.columns {
-            let (name, kind) = (quoted(&feature.name), feature.kind.name());
-            if feature.kind == Kind::Categorical {
-                let place = quoting.place(unreadable);
-                warnings.extend(place.map(|place| {
-                    format!("the column {name} has rare or unknown categories ({place}); they set no input")
-                }));
-                continue;
-            }
-            if let Some(rows) = unreadable.rows().filter(|_| unreadable.count > *readable) {
-                let message = format!("has mostly other values in the {kind} column {name} ({rows})");
-                let hint = "correct the cells, list them under `missing`, or change the column's type";
-                return Err(
-                    TableError::file(&self.file.path, message, hint).quoting(quoted(&unreadable.example))
-                );
-            }
-            warnings.extend(quoting.place(unreadable).map(|place| {
-                format!("the {kind} column {name} has other values ({place}), which count as missing; list them under `missing`, or set the type under `columns`")
+        for Column { feature, reader, unknown, padded, far, .. } in &self.columns {
+            let name = quoted(&feature.name);
+            warnings.extend(quoting.place(unknown).map(|place| {
+                format!("the column {name} has rare or unknown categories ({place}); they set no input")
             }));
-            warnings.extend(quoting.place(ambiguous).map(|place| {
-                format!("day and month are ambiguous in the column {name} ({place}); the day is read first unless `day_first` is false")
+            warnings.extend(quoting.place(padded).map(|place| {
+                format!("the column {name} has codes that differ from a category in leading zeros ({place}); they count as that category")
             }));
-            warnings.extend(assumed_decimal(self.file, *at));
+            warnings.extend(quoting.place(far).filter(|_| self.file.is_input).map(|place| {
+                format!("the column {name} has values far outside those of training ({place}); check their unit, and distrust these predictions")
+            }));
+            if feature.kind != Kind::Categorical {
+                warnings.extend(reader.finish(quoting)?);
+            }
         }
         Ok(warnings.iter().map(|text| self.file.about(text)).collect())
     }
-}
-
-pub(super) fn assumed_decimal(file: &TableFile, at: usize) -> Option<String> {
-    let notation = file.notations[at];
-    notation.is_decimal_assumed.then(|| {
-        let (name, mark) = (quoted(&file.header.names[at]), if notation.decimal == Decimal::Comma { ',' } else { '.' });
-        format!("numbers like 1,234 or 1.234 are ambiguous in the column {name}; `{mark}` is read as the decimal mark unless `decimal` is set")
-    })
 }
 
 pub(super) fn scaled(value: f64, mean: f64, std: f64) -> f32 {
@@ -119,57 +126,51 @@ pub(super) fn scaled(value: f64, mean: f64, std: f64) -> f32 {
 }
 
 impl Column<'_> {
-    /// Returns whether the cell is missing.
-    fn push_category(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) -> bool {
-        let (start, key) = (to.len(), cell.key(&mut self.buffer));
-        to.resize(start + self.feature.categories.len(), 0.0);
-        if missing.has_key(key) && !self.feature.categories.iter().any(|category| category == key) {
-            return true;
+    fn push_category(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) {
+        let (key, categories) = (cell.key(&mut self.buffer), &self.feature.categories);
+        let is_missing = missing.has_key(key) && !categories.iter().any(|category| category == key);
+        let category = if is_missing { None } else { self.categories.find(key) };
+        match category {
+            None if !is_missing => self.unknown.add(row, key),
+            Some(at) if categories[at].len() != key.len() && is_digits(key) && is_digits(&categories[at]) => {
+                self.padded.add(row, key)
+            }
+            _ => {}
         }
-        match self.categories.find(key) {
-            Some(category) => to[start + category] = 1.0,
-            None => self.unreadable.add(row, key),
+        if self.encoding.embedded {
+            to.push(category.map_or(0.0, |at| (at + 1) as f32));
+        } else {
+            let start = to.len();
+            to.resize(start + categories.len(), 0.0);
+            category.into_iter().for_each(|at| to[start + at] = 1.0);
         }
-        false
+        to.extend(self.feature.indicator.then_some(f32::from(is_missing)));
     }
 
-    /// Returns whether the cell is missing.
     #[inline]
-    fn push_value(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) -> bool {
-        let Feature { kind, mean, std, fill, ref periods, .. } = *self.feature;
-        let read = match cell.number(self.notation.decimal) {
-            Some(value) if missing.has_number(value) => None,
-            Some(value) if kind != Kind::Date => Some(value),
-            _ => self.date_or_boolean(cell, row, missing),
-        };
-        self.readable += u64::from(read.is_some());
+    fn push_value(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) {
+        let Feature { mean, std, fill, indicator, ref periods, .. } = *self.feature;
+        let read = self.reader.read(cell, row, missing);
+        if read.is_some_and(|value| value < self.usual[0] || value > self.usual[1]) {
+            self.far.add(row, cell);
+        }
         let value = read.or(fill).unwrap_or(mean);
-        to.push(scaled(value, mean, std));
+        let score = if self.encoding.trend == Some(false) { 0.0 } else { scaled(value, mean, std) };
+        to.push(self.encoding.clip.map_or(score, |clip| {
+            // D. Holzmüller, L. Grinsztajn, I. Steinwart: Better by default (RealMLP), 2024.
+            let relative = f64::from(score) / clip;
+            (f64::from(score) / (1.0 + relative * relative).sqrt()) as f32
+        }));
         for period in periods {
             let angle = std::f64::consts::TAU * value / period;
             to.extend([math::sin(angle) as f32, math::cos(angle) as f32]);
         }
-        read.is_none()
-    }
-
-    fn date_or_boolean(&mut self, cell: Cell<'_>, row: u64, missing: &Missing) -> Option<f64> {
-        let (key, day_first) = (cell.key(&mut self.buffer), self.notation.day_first);
-        if missing.has_key(key) || Missing::is_placeholder(key) {
-            return None;
+        if indicator {
+            to.push(f32::from(read.is_none()));
         }
-        let value = match (self.feature.kind, cell) {
-            (Kind::Date, Cell::Date(days)) => Some(days),
-            (Kind::Date, _) => cell.readings().and_then(|readings| {
-                if day_first.is_none() && readings.is_ambiguous() {
-                    self.ambiguous.add(row, key);
-                }
-                readings.choose(day_first)
-            }),
-            _ => boolean(key),
-        };
-        if value.is_none() {
-            self.unreadable.add(row, key);
+        // Y. Gorishniy, I. Rubachev, A. Babenko: On embeddings for numerical features in tabular deep learning, 2022.
+        for [low, width, centre] in &self.ramps {
+            to.push((Encoding::BIN_SCALE * (((value - low) / width).clamp(0.0, 1.0) - centre)) as f32);
         }
-        value
     }
 }

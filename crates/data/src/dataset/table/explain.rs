@@ -1,6 +1,7 @@
 //! The decisions that `hcddl check` shows.
 
 use super::cell::Cell;
+use super::encoding::Encoding;
 use super::error::listed;
 use super::schema::{Feature, Kind, Target};
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,7 @@ impl Decision {
 }
 
 /// To four significant digits.
-fn rounded(value: f64) -> f64 {
+pub(super) fn rounded(value: f64) -> f64 {
     format!("{value:.3e}").parse().unwrap_or(value)
 }
 
@@ -37,26 +38,47 @@ pub(super) fn target(target: &Target) -> Decision {
     Decision::column(&target.name, format!("a target, {}", scaling(target.mean, target.std)))
 }
 
-pub(super) fn feature(feature: &Feature, missing: u64) -> String {
+pub(super) fn feature(feature: &Feature, own: &Encoding, missing: u64) -> String {
     let fill = feature.fill.unwrap_or(feature.mean);
     let filled = format!("filled with {}", rounded(fill));
     let (encoding, filled) = match feature.kind {
+        _ if own.words > 0 => return format!("free text, with its words hashed to {} inputs", own.words),
+        _ if own.embedded => {
+            (format!("an embedding of {} categories", feature.categories.len()), "left at zero".to_owned())
+        }
+        Kind::Numeric if own.clip.is_some() || !own.bins.is_empty() => (
+            format!(
+                "centre {}, scale {}, {} bins",
+                rounded(feature.mean),
+                rounded(feature.std),
+                own.ramps().count()
+            ),
+            filled,
+        ),
         Kind::Numeric => (scaling(feature.mean, feature.std), filled),
         Kind::Boolean => ("as 0 and 1".to_owned(), filled),
         Kind::Categorical => {
             (format!("one-hot: {}", listed(&feature.categories, 6)), "left at zero".to_owned())
         }
-        Kind::Date => (date(feature), format!("filled with {}", Cell::Date(fill.round()))),
+        Kind::Date => (date(feature, own), format!("filled with {}", Cell::Date(fill.round()))),
     };
     let marked = if feature.indicator { " and marked by an extra input" } else { "" };
     let missing = if missing > 0 { format!("; {missing} missing, {filled}{marked}") } else { String::new() };
     format!("{}, {encoding}{missing}", feature.kind.name())
 }
 
-fn date(feature: &Feature) -> String {
+fn date(feature: &Feature, own: &Encoding) -> String {
     let order =
         feature.day_first.map_or("", |day_first| if day_first { "day first, " } else { "month first, " });
     let periods: Vec<String> = feature.periods.iter().map(|period| rounded(*period).to_string()).collect();
+    if own.trend == Some(false) && periods.is_empty() {
+        return format!(
+            "{order}without effect, as it spans no cycle; `trend: true` under `columns` makes it count"
+        );
+    }
+    if own.trend == Some(false) {
+        return format!("{order}as cycles of {} days, without a trend", periods.join(", "));
+    }
     let cycles = if periods.is_empty() {
         String::new()
     } else {

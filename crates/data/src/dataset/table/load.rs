@@ -1,8 +1,9 @@
 //! The second pass over a table: writes each row straight into the matrix of its split.
 
-use super::encode::{Encoder, Quoting, assumed_decimal, scaled};
+use super::encode::{Encoder, Quoting, scaled};
 use super::error::{Result, TableError, Tally, listed, quoted};
 use super::outputs::Outputs;
+use super::read::assumed_decimal;
 use super::schema::TableSchema;
 use super::survey::{Part, Split, TableData};
 use super::vocabulary::{Counter, Lookup};
@@ -16,11 +17,14 @@ struct Rows {
     targets: Vec<f32>,
     owners: Vec<u32>,
     units: Vec<u64>,
+    times: Vec<f64>,
 }
 
 impl Rows {
-    fn into_samples(self, schema: &TableSchema, owners: &Counter) -> Samples {
-        let samples = schema.samples(self.features, self.classes, self.targets).with_keys(self.units);
+    fn into_samples(self, schema: &TableSchema, owners: &Counter, is_public: bool) -> Samples {
+        let mut samples = schema.samples(self.features, self.classes, self.targets).with_keys(self.units);
+        samples.units.iter_mut().for_each(|units| units.are_public = is_public);
+        samples.times = self.times;
         if self.owners.is_empty() {
             samples
         } else {
@@ -74,8 +78,10 @@ impl TableData {
             test: reserve(test)?,
             owners: Counter::default(),
         };
-        let notes = self.parts.iter().map(|part| loader.read(part)).collect::<Result<Vec<_>>>()?.concat();
-        let [train, test] = [loader.train, loader.test].map(|rows| rows.into_samples(schema, &loader.owners));
+        let mut notes = self.parts.iter().map(|part| loader.read(part)).collect::<Result<Vec<_>>>()?.concat();
+        notes.extend(self.doubts(schema));
+        let [train, test] = [loader.train, loader.test]
+            .map(|rows| rows.into_samples(schema, &loader.owners, !self.options.isolates_rows));
         Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
             .with_table(schema.clone(), Vec::new()))
     }
@@ -90,11 +96,12 @@ impl Loader<'_> {
         let mut outputs = Outputs::new(file, part.outputs.clone(), &schema.reading, &schema.classes);
         let (mut encoder, classes) = (Encoder::new(schema, file)?, Lookup::new(&schema.classes));
         let (mut splits, mut respelled, mut buffer) = (part.splits.iter(), Tally::default(), String::new());
-        let mut units = part.units.iter();
+        let (mut units, mut times) = (part.units.iter(), part.times.iter());
         let irregular = file.rows(|record| {
             let Some(split) = *splits.next().ok_or_else(changed)? else { return Ok(()) };
             let to = if split == Split::Train { &mut self.train } else { &mut self.test };
             to.units.extend(units.next());
+            to.times.extend(times.next());
             encoder.push(record, &mut to.features);
             if schema.label.is_some() {
                 let label = outputs.label(record).ok_or_else(changed)?;
@@ -126,8 +133,11 @@ impl Loader<'_> {
         let respelled = self.quoting.place(&respelled).map(|place| {
             format!("labels that differ from a class only in spelling count as that class ({place}); `relabel` confirms that, and `classes` keeps them apart")
         });
-        let decimals =
-            part.outputs.iter().take(schema.targets.len()).filter_map(|at| assumed_decimal(file, *at));
+        let decimals = outputs
+            .notations
+            .iter()
+            .zip(&schema.targets)
+            .filter_map(|(notation, target)| assumed_decimal(*notation, &target.name));
         let own = unlabelled.into_iter().chain(respelled).chain(decimals).map(|text| file.about(&text));
         Ok(file.warnings(&irregular).into_iter().chain(own).chain(encoder.finish(self.quoting)?).collect())
     }

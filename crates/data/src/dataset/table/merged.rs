@@ -1,13 +1,16 @@
 //! One column across all sites, and the feature that it becomes.
 
+use super::encoding::Encoding;
 use super::error::{Result, TableError, listed, quoted};
 use super::options::{ColumnSettings, Scalar, TableOptions};
+use super::quantiles;
 use super::schema::{Feature, Kind};
 use super::summary::{ColumnSummary, Content, Moments, Summary};
-use super::vocabulary::{Level, Lookup, levels};
+use super::vocabulary::{Level, Lookup, is_digits, levels};
 
 /// The most frequent categories that get an input, unless the scenario names the column.
 const CATEGORIES_MAX: usize = 100;
+const CLIP: f64 = 3.0;
 const YEAR_DAYS: f64 = 365.2425;
 
 pub(super) struct Site<'a> {
@@ -27,20 +30,24 @@ impl std::fmt::Display for Site<'_> {
 pub(super) struct Merged<'a> {
     pub name: &'a str,
     /// At least one.
-    parts: Vec<(&'a Site<'a>, &'a ColumnSummary)>,
+    pub parts: Vec<(&'a Site<'a>, &'a ColumnSummary)>,
     lacking: Option<&'a Site<'a>>,
+    /// Some file has codes that differ only in leading zeros.
+    zeros_matter: bool,
 }
 
 impl<'a> Merged<'a> {
     /// The columns of all sites, in order of appearance.
-    pub fn all(sites: &'a [Site<'a>]) -> Vec<Self> {
+    pub fn all(sites: &'a [Site<'a>], is_exact: bool) -> Vec<Self> {
         let mut all = Vec::new();
         for (number, site) in sites.iter().enumerate() {
             for ColumnSummary { name, .. } in &site.summary.columns {
                 let find = |site: &'a Site<'a>| Some((site, &site.summary.columns[site.columns.find(name)?]));
                 if sites[..number].iter().all(|earlier| find(earlier).is_none()) {
                     let lacking = sites.iter().find(|site| site.columns.find(name).is_none());
-                    all.push(Self { name, parts: sites.iter().filter_map(find).collect(), lacking });
+                    let parts: Vec<_> = sites.iter().filter_map(find).collect();
+                    let zeros_matter = is_exact && parts.iter().any(|(_, column)| has_twins(column));
+                    all.push(Self { name, parts, lacking, zeros_matter });
                 }
             }
         }
@@ -62,7 +69,38 @@ impl<'a> Merged<'a> {
     }
 
     pub fn levels(&self) -> Vec<Level> {
-        levels(self.parts.iter().flat_map(|(_, column)| &column.levels))
+        levels(self.parts.iter().flat_map(|(_, column)| &column.levels), self.zeros_matter)
+    }
+
+    /// What all sites that show it have in common.
+    pub fn shared<T: PartialEq>(&self, of: impl Fn(&ColumnSummary) -> Option<T>) -> Option<T> {
+        let mut all = self.parts.iter().filter_map(|(_, column)| of(column));
+        all.next().filter(|first| all.all(|other| other == *first))
+    }
+
+    pub fn is_prose(&self) -> bool {
+        2 * self.parts.iter().filter(|(_, column)| column.is_prose).count() >= self.parts.len()
+    }
+
+    /// Scales by median and interquartile range, which one wrong cell cannot move.
+    fn add_bins(&self, bins: usize, feature: &mut Feature, encoding: &mut Encoding) {
+        let cuts = |parts| {
+            quantiles::cuts(
+                self.parts.iter().flat_map(|(_, column)| column.centroids.clone()).collect(),
+                parts,
+            )
+        };
+        let [_, lower, median, upper, _] = cuts(4)[..] else { return };
+        (feature.mean, encoding.clip) = (median, Some(CLIP));
+        if upper > lower {
+            feature.std = upper - lower;
+        }
+        let mut edges = cuts(bins);
+        // Means of equal values may differ in their last bits.
+        edges.dedup_by(|edge, before| *edge - *before < 1e-9 * feature.std);
+        if edges.len() > 1 {
+            encoding.bins = edges;
+        }
     }
 
     pub fn missing(&self) -> u64 {
@@ -137,41 +175,62 @@ impl<'a> Merged<'a> {
         settings: Option<&ColumnSettings>,
         options: &TableOptions,
         warnings: &mut Vec<String>,
-    ) -> Feature {
+    ) -> (Feature, Encoding) {
         let (mut feature, moments) = (Feature::new(self.name.to_owned(), kind), self.moments());
         let chosen = settings.cloned().unwrap_or_default();
         if kind == Kind::Date || kind == Kind::Numeric && options.standardise != Some(false) {
             (feature.mean, feature.std) = (moments.mean, moments.scale());
         }
+        let (mut encoding, mut centre) =
+            (Encoding { trend: chosen.trend, ..Encoding::default() }, moments.mean);
+        if kind == Kind::Numeric && !options.needs.is_former {
+            let is_measured = self.parts.iter().any(|(_, column)| column.is_measured);
+            encoding.is_binary = Some(!is_measured);
+            if let Some(bins) = options.bins {
+                self.add_bins(if is_measured { bins } else { 0 }, &mut feature, &mut encoding);
+                centre = feature.mean;
+            }
+        }
         if kind == Kind::Date {
+            let is_scaled = chosen.mean.or(chosen.std).is_some() || options.needs.is_former;
+            encoding.trend = chosen.trend.or((!is_scaled).then_some(false));
             let has_times = self.parts.iter().any(|(_, column)| column.has_fractions);
             // Evenly spread dates cover about 3.5 standard deviations; a cycle helps once they span it.
             let helps = |period: &f64| 4.0 * moments.std() > *period && (*period > 1.0 || has_times);
             feature.periods = [YEAR_DAYS, 7.0, 1.0].into_iter().filter(helps).collect();
-            let mut orders = self.parts.iter().filter_map(|(_, column)| column.day_first);
-            feature.day_first =
-                options.day_first.or(orders.next().filter(|first| orders.all(|order| order == *first)));
+            if options.bins.is_some() {
+                // Harmonics resolve a cycle as bins resolve a number.
+                feature.periods = feature
+                    .periods
+                    .iter()
+                    .flat_map(|period| [1.0, 2.0, 3.0].map(|waves| period / waves))
+                    .collect();
+            }
+            feature.day_first = options.day_first.or(self.shared(|column| column.day_first));
         }
-        let categories = match chosen.categories {
+        let categories: Vec<String> = match chosen.categories {
             Some(categories) => categories.iter().map(Scalar::text).collect(),
             None if kind == Kind::Categorical => {
-                self.categories(settings.map_or(CATEGORIES_MAX, |_| usize::MAX), warnings)
+                self.categories(settings.is_some() || options.needs.has_embeddings, warnings)
             }
             None => Vec::new(),
         };
         let (mean, has_value) = (chosen.mean.unwrap_or(feature.mean), kind != Kind::Categorical);
-        Feature {
+        encoding.embedded = options.needs.has_embeddings && categories.len() > CATEGORIES_MAX;
+        let feature = Feature {
             mean,
             std: chosen.std.unwrap_or(feature.std),
-            fill: chosen.fill.or((has_value && mean != moments.mean).then_some(moments.mean)),
+            fill: chosen.fill.or((has_value && mean != centre).then_some(centre)),
             indicator: chosen.indicator.unwrap_or(has_value && self.missing() > 0),
             periods: chosen.periods.unwrap_or(feature.periods),
             categories,
             ..feature
-        }
+        };
+        (feature, encoding)
     }
 
-    fn categories(&self, limit: usize, warnings: &mut Vec<String>) -> Vec<String> {
+    pub fn categories(&self, keeps_all: bool, warnings: &mut Vec<String>) -> Vec<String> {
+        let limit = if keeps_all { usize::MAX } else { CATEGORIES_MAX };
         let (levels, name) = (self.levels(), quoted(self.name));
         if let Some(level) = levels.iter().find(|level| level.spellings.len() > 1) {
             let spellings = listed(&level.spellings, 4);
@@ -186,4 +245,12 @@ impl<'a> Merged<'a> {
         }
         kept.into_iter().map(|at| levels[at].spellings[0].clone()).collect()
     }
+}
+
+/// Whether two codes differ only in leading zeros. `01` beside `1` is a usual notation, as of months.
+fn has_twins(column: &ColumnSummary) -> bool {
+    let codes = column.levels.keys().filter(|code| code.len() > 2 && is_digits(code));
+    let mut unpadded =
+        codes.flat_map(|code| std::iter::successors(code.strip_prefix('0'), |rest| rest.strip_prefix('0')));
+    unpadded.any(|code| column.levels.contains_key(code))
 }

@@ -1,6 +1,6 @@
 //! Tables as people have them, with inferred preprocessing.
 //!
-//! A file is streamed twice. [`TableData::open`] reduces it to a [`Summary`], [`agree()`] turns the summaries of all sites into a
+//! A file is streamed at least twice. [`TableData::open`] reduces it to a [`Summary`], [`agree()`] turns the summaries of all sites into a
 //! [`TableSchema`], and [`TableData::load`] encodes the rows. A central table is the case of one site.
 //!
 //! ```
@@ -21,8 +21,11 @@
 mod agree;
 mod apply;
 pub(super) mod cell;
+mod classes;
 pub(super) mod date;
+mod disagreement;
 mod encode;
+mod encoding;
 pub(super) mod error;
 mod explain;
 mod file;
@@ -30,22 +33,31 @@ mod folder;
 pub(super) mod format;
 mod header;
 mod holdout;
+#[doc(hidden)]
+pub mod inspect;
 mod load;
 mod merged;
+mod names;
+mod needs;
 mod notation;
 mod number;
 mod options;
 mod outputs;
 mod profile;
+mod quantiles;
+mod read;
 mod schema;
 mod summary;
 mod survey;
 mod units;
+mod values;
 mod vocabulary;
+mod words;
 
 pub use agree::{Agreement, agree};
 pub use apply::Encoded;
 pub use cell::{FALSE_WORDS, TRUE_WORDS};
+pub use encoding::Encoding;
 pub use error::TableError;
 pub use explain::Decision;
 pub use folder::{files_in, tables_besides};
@@ -53,6 +65,8 @@ pub use options::TableOptions;
 pub use schema::{Feature, Kind, TableSchema, Target};
 pub use summary::Summary;
 pub use survey::TableData;
+#[doc(hidden)]
+pub use {encoding::InputName, needs::ModelNeeds, words::WORD_PATTERN};
 
 use super::files::given;
 use super::{BuildData, DataContext, DataSet};

@@ -1,5 +1,8 @@
 //! What a scenario may say about a table.
 
+use super::date::Zone;
+use super::encoding::{BINS_MAX, WORDS_MAX};
+use super::needs::ModelNeeds;
 use super::number::Decimal;
 use super::schema::{Kind, TableSchema};
 use crate::dataset::DataSet;
@@ -31,12 +34,26 @@ pub struct TableOptions {
     /// The column that names the person or thing that a row is about. Whole groups are held out for testing and validation,
     /// and DP-SGD protects each group as one unit.
     pub(super) group: Option<Scalar>,
+    /// The column with each row's date, or a number that grows with time. The latest rows are held out for testing and
+    /// validation; with `group`, the groups that begin last.
+    pub(super) time: Option<Scalar>,
+    /// Whether the order of the rows stands for `time`.
+    pub(super) ordered: bool,
     /// Columns to leave out.
     pub(super) skip: Option<Scalars>,
     /// Overrides by column: a type, or a mapping such as `{type: numeric, fill: 0}`. These columns are never left out.
     pub(super) columns: BTreeMap<String, Override>,
     /// The classes, in the order of the model's outputs. Default: the labels of the training rows, sorted.
     pub(super) classes: Vec<Scalar>,
+    /// The one of two classes that F1 and the decision threshold refer to. It becomes the second. Default: the second.
+    pub(super) positive: Option<Scalar>,
+    /// Factors on the training loss: a mapping from classes, `balanced` (inverse frequencies) or `sqrt` (their square roots).
+    pub(super) class_weights: Option<ClassWeights>,
+    /// Encodes each numeric column by up to so many piecewise-linear quantile bins, beside a clipped value that is scaled by
+    /// median and interquartile range.
+    pub(super) bins: Option<usize>,
+    /// Hashes the words of each column of free text to so many inputs. Default: free text is left out.
+    pub(super) words: Option<usize>,
     /// Labels to replace, such as `{kitten: cat}`.
     pub(super) relabel: BTreeMap<String, Scalar>,
     /// Values that mark a missing cell, besides the usual ones such as `NA` and `?`.
@@ -63,6 +80,35 @@ pub struct TableOptions {
     pub schema: Option<TableSchema>,
     #[serde(skip)]
     pub(super) isolates_rows: bool,
+    #[serde(skip)]
+    pub(super) needs: ModelNeeds,
+}
+
+/// A rule, or a weight for each named class.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected balanced, sqrt, or a mapping from classes to weights")]
+pub(super) enum ClassWeights {
+    Rule(WeightRule),
+    ByName(BTreeMap<String, f32>),
+}
+
+/// How a class's weight follows from its rarity.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum WeightRule {
+    /// Every class counts the same.
+    Balanced,
+    /// The square root of that weight.
+    Sqrt,
+}
+
+impl WeightRule {
+    pub fn weight(self, rarity: f32) -> f32 {
+        match self {
+            Self::Balanced => rarity,
+            Self::Sqrt => rarity.sqrt(),
+        }
+    }
 }
 
 /// A name or value. YAML reads some of them as numbers or booleans.
@@ -113,7 +159,7 @@ pub(super) fn as_texts<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>
 #[serde(
     untagged,
     expecting = "expected numeric, categorical, boolean or date, or a mapping with `type`, `fill`, `indicator`, `mean`, `std`, \
-                 `categories` or `periods`"
+                 `categories`, `periods`, `trend` or `words`"
 )]
 pub(super) enum Override {
     Kind(Kind),
@@ -139,6 +185,10 @@ pub(super) struct ColumnSettings {
     pub categories: Option<Vec<Scalar>>,
     /// The cycles of a date, in days.
     pub periods: Option<Vec<f64>>,
+    /// Whether a date is also an input that grows without bound. Default: only if its `mean` or `std` is set.
+    pub trend: Option<bool>,
+    /// Reads the column as free text, whose words are hashed to so many inputs.
+    pub words: Option<usize>,
 }
 
 impl Override {
@@ -163,6 +213,11 @@ pub(super) struct Format {
     pub decimal: Option<Decimal>,
     pub encoding: Option<String>,
     pub sheet: Option<String>,
+    /// The rows are to be predicted, so each one counts, however empty.
+    #[serde(skip)]
+    pub is_input: bool,
+    #[serde(skip)]
+    pub is_former: bool,
 }
 
 impl TableOptions {
@@ -174,7 +229,8 @@ impl TableOptions {
         let (mut own, common) = (choice.clone(), crate::options::common::<DataSet>());
         own.options.retain(|key, _| !common.contains(key));
         let isolates_rows = Protection::take(&mut own).is_some_and(Protection::isolates_units);
-        let mut options = Self { isolates_rows, ..own.options()? };
+        let needs = ModelNeeds::take(&mut own);
+        let mut options = Self { isolates_rows, needs, ..own.options()? };
         if let (None, None, Some(schema)) = (&options.label, &options.target, &options.schema) {
             options.label = schema.label.clone().map(Scalar::Text);
             let targets = schema.targets.iter().map(|target| Scalar::Text(target.name.clone()));
@@ -202,6 +258,11 @@ impl TableOptions {
             (rows, test),
             (rows, fraction),
             (rows, ("group", self.group.is_some())),
+            (rows, ("time", self.time.is_some())),
+            (("ordered", self.ordered), ("time", self.time.is_some())),
+            (("bins", self.bins.is_some()), ("standardise: false", self.standardise == Some(false))),
+            (("positive", self.positive.is_some()), target),
+            (("class_weights", self.class_weights.is_some()), target),
             (classes, target),
             (("relabel", !self.relabel.is_empty()), target),
             (("columns", !self.columns.is_empty()), schema),
@@ -220,12 +281,20 @@ impl TableOptions {
         }
         let (fraction, separator) = (self.fraction(), self.separator.unwrap_or(','));
         OptionError::check((0.0..=0.9).contains(&fraction), "test_fraction", fraction, "0 to 0.9")?;
+        for (key, count, most) in [("bins", self.bins, BINS_MAX), ("words", self.words, WORDS_MAX)] {
+            let count = count.unwrap_or(1);
+            OptionError::check((1..=most).contains(&count), key, count, &format!("1 to {most}"))?;
+        }
         OptionError::check(self.min_count != Some(0), "min_count", 0, "1 or more")?;
         OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
     }
 
     pub(super) fn has_units(&self) -> bool {
         self.isolates_rows || self.group.is_some()
+    }
+
+    pub(super) fn has_times(&self) -> bool {
+        self.time.is_some() || self.ordered
     }
 
     pub(super) fn fraction(&self) -> f64 {
@@ -246,11 +315,27 @@ impl TableOptions {
     pub(super) fn reading(&self) -> Reading {
         let Self { header, skip_rows, separator, decimal, .. } = *self;
         let (encoding, sheet) = (self.encoding.clone(), self.sheet.as_ref().map(Scalar::text));
+        let is_former = self.needs.is_former;
+        let mut reading =
+            self.needs.inherited.as_ref().map(|schema| schema.reading.clone()).unwrap_or_default();
+        let missing = texts(self.missing.as_ref());
+        reading.missing.retain(|marker| !missing.contains(marker));
+        reading.missing.extend(missing);
+        reading.relabel.extend(self.relabel.iter().map(|(from, to)| (from.clone(), to.text())));
         Reading {
-            format: Format { header, skip_rows, separator, decimal, encoding, sheet },
-            missing: texts(self.missing.as_ref()),
-            relabel: self.relabel.iter().map(|(from, to)| (from.clone(), to.text())).collect(),
-            unnamed_columns: None,
+            format: Format {
+                header,
+                skip_rows,
+                separator,
+                decimal,
+                encoding,
+                sheet,
+                is_input: false,
+                is_former,
+            },
+            is_exact: !is_former,
+            identifiers: [&self.group, &self.time].into_iter().flatten().map(Scalar::text).collect(),
+            ..reading
         }
     }
 }
@@ -264,4 +349,13 @@ pub(super) struct Reading {
     pub relabel: BTreeMap<String, String>,
     /// The number of columns, if the file had no header.
     pub unnamed_columns: Option<usize>,
+    /// False in the models of 0.2.0, which keep its reading of cells and record none of the following.
+    pub is_exact: bool,
+    /// By column, where the training files show and share them.
+    pub decimals: BTreeMap<String, Decimal>,
+    pub zones: BTreeMap<String, Zone>,
+    /// The columns that predictions repeat.
+    pub identifiers: Vec<String>,
+    /// A digest of the training rows' summaries, if the test rows were drawn from among them.
+    pub random_split: Option<String>,
 }

@@ -1,73 +1,21 @@
-//! Infers a column's type in one pass and in bounded memory.
+//! Infers a column's type in one pass. Only quantiles need memory for each row.
 
 use super::cell::{Cell, Missing, boolean};
-use super::header::UNNAMED;
+use super::names::{has_word, is_identifier_name};
 use super::notation::Notation;
+use super::options::TableOptions;
 use super::schema::{CLASSES_MAX, Kind};
 use super::summary::{ColumnSummary, Content, Moments};
-use super::vocabulary::Counter;
+use super::values::Values;
+use super::vocabulary::{Counter, is_digits};
+use super::{date, quantiles};
 
-/// Different numbers that are counted one by one, in case they turn out to be categories.
-const NUMBERS_COUNTED: usize = 32;
 /// A column with more different texts is an identifier or free text.
 const TEXTS_COUNTED: usize = 10_000;
 /// Fewer rows do not show that a column is an identifier.
 const IDENTIFIER_ROWS_MIN: u64 = 10;
-
-/// Running statistics of numbers or dates.
-#[derive(Debug, Default)]
-struct Values {
-    count: u64,
-    /// Sums are relative to the first value, which keeps the variance of large values such as timestamps exact.
-    first: f64,
-    last: f64,
-    sum: f64,
-    squares: f64,
-    has_fractions: bool,
-    is_unordered: bool,
-    counts: Vec<(f64, u64)>,
-}
-
-impl Values {
-    #[inline]
-    fn add(&mut self, value: f64) {
-        if self.count == 0 {
-            (self.first, self.last) = (value, f64::NEG_INFINITY);
-        }
-        let offset = value - self.first;
-        self.count += 1;
-        self.sum += offset;
-        self.squares += offset * offset;
-        self.has_fractions |= value as i64 as f64 != value;
-        self.is_unordered |= value <= self.last;
-        self.last = value;
-        if !self.are_many() {
-            match self.counts.iter_mut().find(|(known, _)| *known == value) {
-                Some((_, count)) => *count += 1,
-                None => self.counts.push((value, 1)),
-            }
-        }
-    }
-
-    fn are_many(&self) -> bool {
-        self.counts.len() > NUMBERS_COUNTED
-    }
-
-    fn moments(&self, min_count: u64) -> Moments {
-        // If nearly all rows share a value, the mean and variance would give away the others.
-        match self.counts.iter().max_by_key(|(_, count)| *count) {
-            Some((value, count)) if self.count - count < min_count => Moments::constant(*value, *count),
-            _ => {
-                let offset = self.sum / self.count.max(1) as f64;
-                Moments {
-                    count: self.count,
-                    mean: self.first + offset,
-                    squares: (self.squares - offset * self.sum).max(0.0),
-                }
-            }
-        }
-    }
-}
+/// An f64 does not hold more digits.
+const DIGITS_MAX: usize = 15;
 
 #[derive(Debug, Default)]
 pub(super) struct Profile {
@@ -82,18 +30,76 @@ pub(super) struct Profile {
     texts: Counter,
     text_rows: u64,
     buffer: String,
+    is_exact: bool,
+    spaces: u64,
+    /// The lengths of cells that are all digits, as bits: of those with leading zeros, and of all.
+    padded_lengths: u64,
+    lengths: u64,
+    /// Every number, if quantiles are wanted.
+    all: Option<Vec<f64>>,
 }
 
 impl Profile {
-    pub fn new(notation: Notation, kind: Option<Kind>, is_kept: bool) -> Self {
-        Self { notation, kind, is_kept, ..Self::default() }
+    pub fn new(notation: Notation, kind: Option<Kind>, is_kept: bool, options: &TableOptions) -> Self {
+        let (is_exact, all) = (!options.needs.is_former, options.bins.map(|_| Vec::new()));
+        Self { notation, kind, is_kept, is_exact, all, ..Self::default() }
+    }
+
+    /// Forgets the rows, and reads them as this type next.
+    pub fn restart(&mut self, kind: Option<Kind>, options: &TableOptions) {
+        *self = Self::new(self.notation, kind.or(self.kind), self.is_kept, options);
+    }
+
+    /// The type of a column whose numbers turned out to be codes or dates.
+    pub fn misread_kind(&self, name: &str) -> Option<Kind> {
+        if self.kind.is_some() || !self.is_exact || self.numbers.count == 0 {
+            return None;
+        }
+        let is_dated = self.dates.count > 0 || has_word(name, &["date", "datetime", "timestamp"]);
+        if is_dated && self.numbers.range().iter().all(|end| date::of_number(*end).is_some()) {
+            return Some(Kind::Date);
+        }
+        let is_among_words = matches!(self.infer(), Content::Mixed | Content::Values(Kind::Categorical));
+        // Padding to one width is a notation. Beside a shorter cell, the zeros tell codes apart.
+        let zeros_matter = self
+            .padded_lengths
+            .checked_ilog2()
+            .is_some_and(|longest| is_among_words || longest > self.lengths.trailing_zeros().max(2));
+        let is_too_long = self.lengths != 0 && self.lengths.trailing_zeros() as usize > DIGITS_MAX;
+        ((zeros_matter || is_too_long) && (is_among_words || !self.numbers.has_fractions))
+            .then_some(Kind::Categorical)
+    }
+
+    pub fn marker(&self, min_count: u64) -> Option<(f64, u64)> {
+        self.numbers.marker(min_count).filter(|_| {
+            self.kind.map_or_else(|| self.infer(), Content::Values) == Content::Values(Kind::Numeric)
+        })
+    }
+
+    #[inline]
+    fn add_number(&mut self, value: f64, cell: Cell<'_>) {
+        if self.is_exact
+            && self.kind == Some(Kind::Date)
+            && let Some(days) = date::of_number(value)
+        {
+            return self.dates.add(days);
+        }
+        self.numbers.add(value);
+        self.all.iter_mut().for_each(|all| all.push(value));
+        if let Cell::Text(text) = cell
+            && is_digits(text)
+        {
+            let length = 1 << text.len().min(63);
+            self.lengths |= length;
+            self.padded_lengths |= if text.len() > 1 && text.starts_with('0') { length } else { 0 };
+        }
     }
 
     #[inline]
     pub fn add(&mut self, cell: Cell<'_>, missing: &Missing) {
         let is_categorical = self.kind == Some(Kind::Categorical);
         if !is_categorical && let Some(value) = cell.number(self.notation.decimal) {
-            return if missing.has_number(value) { self.missing += 1 } else { self.numbers.add(value) };
+            return if missing.has_number(value) { self.missing += 1 } else { self.add_number(value, cell) };
         }
         let key = cell.key(&mut self.buffer);
         if missing.has_key(key) {
@@ -102,6 +108,7 @@ impl Profile {
             self.dates.add(days);
         } else {
             self.text_rows += 1;
+            self.spaces += key.chars().filter(|c| *c == ' ' || *c >= '\u{2e80}').count() as u64;
             if self.texts.len() <= if self.is_kept { CLASSES_MAX } else { TEXTS_COUNTED } {
                 self.texts.add(key);
             }
@@ -111,6 +118,12 @@ impl Profile {
     pub fn add_label(&mut self, label: &str) {
         self.text_rows += 1;
         self.texts.add(label);
+    }
+
+    pub fn add_absent_label(&mut self, label: &str, rows: u64) {
+        if self.texts.position(label).is_none() {
+            (0..rows).for_each(|_| self.add_label(label));
+        }
     }
 
     /// Texts that do not merely mark a gap.
@@ -131,8 +144,7 @@ impl Profile {
             (Kind::Numeric, &self.numbers)
         };
         let (others, words) = (present - values.count, self.words().count());
-        let are_bits =
-            self.dates.count == 0 && self.numbers.counts.iter().all(|(value, _)| [0.0, 1.0].contains(value));
+        let are_bits = self.dates.count == 0 && self.numbers.are_bits();
         // A few remarks such as `<5` or `refused` do not turn measurements into categories.
         let has_remarks =
             others * 20 <= present || others < values.count && words <= 3 && values.counts.len() > 10;
@@ -178,6 +190,7 @@ impl Profile {
             name: name.to_owned(),
             content,
             missing: self.missing,
+            is_prose: self.spaces >= 3 * self.present().max(1),
             ..ColumnSummary::default()
         };
         let Content::Values(kind) = content else { return summary };
@@ -192,29 +205,21 @@ impl Profile {
             let values = if kind == Kind::Date { &self.dates } else { &self.numbers };
             let flags = self
                 .words()
-                .filter(|_| kind != Kind::Date)
+                .filter(|_| {
+                    kind == Kind::Boolean || kind == Kind::Numeric && (!self.is_exact || values.are_bits())
+                })
                 .filter_map(|(text, rows)| Some(Moments::constant(boolean(text)?, *rows)));
             let flags: Vec<Moments> = flags.collect();
             summary.missing = rows - values.count - flags.iter().map(|part| part.count).sum::<u64>();
             let parts = flags.into_iter().chain([values.moments(min_count)]);
             summary.moments =
                 parts.filter(|part| part.count >= min_count).fold(Moments::default(), Moments::merge);
+            summary.is_measured = !values.are_bits();
+            summary.centroids =
+                quantiles::centroids(self.all.as_deref().unwrap_or_default(), min_count as usize);
             summary.has_fractions = kind == Kind::Date && values.has_fractions;
             summary.day_first = self.notation.day_first.filter(|_| kind == Kind::Date);
         }
         summary
     }
-}
-
-fn is_identifier_name(name: &str) -> bool {
-    let lower = name.to_lowercase();
-    let is_camel_case = ["Id", "ID"]
-        .iter()
-        .any(|end| name.strip_suffix(end).is_some_and(|start| start.ends_with(char::is_lowercase)));
-    is_camel_case
-        || name.strip_prefix(UNNAMED) == Some("0")
-        || ["index", "idx", "row", "rowid", "rownames", "__index_level_0__"].contains(&lower.as_str())
-        || lower
-            .split(|c: char| !c.is_alphanumeric())
-            .any(|word| ["id", "uid", "uuid", "mrn"].contains(&word))
 }

@@ -1,12 +1,13 @@
 //! The preprocessing that turns a row into a model's inputs. Model files store it, so its fields keep their names.
 
+use super::encoding::Encoding;
 use super::error::{Result, TableError, quoted};
 use super::options::{Reading, Scalar, as_text, as_texts};
 use crate::dataset::{DataSet, Features, Labels, Names, Samples};
 use crate::shape::{DataShape, Output};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const CLASSES_MAX: usize = 1 << 16;
 
@@ -29,6 +30,12 @@ pub struct TableSchema {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
     pub(super) reading: Reading,
+    /// Bins, hashed words and embeddings, by the name of their feature.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) encodings: BTreeMap<String, Encoding>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(skip)]
+    pub(super) class_weights: Vec<f32>,
 }
 
 /// The type of a column.
@@ -115,7 +122,7 @@ fn one() -> f64 {
     1.0
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -142,7 +149,7 @@ impl Feature {
         }
     }
 
-    /// The number of its inputs.
+    /// The number of its inputs, unless [`TableSchema::encoding`] adds to them.
     #[must_use]
     pub fn width(&self) -> usize {
         let values =
@@ -154,7 +161,6 @@ impl Feature {
         let is_categorical = self.kind == Kind::Categorical;
         let problems = [
             (self.std <= 0.0, "needs a `std` above 0"),
-            (is_categorical && self.categories.is_empty(), "needs `categories`"),
             (
                 !is_categorical && !self.categories.is_empty(),
                 "has `categories`, which need `type: categorical`",
@@ -178,7 +184,7 @@ impl TableSchema {
         separator: Option<char>,
         unnamed_columns: Option<usize>,
     ) -> Self {
-        let mut reading = Reading { unnamed_columns, ..Reading::default() };
+        let mut reading = Reading { unnamed_columns, is_exact: true, ..Reading::default() };
         reading.format.separator = separator;
         Self { features, reading, ..Self::default() }
     }
@@ -186,7 +192,10 @@ impl TableSchema {
     /// The number of the model's inputs.
     #[must_use]
     pub fn width(&self) -> usize {
-        self.features.iter().map(Feature::width).sum()
+        self.features
+            .iter()
+            .map(|feature| self.encoding(feature).width(feature))
+            .fold(0, usize::saturating_add)
     }
 
     /// The model's inputs and outputs.
@@ -244,7 +253,13 @@ impl TableSchema {
         let has_classes = (2..=CLASSES_MAX).contains(&self.classes.len());
         let problems = [
             self.features.is_empty().then(|| "there are no `features`".to_owned()),
-            self.features.iter().find_map(|feature| Some(column(&feature.name, feature.problem()?))),
+            self.features.iter().find_map(|feature| {
+                Some(column(&feature.name, feature.problem().or(self.encoding(feature).problem(feature))?))
+            }),
+            self.encodings
+                .keys()
+                .find(|name| self.features.iter().all(|feature| feature.name != **name))
+                .map(|name| column(name, "is in `encodings`, but not in `features`")),
             self.targets
                 .iter()
                 .find(|target| target.std <= 0.0)

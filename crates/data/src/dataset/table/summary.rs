@@ -1,5 +1,8 @@
 //! All that a site reveals about its table: names, counts, means and variances.
 
+use super::date::Zone;
+use super::number::Decimal;
+use super::quantiles::Centroid;
 use super::schema::Kind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -16,11 +19,14 @@ pub struct Summary {
     /// The format and the origin of the test rows, in words.
     pub(super) description: String,
     pub(super) has_names: bool,
+    #[serde(default)]
+    pub(super) is_split_at_random: bool,
     pub(super) min_count: u64,
     pub(super) columns: Vec<ColumnSummary>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct ColumnSummary {
     pub name: String,
     pub content: Content,
@@ -31,6 +37,12 @@ pub(super) struct ColumnSummary {
     pub withheld: u64,
     pub has_fractions: bool,
     pub day_first: Option<bool>,
+    pub decimal: Option<Decimal>,
+    pub zone: Option<Zone>,
+    /// It has numbers other than 0 and 1.
+    pub is_measured: bool,
+    pub is_prose: bool,
+    pub centroids: Vec<Centroid>,
 }
 
 /// What a column holds.

@@ -66,6 +66,10 @@ pub(super) fn normalised(name: &str) -> String {
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ").to_lowercase()
 }
 
+pub(super) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Finds names in a list.
 #[derive(Debug)]
 pub(super) struct Lookup {
@@ -103,10 +107,14 @@ pub(super) struct Level {
 }
 
 /// Merges counts and spellings. Numbers are sorted by value, and other names alphabetically.
-pub(super) fn levels<'a>(counts: impl Iterator<Item = (&'a String, &'a u64)>) -> Vec<Level> {
+pub(super) fn levels<'a>(
+    counts: impl Iterator<Item = (&'a String, &'a u64)>,
+    zeros_matter: bool,
+) -> Vec<Level> {
     let mut groups: BTreeMap<String, BTreeMap<&String, u64>> = BTreeMap::new();
     for (name, rows) in counts {
-        *groups.entry(normalised(name)).or_default().entry(name).or_default() += rows;
+        let key = if zeros_matter && is_digits(name) { name.clone() } else { normalised(name) };
+        *groups.entry(key).or_default().entry(name).or_default() += rows;
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     let value = |key: &str| number::parse(key, Decimal::Point).unwrap_or(f64::INFINITY);

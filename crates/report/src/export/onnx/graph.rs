@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The domain of `LabelEncoder`.
 pub(super) const ML: &str = "ai.onnx.ml";
+/// The domain of ONNX Runtime's own operators, which only free text needs.
+pub(super) const RUNTIME: &str = "com.microsoft";
 
 /// A tensor of the graph.
 #[derive(Clone, Copy)]
@@ -25,6 +27,10 @@ pub(super) type Dimensions<'a> = (&'a [&'a str], &'a [usize]);
 
 pub(super) fn int(name: &str, value: i64) -> Attribute {
     Attribute { name: name.to_owned(), i: Some(value), kind: 2, ..Attribute::default() }
+}
+
+pub(super) fn text(name: &str, value: &str) -> Attribute {
+    Attribute { name: name.to_owned(), s: Some(value.to_owned()), kind: 3, ..Attribute::default() }
 }
 
 pub(super) fn ints(name: &str, values: &[usize]) -> Attribute {
@@ -67,7 +73,12 @@ impl Graph {
     fn node(&mut self, name: &str, op: &str, inputs: &[Value], attribute: Vec<Attribute>) -> Value {
         let (value, name) = self.name(name);
         let input = inputs.iter().map(|input| self.names[input.0].clone()).collect();
-        let domain = if op == "LabelEncoder" { ML } else { "" }.to_owned();
+        let domain = match op {
+            "LabelEncoder" => ML,
+            "Tokenizer" | "MurmurHash3" => RUNTIME,
+            _ => "",
+        }
+        .to_owned();
         self.proto.node.push(Node { input, output: vec![name], op_type: op.to_owned(), attribute, domain });
         value
     }
@@ -124,6 +135,12 @@ impl Graph {
     pub fn with_integers(&mut self, op: &str, x: Value, values: &[i64]) -> Value {
         let constant = self.integers(values);
         self.op(op, &[x, constant])
+    }
+
+    /// Some columns of a matrix.
+    pub fn columns(&mut self, x: Value, columns: std::ops::Range<usize>) -> Value {
+        let [start, end, axis] = [columns.start, columns.end, 1].map(|value| self.integers(&[value as i64]));
+        self.op("Slice", &[x, start, end, axis])
     }
 
     pub fn cast(&mut self, x: Value, to: Element) -> Value {

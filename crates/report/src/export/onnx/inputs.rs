@@ -1,9 +1,9 @@
 //! The inputs of the graph and their preprocessing. It mirrors `Signature::encode`, apart from parsing files.
 
-use super::graph::{Element, Graph, Value, int};
+use super::graph::{Element, Graph, Value, int, text};
 use hcddl_learn::data::Scale;
 use hcddl_learn::data::raw::{Preprocessing, Signature};
-use hcddl_learn::data::table::{FALSE_WORDS, Feature, Kind, TRUE_WORDS, TableSchema};
+use hcddl_learn::data::table::{Encoding, FALSE_WORDS, Feature, Kind, TRUE_WORDS, TableSchema, WORD_PATTERN};
 use hcddl_learn::model::{DataShape, Input};
 use std::collections::BTreeMap;
 
@@ -76,13 +76,18 @@ fn normalise(graph: &mut Graph, x: Value, scale: &Scale) -> Value {
 
 /// The index of each word, also in its other spellings. ONNX's own case folding needs a locale that many hosts lack.
 fn spellings(words: &[String], others: fn(&str) -> Vec<String>) -> BTreeMap<String, usize> {
-    let mut numbers: BTreeMap<String, usize> = words.iter().cloned().zip(0..).collect();
+    let mut loose = BTreeMap::<String, Option<usize>>::new();
     for (index, word) in words.iter().enumerate() {
         for spelling in others(word) {
-            numbers.entry(spelling).or_insert(index);
+            // A spelling of two words is neither.
+            loose.entry(spelling).or_insert(Some(index)).take_if(|first| *first != index);
         }
     }
-    numbers
+    loose
+        .into_iter()
+        .filter_map(|(spelling, index)| Some((spelling, index?)))
+        .chain(words.iter().cloned().zip(0..))
+        .collect()
 }
 
 fn cases(word: &str) -> Vec<String> {
@@ -112,6 +117,7 @@ fn table(graph: &mut Graph, schema: &TableSchema) -> Value {
             Kind::Numeric => (Element::Double, "a number; NaN if missing"),
             Kind::Date => (Element::Double, "days since 1970-01-01; NaN if missing"),
             Kind::Boolean => (Element::Text, "true, yes, 1, false, no or 0; empty if missing"),
+            Kind::Categorical if feature.categories.is_empty() => (Element::Text, "free text"),
             Kind::Categorical => (Element::Text, "a category; empty if missing"),
         };
         graph.input(&feature.name, element, (&["batch"], &[]), doc)
@@ -121,15 +127,16 @@ fn table(graph: &mut Graph, schema: &TableSchema) -> Value {
     let (missing, mut parts) = (schema.missing_words(), Vec::new());
     for (feature, input) in schema.features.iter().zip(inputs) {
         let x = graph.rows(input, &[1]);
-        let (mut values, is_missing) = match feature.kind {
-            Kind::Categorical => one_hot(graph, x, &feature.categories, &missing),
-            Kind::Numeric | Kind::Date => number(graph, x, feature, &missing),
+        let own = schema.encoding(feature);
+        let values = match feature.kind {
+            Kind::Categorical if own.words > 0 => vec![words(graph, input, own.words)],
+            Kind::Categorical => category(graph, x, feature, own, &missing),
+            Kind::Numeric | Kind::Date => number(graph, x, feature, own, &missing),
             Kind::Boolean => {
                 let x = boolean(graph, x, &missing);
-                number(graph, x, feature, &[])
+                number(graph, x, feature, own, &[])
             }
         };
-        values.extend(feature.indicator.then_some(is_missing));
         parts.extend(values.into_iter().map(|value| graph.cast(value, Element::Float)));
     }
     graph.op_with("Concat", &parts, vec![int("axis", 1)])
@@ -147,11 +154,50 @@ fn index(graph: &mut Graph, x: Value, words: &[String], missing: &[String]) -> V
     graph.look_up(x, numbers, words.len() + 1)
 }
 
-/// The inputs of a categorical column, and whether each cell is missing.
-fn one_hot(graph: &mut Graph, x: Value, categories: &[String], missing: &[String]) -> (Vec<Value>, Value) {
-    let (index, count) = (index(graph, x, categories, missing), categories.len() as i64);
-    let hot = graph.with_integers("Equal", index, &(0..count).collect::<Vec<_>>());
-    (vec![hot], graph.with_integers("Equal", index, &[count]))
+fn category(
+    graph: &mut Graph,
+    x: Value,
+    feature: &Feature,
+    own: &Encoding,
+    missing: &[String],
+) -> Vec<Value> {
+    let (index, count) = (index(graph, x, &feature.categories, missing), feature.categories.len() as i64);
+    let value = if own.embedded {
+        let numbers = graph.integers(&(1..=count).chain([0, 0]).collect::<Vec<_>>());
+        graph.op("Gather", &[numbers, index])
+    } else {
+        graph.with_integers("Equal", index, &(0..count).collect::<Vec<_>>())
+    };
+    [value]
+        .into_iter()
+        .chain(feature.indicator.then(|| graph.with_integers("Equal", index, &[count])))
+        .collect()
+}
+
+fn words(graph: &mut Graph, x: Value, inputs: usize) -> Value {
+    // Every host has the locale `C`, which changes the case of ASCII letters only.
+    let lower = vec![text("case_change_action", "LOWER"), text("locale", "C"), int("is_case_sensitive", 1)];
+    let x = graph.op_with("StringNormalizer", &[x], lower);
+    // The marks at both ends keep a batch of empty texts from having no shape.
+    let split =
+        vec![int("mark", 1), int("mincharnum", 1), text("pad_value", "#"), text("tokenexp", WORD_PATTERN)];
+    let tokens = graph.op_with("Tokenizer", &[x], split);
+    let is_word = graph.look_up(
+        tokens,
+        ["#", "\u{2}", "\u{3}", ""].into_iter().map(|mark| (mark.to_owned(), 0)).collect(),
+        1,
+    );
+    let hashes = graph.op_with("MurmurHash3", &[tokens], vec![int("positive", 1), int("seed", 0)]);
+    let hashes = graph.cast(hashes, Element::Integer);
+    let sides = [graph.op_with("Shape", &[x], vec![int("end", 1)]), graph.integers(&[inputs as i64])];
+    let shape = graph.op_with("Concat", &sides, vec![int("axis", 0)]);
+    let operands = [
+        graph.op("ConstantOfShape", &[shape]),
+        graph.with_integers("Mod", hashes, &[inputs as i64]),
+        graph.cast(is_word, Element::Float),
+    ];
+    let counts = graph.op_with("ScatterElements", &operands, vec![int("axis", 1), text("reduction", "add")]);
+    graph.with_floats("Min", counts, &[1.0])
 }
 
 /// 1, 0 or NaN.
@@ -165,8 +211,8 @@ fn boolean(graph: &mut Graph, x: Value, missing: &[String]) -> Value {
     graph.op("Gather", &operands)
 }
 
-/// The inputs of any other column, and whether each cell is missing. In f64, because a mean may dwarf its deviation.
-fn number(graph: &mut Graph, x: Value, feature: &Feature, missing: &[String]) -> (Vec<Value>, Value) {
+/// The inputs of any other column. In f64, because a mean may dwarf its deviation.
+fn number(graph: &mut Graph, x: Value, feature: &Feature, own: &Encoding, missing: &[String]) -> Vec<Value> {
     let magnitude = graph.op("Abs", &[x]);
     let is_finite = graph.with_doubles("Less", magnitude, &[f64::INFINITY]);
     let mut is_missing = graph.op("Not", &[is_finite]);
@@ -178,12 +224,37 @@ fn number(graph: &mut Graph, x: Value, feature: &Feature, missing: &[String]) ->
     let fill = graph.doubles(&[feature.fill.unwrap_or(feature.mean)]);
     let x = graph.op("Where", &[is_missing, fill, x]);
     let centred = graph.with_doubles("Sub", x, &[feature.mean]);
-    let mut values = vec![graph.with_doubles("Div", centred, &[feature.std])];
+    let mut score = graph.with_doubles("Div", centred, &[feature.std]);
+    if own.trend == Some(false) {
+        score = graph.with_doubles("Mul", score, &[0.0]);
+    }
+    if let Some(clip) = own.clip {
+        let square = graph.op("Mul", &[score, score]);
+        let relative = graph.with_doubles("Div", square, &[clip * clip]);
+        let sum = graph.with_doubles("Add", relative, &[1.0]);
+        let divisor = graph.op("Sqrt", &[sum]);
+        score = graph.op("Div", &[score, divisor]);
+    }
+    let mut values = vec![score];
     for period in &feature.periods {
         // The cosine is a shifted sine: runtimes lack `Cos` for f64.
         let angle = graph.with_doubles("Mul", x, &[std::f64::consts::TAU / period]);
         let angles = graph.with_doubles("Add", angle, &[0.0, std::f64::consts::FRAC_PI_2]);
         values.push(graph.op("Sin", &[angles]));
     }
-    (values, is_missing)
+    values.extend(feature.indicator.then_some(is_missing));
+    if !own.bins.is_empty() {
+        let [lows, widths, centres] =
+            [0, 1, 2].map(|part| own.ramps().map(|ramp| ramp[part]).collect::<Vec<_>>());
+        let steps: [(_, &[f64]); 6] = [
+            ("Sub", &lows),
+            ("Div", &widths),
+            ("Max", &[0.0]),
+            ("Min", &[1.0]),
+            ("Sub", &centres),
+            ("Mul", &[Encoding::BIN_SCALE]),
+        ];
+        values.push(steps.into_iter().fold(x, |x, (op, constant)| graph.with_doubles(op, x, constant)));
+    }
+    values
 }

@@ -4,9 +4,9 @@ use super::OnnxError;
 use super::graph::{Element, Graph, Value, int, ints};
 use hcddl_learn::kernels::norm::EPSILON;
 use hcddl_learn::layer::{
-    Activate, Activation, AvgPool2d, BatchNorm, Chain, Conv2d, Dropout, Embedding, GlobalAvgPool, GroupNorm,
-    Gru, LastStep, Layer, LayerNorm, Linear, LogSoftmax, Lstm, MaxPool2d, PoolShape, Residual, Sine,
-    Statistics,
+    Activate, Activation, AvgPool2d, BatchNorm, Categories, Chain, Conv2d, Dropout, Embedding, GlobalAvgPool,
+    GroupNorm, Gru, LastStep, Layer, LayerNorm, Linear, LogSoftmax, Lstm, MaxPool2d, PoolShape, Residual,
+    Sine, Statistics,
 };
 use std::any::Any;
 
@@ -48,6 +48,8 @@ impl<'a> Layers<'a> {
         } else if let Some(&Embedding { vocabulary, width, .. }) = layer.downcast_ref() {
             let operands = [self.tensor(&[vocabulary, width]), self.graph.cast(x, Element::Integer)];
             (self.graph.op("Gather", &operands), Activation::Identity)
+        } else if let Some(categories) = layer.downcast_ref::<Categories>() {
+            (self.categories(x, categories), Activation::Identity)
         } else if let Some(&Gru { inputs, hidden, layers, .. }) = layer.downcast_ref() {
             // Our gates are r, z, n; ONNX has z, r, n.
             (self.recurrent(x, "GRU", &[1, 0, 2], [inputs, hidden, layers]), Activation::Identity)
@@ -98,6 +100,23 @@ impl<'a> Layers<'a> {
             Activation::Tanh => self.graph.op("Tanh", &[x]),
             Activation::Sigmoid => self.graph.op("Sigmoid", &[x]),
         }
+    }
+
+    fn categories(&mut self, x: Value, layer: &Categories) -> Value {
+        let (mut parts, mut next) = (Vec::new(), 0);
+        for &(at, count) in &layer.columns {
+            let table = [&vec![0.0; layer.width], self.take(count * layer.width)].concat();
+            let number = self.graph.columns(x, at..at + 1);
+            let operands = [
+                self.graph.floats(&[count + 1, layer.width], &table),
+                self.graph.cast(number, Element::Integer),
+            ];
+            let rows = self.graph.op("Gather", &operands);
+            parts.extend([self.graph.columns(x, next..at), self.graph.rows(rows, &[layer.width])]);
+            next = at + 1;
+        }
+        parts.push(self.graph.columns(x, next..layer.inputs));
+        self.graph.op_with("Concat", &parts, vec![int("axis", 1)])
     }
 
     fn convolution(&mut self, x: Value, conv: &Conv2d) -> Value {

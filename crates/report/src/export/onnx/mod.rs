@@ -36,13 +36,15 @@ pub fn file(model: &SavedModel, privacy: Option<String>) -> Result<Vec<u8>, Onnx
         value: serde_json::json!(model.signature.output_names()).to_string(),
     };
     let opset = |domain: &str, version| proto::OperatorSet { domain: domain.to_owned(), version };
-    let has_ml = graph.proto.node.iter().any(|node| node.domain == graph::ML);
+    let is_used = |set: &proto::OperatorSet| graph.proto.node.iter().any(|node| node.domain == set.domain);
+    let opset_import =
+        [opset("", 17), opset(graph::ML, 2), opset(graph::RUNTIME, 1)].into_iter().filter(is_used).collect();
     let file = proto::Model {
         ir_version: 8,
         producer_name: "hcddl".to_owned(),
         producer_version: hcddl_plan::release::VERSION.to_owned(),
         graph: Some(proto::Graph { name: "model".to_owned(), ..graph.proto }),
-        opset_import: [opset("", 17)].into_iter().chain(has_ml.then(|| opset(graph::ML, 2))).collect(),
+        opset_import,
         metadata_props: [names]
             .into_iter()
             .chain(
@@ -67,7 +69,10 @@ fn outputs(graph: &mut Graph, model: &SavedModel, mut y: Value) {
         free.push("steps");
     }
     if model.is_classifier() {
-        let best = graph.op_with("ArgMax", &[y], vec![int("axis", -1), int("keepdims", 0)]);
+        let shift =
+            model.threshold.map(|threshold| hcddl_domain::math::ln(threshold / (1.0 - threshold)) as f32);
+        let decided = shift.map_or(y, |shift| graph.with_floats("Add", y, &[shift, 0.0]));
+        let best = graph.op_with("ArgMax", &[decided], vec![int("axis", -1), int("keepdims", 0)]);
         let classes = graph.texts(model.signature.output_names());
         let (prediction, probabilities) = (graph.op("Gather", &[classes, best]), graph.op("Softmax", &[y]));
         graph.output("prediction", prediction, Element::Text, (&free, &[]));
