@@ -24,22 +24,28 @@ const NOT_LEARNED: &str = "check the learning rate, the number of rounds and the
 /// Versions and the values of a metric.
 type Curve = [(u64, f64)];
 
-/// The warning about a run's directory, if it needs one. `classes` may load data and is called only if it matters.
-pub(super) fn of_run(
-    dir: &Path,
-    summary: &Summary,
-    classes: impl FnOnce() -> Option<usize>,
-) -> Option<String> {
+/// The warnings about a run's directory. `classes` may load data and is called only if it matters.
+pub(super) fn of_run(dir: &Path, summary: &Summary, classes: impl FnOnce() -> Option<usize>) -> Vec<String> {
     // Other endings are reported already. The loss of reinforcement learning does not measure progress.
     if !summary.reason.is_complete() || summary.metrics.contains_key("reward") || is_noisy(summary) {
-        return None;
+        return Vec::new();
     }
-    let text = std::fs::read_to_string(dir.join(file::METRICS)).ok()?;
+    let text = std::fs::read_to_string(dir.join(file::METRICS)).unwrap_or_default();
     let curve = |metric: &str| -> Vec<(u64, f64)> {
         let rows = hcddl_files::columns::read(&text, ["version", metric]);
         rows.filter_map(|[version, value]| Some((version.parse().ok()?, value.parse().ok()?))).collect()
     };
-    diagnose(&curve("accuracy"), &curve("loss"), classes)
+    let course =
+        has_plain_curve(summary).then(|| diagnose(&curve("accuracy"), &curve("loss"), classes)).flatten();
+    course.into_iter().chain(hcddl_report::doubts(summary)).collect()
+}
+
+/// The end of the curve says nothing about a version that was kept from before, and accuracy jumps with a threshold.
+fn has_plain_curve(summary: &Summary) -> bool {
+    summary
+        .evaluation
+        .as_ref()
+        .is_none_or(|details| !details.is_noisy && !details.is_best && details.best_threshold.is_none())
 }
 
 /// Privacy noise on the scores would look like a collapse.
@@ -66,7 +72,7 @@ pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>,
         let accuracy: Vec<_> = points().filter_map(|point| Some((point.version, point.accuracy?))).collect();
         let loss: Vec<_> = points().filter_map(|point| Some((point.version, point.loss?))).collect();
         if let Some(text) =
-            diagnose(&accuracy, &loss, classes).filter(|_| !run.summary.as_ref().is_some_and(is_noisy))
+            diagnose(&accuracy, &loss, classes).filter(|_| run.summary.as_ref().is_none_or(has_plain_curve))
         {
             let first = format!("run {} ({}): {text}", run.run, study.levels(&cell));
             found.entry(cell.combination).or_insert((first, 0)).1 += 1;

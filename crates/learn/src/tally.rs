@@ -2,6 +2,8 @@
 //! can be evaluated together without sharing a sample. The metrics follow scikit-learn's definitions.
 
 mod clipped;
+mod threshold;
+mod uncertainty;
 
 #[doc(hidden)]
 pub use clipped::ClippedSums;
@@ -55,6 +57,8 @@ pub struct Tally {
     /// Of the privacy noise on `loss_sum` and on `correct`.
     #[serde(default)]
     variances: [f64; 2],
+    #[serde(default)]
+    errors: Option<uncertainty::Errors>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -114,6 +118,7 @@ impl Tally {
         self.correct += other.correct;
         add(&mut self.count, other.count);
         self.variances = [0, 1].map(|sum| self.variances[sum] + other.variances[sum]);
+        other.errors.iter().for_each(|errors| self.errors.get_or_insert_default().merge(errors));
         for (key, count) in &other.confusion {
             add(self.confusion.entry(*key).or_default(), *count);
         }
@@ -172,10 +177,8 @@ impl Tally {
         *self.confusion.entry((truth * CLASSES_MAX + predicted) as u32).or_default() += 1;
     }
 
-    /// Bins are spaced by log-odds. Even bins of probability would put all confident predictions in the first or last.
     fn add_score(&mut self, class: usize, log_odds: f64, is_positive: bool) {
-        let log_odds = log_odds.clamp(-1e6, 1e6);
-        let bin = ((1.0 + log_odds / (2.0 + log_odds.abs())) * (BINS / 2) as f64) as usize;
+        let bin = position(log_odds) as usize;
         self.histograms.entry((class * BINS + bin) as u32).or_default()[usize::from(is_positive)] += 1;
     }
 
@@ -280,7 +283,8 @@ impl Task {
         };
         let bins = if is_noisy { clipped::COARSE_BINS } else { BINS };
         let key = if classes * BINS > 1 << 16 { 5 } else { 3 };
-        48 + usize::from(wanted.confusion) * entries(classes * classes, 4)
+        48 + usize::from(wanted != Statistics::default()) * uncertainty::Errors::BYTES
+            + usize::from(wanted.confusion) * entries(classes * classes, 4)
             + usize::from(wanted.histograms) * scored * entries(bins, key + 2)
             + usize::from(wanted.residuals) * targets * size_of::<Residuals>()
     }
@@ -289,8 +293,14 @@ impl Task {
     #[must_use]
     pub fn tally_bytes_max(self) -> u64 {
         let (classes, targets) = self.sizes();
-        (64 + 12 * classes * classes + 20 * classes * BINS + size_of::<Residuals>() * targets) as u64
+        (128 + 12 * classes * classes + 20 * classes * BINS + size_of::<Residuals>() * targets) as u64
     }
+}
+
+/// Bins are spaced by log-odds. Even bins of probability would put all confident predictions in the first or last.
+fn position(log_odds: f64) -> f64 {
+    let log_odds = log_odds.clamp(-1e6, 1e6);
+    (1.0 + log_odds / (2.0 + log_odds.abs())) * (BINS / 2) as f64
 }
 
 /// The mean of the values that are defined.

@@ -17,6 +17,8 @@ pub mod progress;
 pub mod read;
 pub mod run;
 mod scores;
+#[doc(hidden)]
+pub use scores::doubts;
 pub mod sheet;
 pub mod study;
 pub mod terminal;

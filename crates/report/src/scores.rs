@@ -1,7 +1,9 @@
 //! Tables of a run's last evaluation, shared by the terminal and the HTML report.
 
-use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteSummary};
+use hcddl_learn::data::readers::{listed, quoted};
+use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteSummary, THRESHOLD};
 use hcddl_plan::measure::metrics::Values;
+use hcddl_plan::measure::outcome::Summary;
 
 /// The metrics in the order of their columns.
 pub(crate) const METRICS: [&str; 7] = ["accuracy", "auroc", "f1", "balanced_accuracy", "r2", "mae", "loss"];
@@ -47,6 +49,61 @@ pub(crate) fn noise(values: &Values, metric: &str) -> String {
         .map_or_else(String::new, |deviation| format!(" ± {deviation:.4}"))
 }
 
+/// What stands beside a headline score: its class, its interval and the score of a constant prediction.
+pub(crate) fn context(summary: &Summary, metric: &str) -> String {
+    let Some(details) = summary.evaluation.as_ref().filter(|details| !details.are_own_models) else {
+        return String::new();
+    };
+    let parts = [
+        details
+            .positive
+            .as_ref()
+            .filter(|_| ["f1", THRESHOLD].contains(&metric))
+            .map(|class| format!("of {}", quoted(class))),
+        details.intervals.get(metric).map(|[low, high]| format!("95 %: {low:.3} to {high:.3}")),
+        details.trivial.get(metric).map(|trivial| format!("trivial: {trivial:.3}")),
+    ];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    if parts.is_empty() { String::new() } else { format!(" ({})", parts.join("; ")) }
+}
+
+/// Warnings about a model that never predicts some class, or that is no better than a constant.
+#[must_use]
+pub fn doubts(summary: &Summary) -> Vec<String> {
+    let Some(details) =
+        summary.evaluation.as_ref().filter(|details| !details.is_noisy && !details.are_own_models)
+    else {
+        return Vec::new();
+    };
+    let matrix = &details.confusion_matrix;
+    let is_ignored = |class: usize| {
+        matrix.get(class).is_some_and(|row| row.iter().any(|count| *count > 0))
+            && matrix.iter().all(|row| row.get(class) == Some(&0))
+    };
+    let ignored: Vec<&String> = details
+        .classes
+        .iter()
+        .enumerate()
+        .filter(|(class, _)| is_ignored(*class))
+        .map(|(_, name)| name)
+        .collect();
+    let ignored = (!ignored.is_empty()).then(|| {
+        format!("the model never predicts {} on the test samples; add such samples, or see `dataset.class_weights` and `evaluation.threshold`", listed(&ignored, 5))
+    });
+    // With a rare class, a useful model may be less accurate than a constant.
+    let trivial = ["auroc", "r2", "balanced_accuracy"].into_iter().find_map(|metric| {
+        let (score, trivial) = (summary.metrics.get(metric)?, details.trivial.get(metric)?);
+        let verdict = if score <= trivial { "is" } else { "may be" };
+        (details.intervals.get(metric).map_or(score, |interval| &interval[0]) <= trivial).then(|| {
+            format!(
+                "the model {verdict} no better than a constant prediction: {metric} {score:.3}{}",
+                context(summary, metric)
+            )
+        })
+    });
+    ignored.into_iter().chain(trivial).collect()
+}
+
 pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
     let row = |site: &SiteSummary| {
         let sizes = [site.train_samples, site.test_samples].map(|count| Some(count.to_string()));
@@ -57,7 +114,12 @@ pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
     };
     let rows: Vec<_> = evaluation.sites.iter().filter(|site| site.test_samples > 0).map(row).collect();
     let columns = [&["train", "test"][..], &METRICS].concat();
-    grid("The federated model on each site's test samples", "site", &columns, &rows)
+    let caption = if evaluation.are_own_models {
+        "Each peer's own model on its test samples"
+    } else {
+        "The federated model on each site's test samples"
+    };
+    grid(caption, "site", &columns, &rows)
 }
 
 pub(crate) fn confusion(caption: &str, classes: &[String], matrix: &[Vec<u64>]) -> Option<Grid> {

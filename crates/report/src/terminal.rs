@@ -3,7 +3,7 @@
 use crate::scores::{self, Grid, METRICS};
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::text::in_cell;
-use hcddl_plan::measure::evaluation::EvaluationSummary;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, WORST_SITE};
 use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
 use hcddl_protocol::node::Reason;
 use std::collections::BTreeMap;
@@ -14,6 +14,9 @@ pub fn table(summary: &Summary) -> String {
     let target = summary.evaluation.as_ref().and_then(|details| details.target.as_ref());
     let ended = match target.filter(|_| summary.reason == Reason::Target) {
         Some(target) => format!("at the target, {target}"),
+        None if summary.evaluation.as_ref().is_some_and(|details| details.stopped_early) => {
+            "early, without a new best on the validation set".to_owned()
+        }
         None => summary.reason.to_string(),
     };
     let mut text = format!("{}: ended {ended}\n{}\n", summary.name, results(summary));
@@ -68,7 +71,14 @@ fn results(summary: &Summary) -> Table {
     let mut rows: Vec<(String, String)> = Vec::new();
     let mut row = |name: &str, value: String| rows.push((name.to_owned(), value));
     if let Some(accuracy) = summary.accuracy {
-        row("accuracy", format!("{accuracy:.4}{}", scores::noise(&summary.metrics, "accuracy")));
+        row(
+            "accuracy",
+            format!(
+                "{accuracy:.4}{}{}",
+                scores::noise(&summary.metrics, "accuracy"),
+                scores::context(summary, "accuracy")
+            ),
+        );
     }
     if let Some(loss) = summary.loss {
         row("loss", format!("{loss:.4}{}", scores::noise(&summary.metrics, "loss")));
@@ -79,15 +89,26 @@ fn results(summary: &Summary) -> Table {
             && name != "loss"
             && !name.ends_with("_noise_std")
             && !name.contains('[')
+            && (!name.contains(WORST_SITE)
+                || summary
+                    .evaluation
+                    .iter()
+                    .flat_map(|details| &details.target)
+                    .any(|target| target.metric == *name))
             && OVERHEADS.iter().all(|(metric, _)| metric != name)
         {
-            row(name, number(*value) + &scores::noise(&summary.metrics, name));
+            row(
+                name,
+                number(*value) + &scores::noise(&summary.metrics, name) + &scores::context(summary, name),
+            );
         }
         if let Some(terms) = summary.privacy.get(name) {
             terms.phrases().into_iter().for_each(|phrase| row("", phrase));
         }
     }
-    if let Some(best) = &summary.best {
+    if let Some(best) =
+        summary.best.as_ref().filter(|_| summary.evaluation.as_ref().is_none_or(|details| !details.is_best))
+    {
         row("best model", format!("version {} of {}", best.version.0, seconds(best.virtual_time_s)));
         let both = |accuracy: f64, loss: f64| match accuracy.is_finite() {
             true => format!("accuracy {accuracy:.4}, loss {loss:.4}"),

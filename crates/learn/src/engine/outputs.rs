@@ -138,7 +138,7 @@ impl Engine {
 }
 
 /// The position of the largest value, the first one of equals.
-fn largest(row: &[f32]) -> u32 {
+pub(super) fn largest(row: &[f32]) -> u32 {
     let larger = |best: usize, i: usize| if row[i] > row[best] { i } else { best };
     (0..row.len()).reduce(larger).unwrap_or(0) as u32
 }

@@ -28,11 +28,38 @@ impl Engine {
         wanted: Statistics,
     ) -> Tally {
         let mut tally = Tally::default();
+        let block =
+            |at: usize| samples.0.block(samples.1.map_or(Some(at), |own| Some(*own.get(at)? as usize))?);
+        let mut blocks = (part * self.eval_part()..).map(block);
         let sums = self.evaluated_on(model, samples, part, |outputs, targets| {
             self.count_batch(&mut tally, wanted, outputs, targets);
+            if wanted != Statistics::default() {
+                self.errors(outputs, targets)
+                    .into_iter()
+                    .zip(&mut blocks)
+                    .for_each(|(error, block)| tally.add_error(error, block));
+            }
         });
         tally.merge(&sums.into());
         tally
+    }
+
+    /// The error of each sample; none if a sample has several predictions.
+    fn errors(&self, outputs: &[f32], targets: &Targets) -> Vec<f64> {
+        let rows = outputs.chunks_exact(self.data.shape.output_len());
+        match (self.data.shape.output, targets) {
+            (Output::Classes(_), Targets::Classes(classes)) => rows
+                .zip(classes)
+                .map(|(row, class)| f64::from(super::outputs::largest(row) != *class))
+                .collect(),
+            (Output::Numbers(width), Targets::Values(values)) if !self.data.shape.sequence => {
+                let squared = |(row, own): (&[f32], &[f32])| {
+                    row.iter().zip(own).map(|(a, b)| f64::from(a - b).powi(2)).sum()
+                };
+                rows.zip(values.chunks_exact(width)).map(squared).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn count_batch(&self, tally: &mut Tally, wanted: Statistics, outputs: &[f32], targets: &Targets) {
@@ -145,7 +172,20 @@ impl Scoring for Engine {
     }
 
     fn site_name(&self, node: NodeId) -> Option<&str> {
-        self.site_names().get(self.shard(node)?.0 as usize).map(String::as_str)
+        let (shard, source) = self.shard(node)?;
+        if self.has_sites {
+            return self.site_names().get(shard as usize).map(String::as_str);
+        }
+        // A client with the rows of one owner of a table is that owner. A deployed root knows only the test rows.
+        let owners = self.data.table_schema().and(self.data.test.owners())?;
+        let mut own = source.test_indexes().iter().map(|index| owners.of[*index as usize]);
+        own.next()
+            .filter(|first| own.all(|owner| owner == *first))
+            .map(|owner| owners.names[owner as usize].as_str())
+    }
+
+    fn initial_threshold(&self) -> Option<f64> {
+        self.start.threshold
     }
 
     fn pooled(&self) -> Option<PooledTrainer<'_>> {

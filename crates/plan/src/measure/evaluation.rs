@@ -1,12 +1,19 @@
 //! Turns tallies into named metrics, overall and for each site.
 
+mod summary;
+
+#[doc(hidden)]
+pub use hcddl_learn::safetensors::THRESHOLD;
+pub use summary::{EvaluationSummary, SiteSummary};
+
 use super::metrics::{Metric, Values};
 use crate::plan::Plan;
-use hcddl_domain::text::in_cell;
+use crate::plan::extension::ThresholdMetric;
 use hcddl_domain::{NodeId, Table, Version};
 use hcddl_learn::tally::{CLASSES_MAX, Statistics, Tally, Task};
 use hcddl_learn::{EvalPart, Learner};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The metrics that need more than the sums of loss and accuracy.
@@ -18,103 +25,22 @@ pub const DETAILED_SAMPLES_MIN: u64 = 5;
 /// In front of a metric, it names the least favourable value of any site.
 #[doc(hidden)]
 pub const WORST_SITE: &str = "worst_site_";
+/// In front of a metric, it names the score of the peers' own models.
+#[doc(hidden)]
+pub const OWN: &str = "own_";
 /// With more sites, per-site values are in the summary but not in metrics.csv.
 const SITE_COLUMNS_MAX: usize = 100;
 
-/// The details of a run's last evaluation: `evaluation` in summary.json.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct EvaluationSummary {
-    /// The version of the model that was evaluated.
-    pub version: Version,
-    /// Test samples of all sites that answered; `None` for a central test set.
-    pub samples: Option<u64>,
-    /// Whether the sites added privacy noise.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_noisy: bool,
-    /// The run's `training.target`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub target: Option<crate::plan::Target>,
-    /// The classes, in the order of the confusion matrix.
-    pub classes: Vec<String>,
-    /// A row for each true class and a column for each predicted one.
-    pub confusion_matrix: Vec<Vec<u64>>,
-    /// The sites that answered.
-    pub sites: Vec<SiteSummary>,
-    /// The sites that did not.
-    pub missing: Vec<String>,
-    /// Metrics on all test samples of a model trained on all sites' samples together.
-    #[serde(deserialize_with = "super::outcome::numbers")]
-    pub pooled: Values,
-}
-
-/// The results of one site. Metrics that are undefined on its samples are absent.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-#[non_exhaustive]
-pub struct SiteSummary {
-    /// The site.
-    pub name: String,
-    /// Its worker or peer.
-    pub node: String,
-    /// Number of its training samples.
-    pub train_samples: u64,
-    /// Number of its test samples.
-    pub test_samples: u64,
-    /// The federated model on its test samples.
-    #[serde(deserialize_with = "super::outcome::numbers")]
-    pub metrics: Values,
-    /// That model's confusion matrix.
-    pub confusion_matrix: Vec<Vec<u64>>,
-    /// The model that it trained alone, on its test samples.
-    #[serde(deserialize_with = "super::outcome::numbers")]
-    pub alone: Values,
-    /// The same model on all test samples. Simulation only.
-    #[serde(deserialize_with = "super::outcome::numbers")]
-    pub alone_overall: Values,
-    /// The pooled model on its test samples. Simulation only.
-    #[serde(deserialize_with = "super::outcome::numbers")]
-    pub pooled: Values,
-}
-
-impl EvaluationSummary {
-    /// What a reader must know to interpret the figures of a run with this many commits.
-    #[must_use]
-    pub fn caveats(&self, commits: u64) -> Vec<String> {
-        let mut caveats = Vec::new();
-        if self.samples.is_none() {
-            return caveats;
-        }
-        let with = |samples: std::ops::Range<u64>| -> Vec<String> {
-            let sites = self.sites.iter().filter(|site| samples.contains(&site.test_samples));
-            sites.map(|site| site.name.clone()).collect()
-        };
-        let few = format!(
-            "sites with fewer than {DETAILED_SAMPLES_MIN} test samples count only in loss and accuracy"
-        );
-        for (text, names) in [
-            ("the metrics leave out sites that did not answer", self.missing.clone()),
-            ("the metrics leave out sites without test samples", with(0..1)),
-            (few.as_str(), if self.is_noisy { Vec::new() } else { with(1..DETAILED_SAMPLES_MIN) }),
-        ] {
-            if !names.is_empty() {
-                caveats.push(format!("{text}: {}", in_cell(&names.join(", "), 200)));
-            }
-        }
-        if self.is_noisy {
-            let text = "the scores have privacy noise, whose standard deviation follows ±; metrics other than \
-                        accuracy and loss are noisier, and large losses and errors are clipped";
-            caveats.push(text.to_owned());
-        }
-        if self.version.0 < commits {
-            caveats.push(format!(
-                "the metrics are those of version {}, the last that the sites evaluated",
-                self.version.0
-            ));
-        }
-        caveats
-    }
+/// Whether a metric describes the evaluated model, rather than the run so far.
+#[doc(hidden)]
+#[must_use]
+pub fn is_score(name: &str) -> bool {
+    let name = name.split('[').next().unwrap_or(name).trim_end_matches("_noise_std");
+    let base = [WORST_SITE, "site_", "val_"]
+        .into_iter()
+        .find_map(|prefix| name.strip_prefix(prefix))
+        .unwrap_or(name);
+    DETAILED.contains(&base) || ["accuracy", "reward", "loss", "backdoor", THRESHOLD].contains(&base)
 }
 
 /// Everything that leaves a site when it evaluates a model.
@@ -123,7 +49,7 @@ impl EvaluationSummary {
 pub struct SiteReport {
     pub samples: u64,
     pub test: Tally,
-    /// Only loss and accuracy.
+    /// Only loss and accuracy, and the histogram for a decision threshold.
     pub validation: Tally,
 }
 
@@ -157,18 +83,66 @@ pub struct Scorer<'a> {
     learner: &'a dyn Learner,
     task: Option<Task>,
     metrics: Vec<&'static str>,
+    threshold: Option<f64>,
 }
 
 impl<'a> Scorer<'a> {
     pub fn new(plan: &'a Plan, learner: &'a dyn Learner) -> Self {
         let fitting = plan.evaluation.detailed.iter().copied().filter(|name| misfit(name, learner).is_none());
         let task = learner.capabilities().scoring.map(|scoring| scoring.task());
-        Self { plan, learner, task, metrics: fitting.collect() }
+        Self { plan, learner, task, metrics: fitting.collect(), threshold: None }
+    }
+
+    /// A scorer of a model with the decision threshold among these values, if there is one.
+    #[must_use]
+    pub fn deciding(self, values: &Values) -> Self {
+        Self { threshold: values.get(THRESHOLD).copied(), ..self }
+    }
+
+    fn threshold_metric(&self) -> Option<ThresholdMetric> {
+        self.plan
+            .extension()
+            .selection
+            .threshold
+            .filter(|_| self.classes() == 2 && self.learner.has_validation())
+    }
+
+    /// Adds the decision threshold of a version to its values. The initial model keeps that of its file.
+    pub fn choose_threshold(&self, version: Version, validation: &Tally, values: &mut Values) {
+        let Some(metric) = self.threshold_metric().filter(|_| validation.sums().count > 0) else { return };
+        let inherited = self
+            .learner
+            .capabilities()
+            .scoring
+            .and_then(|scoring| scoring.initial_threshold())
+            .filter(|_| version.0 == 0);
+        let score = |tally: &Tally| match metric {
+            ThresholdMetric::BalancedAccuracy => tally.balanced_accuracy(),
+            ThresholdMetric::F1 => tally.f1(2),
+        };
+        values.extend(
+            inherited
+                .or_else(|| validation.best_threshold(score))
+                .map(|threshold| (THRESHOLD.to_owned(), threshold)),
+        );
+    }
+
+    fn decided<'t>(&self, tally: &'t Tally) -> Cow<'t, Tally> {
+        self.threshold
+            .and_then(|threshold| tally.at_threshold(threshold))
+            .map_or(Cow::Borrowed(tally), Cow::Owned)
+    }
+
+    /// What must be collected on the validation samples.
+    pub fn validation_statistics(&self) -> Statistics {
+        let mut wanted = Statistics::default();
+        wanted.histograms = self.threshold_metric().is_some();
+        wanted
     }
 
     /// The least that must be collected for the metrics.
     pub fn statistics(&self) -> Statistics {
-        let mut wanted = Statistics::default();
+        let mut wanted = self.validation_statistics();
         for metric in &self.metrics {
             match *metric {
                 "auroc" => wanted.histograms = true,
@@ -191,6 +165,7 @@ impl<'a> Scorer<'a> {
     }
 
     pub fn values(&self, tally: &Tally) -> Values {
+        let tally = self.decided(tally);
         let EvalPart { loss_sum, correct, count } = tally.sums();
         let count = count.max(1) as f64;
         let named = |[loss, score]: [f64; 2], suffix: &str| -> Values {
@@ -199,6 +174,9 @@ impl<'a> Scorer<'a> {
         };
         let (loss, score) = (loss_sum / count, correct / count);
         let mut values = named([loss, score], "");
+        if self.threshold.is_some() && matches!(tally, Cow::Borrowed(_)) {
+            values.remove("accuracy");
+        }
         if let Some(deviations) = tally.noise() {
             values.extend(named([loss.max(0.0), score.clamp(0.0, 1.0)], ""));
             values.extend(named(deviations, "_noise_std"));
@@ -225,7 +203,11 @@ impl<'a> Scorer<'a> {
     }
 
     fn confusion_matrix(&self, tally: &Tally) -> Vec<Vec<u64>> {
-        tally.confusion_matrix(if self.metrics.contains(&CONFUSION_MATRIX) { self.classes() } else { 0 })
+        self.decided(tally).confusion_matrix(if self.metrics.contains(&CONFUSION_MATRIX) {
+            self.classes()
+        } else {
+            0
+        })
     }
 
     /// The summary of a central test set.
@@ -235,7 +217,28 @@ impl<'a> Scorer<'a> {
         if classes.len() != confusion_matrix.len() {
             classes = (0..confusion_matrix.len()).map(|class| class.to_string()).collect();
         }
-        EvaluationSummary { version, classes, confusion_matrix, ..EvaluationSummary::default() }
+        let (scores, decided, count) = (self.defined_values(tally), self.decided(tally), self.classes());
+        EvaluationSummary {
+            version,
+            classes,
+            confusion_matrix,
+            positive: (count == 2)
+                .then(|| self.learner.names().classes.pop().unwrap_or_else(|| "1".to_owned())),
+            intervals: scores
+                .keys()
+                .filter_map(|name| Some((name.clone(), decided.interval(name, count)?)))
+                .collect(),
+            trivial: scores
+                .keys()
+                .filter_map(|name| Some((name.clone(), decided.trivial(name, count)?)))
+                .collect(),
+            ..EvaluationSummary::default()
+        }
+    }
+
+    /// The same, unless it would say nothing beyond the values.
+    pub fn details(&self, version: Version, tally: &Tally) -> Option<EvaluationSummary> {
+        (self.statistics() != Statistics::default()).then(|| self.summary(version, tally))
     }
 
     fn name(&self, node: NodeId) -> String {
@@ -370,4 +373,29 @@ pub fn clients_warning(plan: &Plan, learner: &dyn Learner) -> Option<String> {
                 .to_owned(),
         ),
     }
+}
+
+/// Warns of the keys that need a validation set or two classes, and of a decision threshold that a run drops.
+#[doc(hidden)]
+pub fn selection_warnings(plan: &Plan, learner: &dyn Learner) -> Vec<String> {
+    let (selection, chooses) =
+        (plan.extension().selection, Scorer::new(plan, learner).threshold_metric().is_some());
+    let unmet = [
+        ("keep", selection.keeps_best && !learner.has_validation(), ""),
+        ("patience", selection.patience.is_some() && !learner.has_validation(), ""),
+        ("threshold", selection.threshold.is_some() && !chooses, " and two classes"),
+    ];
+    let unmet = unmet.into_iter().filter(|(_, applies, _)| *applies);
+    let inherited = learner
+        .capabilities()
+        .scoring
+        .and_then(|scoring| scoring.initial_threshold())
+        .filter(|it| *it != 0.5 && !chooses);
+    let dropped = inherited.map(|threshold| {
+        format!("the model of `training.init_from` decides at a probability of {threshold:.3}, and this run at 0.5; see `evaluation.threshold`")
+    });
+    unmet
+        .map(|(key, _, more)| format!("`evaluation.{key}` has no effect: it needs a validation set{more}"))
+        .chain(dropped)
+        .collect()
 }

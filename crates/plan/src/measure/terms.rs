@@ -5,7 +5,7 @@ use super::outcome::Summary;
 use crate::plan::Plan;
 use hcddl_domain::text::in_cell;
 use hcddl_learn::protection::Protection;
-use hcddl_learn::safetensors::{PRIVACY, with_metadata};
+use hcddl_learn::safetensors::{PRIVACY, THRESHOLD, with_metadata};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -85,6 +85,7 @@ impl PrivacyTerms {
             ("columns and classes", true),
             ("timing", true),
             ("errors", true),
+            ("the initial model (add its epsilon)", learning.init_from.is_some()),
             ("owners", learning.sites.is_none() && learning.partition.name == "natural"),
             ("test and validation scores", reveals_scores && has_scores),
             (
@@ -130,15 +131,24 @@ impl PrivacyTerms {
 }
 
 impl Summary {
-    /// A model file with the run's epsilons and their terms under the metadata key `privacy`; `None` without any.
+    /// A model file with its decision threshold, and the run's epsilons and their terms, in its metadata; `None` without any.
     #[doc(hidden)]
     #[must_use]
-    pub fn label_model(&self, file: &[u8]) -> Option<Vec<u8>> {
+    pub fn label_model(&self, name: &str, file: &[u8]) -> Option<Vec<u8>> {
+        let threshold = match name {
+            "best.safetensors" => self.evaluation.as_ref().and_then(|details| details.best_threshold),
+            _ => self.metrics.get(THRESHOLD).copied(),
+        };
+        let decided = threshold.and_then(|threshold| with_metadata(file, THRESHOLD, &threshold.to_string()));
         let mut label = Value::Null;
         for (name, terms) in &self.privacy {
             label[name] = json!(terms);
             label[name]["epsilon"] = json!(self.metrics.get(name));
         }
-        label.is_object().then(|| with_metadata(file, PRIVACY, &label.to_string()))?
+        if label.is_object() {
+            with_metadata(decided.as_deref().unwrap_or(file), PRIVACY, &label.to_string())
+        } else {
+            decided
+        }
     }
 }

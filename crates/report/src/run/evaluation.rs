@@ -18,6 +18,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let evaluation = summary.evaluation.as_ref()?;
     let mut section = Section::new("Evaluation");
     evaluation.caveats(summary.commits).iter().for_each(|caveat| section.text(format!("Note: {caveat}.")));
+    scores::doubts(summary).iter().for_each(|doubt| section.text(format!("Warning: {doubt}.")));
     let matrix = |caption: &str, counts: &[Vec<u64>]| scores::confusion(caption, &evaluation.classes, counts);
     let mut grids = vec![scores::sites(evaluation), matrix("Confusion matrix", &evaluation.confusion_matrix)];
     for site in evaluation.sites.iter().filter(|_| evaluation.sites.len() <= MATRICES_SHOWN) {

@@ -4,6 +4,7 @@ use super::super::figure::{Axis, Mark, Panel, Plot, Quantity};
 use super::super::page::{Block, Section};
 use super::super::sheet::Sheet;
 use super::Cx;
+use crate::scores::context;
 use hcddl_domain::error::UserError;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
@@ -43,8 +44,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
         };
         let title = format!("{score} and loss against {time} and commits");
         let drawing = Plot { title, panels, columns, keys: Vec::new(), height: 210.0 }.draw();
-        let at_sites = summary.evaluation.as_ref().is_some_and(|evaluation| evaluation.samples.is_some());
-        let peers = if at_sites { "each one's own" } else { "their mean model" };
+        let peers = if cx.run.deployed { "each one's own" } else { "their mean model" };
         let caption = format!(
             "Test {score} and loss of the root's model (with peers, {peers}), against {time} and against commits."
         );
@@ -68,7 +68,9 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     if let Some(accuracy) = summary.accuracy {
         say(
             &format!("{last} accuracy"),
-            Quantity::Share.text(accuracy) + &noise("accuracy_noise_std", Quantity::Share),
+            Quantity::Share.text(accuracy)
+                + &noise("accuracy_noise_std", Quantity::Share)
+                + &context(summary, "accuracy"),
         );
     }
     for (metric, label) in [
@@ -77,9 +79,10 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
         ("balanced_accuracy", "balanced accuracy"),
         ("mae", "MAE"),
         ("r2", "R²"),
+        ("decision_threshold", "decision threshold"),
     ] {
         if let Some(value) = summary.metrics.get(metric) {
-            say(&format!("{last} {label}"), Quantity::Plain.text(*value));
+            say(&format!("{last} {label}"), Quantity::Plain.text(*value) + &context(summary, metric));
         }
     }
     if let Some(reward) = summary.metrics.get("reward") {
