@@ -102,6 +102,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             // Who holds what, and the engine over all of it.
             "split",
             "safetensors",
+            "initial",
             "pretrained",
             "engine",
             "portion",

@@ -18,6 +18,7 @@ mod engine;
 mod explore;
 mod export;
 mod flower;
+mod from;
 mod help;
 mod import;
 mod init;

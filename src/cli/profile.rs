@@ -32,7 +32,7 @@ pub fn execute(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending
     let text = if args.device {
         app::device::measure(cx, out, args.passes)?
     } else if target.file()?.is_dir() {
-        app::profile::of_run(target.file()?, &target.scenario.overrides(), out, cx)?
+        app::profile::of_run(&target.file()?, &target.scenario.overrides(), out, cx)?
     } else {
         app::profile::measure(&StartOptions { out: args.out.clone(), ..target.options()? }, cx)?
     };

@@ -2,7 +2,7 @@
 
 use crate::app::{self, Event, Observer, Scenario, SimulateOptions};
 use crate::cli::terminal::{Terminal, context};
-use crate::cli::{Ending, ScenarioArgs, Usage, output};
+use crate::cli::{Ending, ScenarioArgs, output};
 use clap::{Args, ValueEnum};
 use hcddl_domain::units::Duration;
 use hcddl_plan::measure::outcome::{Clock, RunnerKind, SimOptions};
@@ -13,16 +13,18 @@ use std::sync::{Arc, OnceLock};
 #[derive(Debug, Args)]
 pub struct SimArgs {
     /// The scenario file
-    #[arg(value_name = "SCENARIO", required_unless_present = "resume")]
+    #[arg(value_name = "SCENARIO", required_unless_present_any = ["resume", "from"])]
     file: Option<PathBuf>,
     #[command(flatten)]
     scenario: ScenarioArgs,
+    #[command(flatten)]
+    start: super::from::FromArgs,
     /// Output directory; must be empty or new [default: runs/<UTC>-<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Continue the interrupted run of this directory
     #[arg(long, value_name = "DIR",
-          conflicts_with_all = ["file", "out", "seed", "sets", "timing_only", "schedule", "no_timeline"])]
+          conflicts_with_all = ["file", "from", "out", "seed", "sets", "timing_only", "schedule", "no_timeline"])]
     resume: Option<PathBuf>,
     #[command(flatten)]
     how: HowArgs,
@@ -103,14 +105,13 @@ impl HowArgs {
 }
 
 pub fn execute(args: &SimArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let start = match (&args.file, &args.resume) {
-        (_, Some(dir)) => SimulateOptions::resume(dir),
-        (Some(file), None) => SimulateOptions::new(Scenario::file(file)),
-        (None, None) => return Err(Usage("name a scenario file".to_owned()).into()),
+    let start = match &args.resume {
+        Some(dir) => SimulateOptions::resume(dir),
+        None => SimulateOptions::new(Scenario::file(args.start.scenario(args.file.as_ref())?)),
     };
     let SimOptions { threads, runner, clock, .. } = args.how.options();
     let options = SimulateOptions {
-        overrides: args.scenario.overrides(),
+        overrides: args.start.apply(args.scenario.overrides())?,
         out: args.out.clone(),
         threads,
         runner,

@@ -118,3 +118,14 @@ fn a_run_keeps_its_revision_when_the_branch_moves() {
     project.run("replay run", &[], false, "has changed since the run began");
     project.run("predict run notes.txt", &[], false, "has changed since the run began");
 }
+
+#[test]
+fn a_continued_run_keeps_the_alpha_and_the_base_of_its_adapters() {
+    let project = Project::new(Family::Llama);
+    let first = project.train("sim", "first", &["model.lora={alpha: 32}"]);
+    let start = project.train("sim --from first", "start", &["training.max_time=1ns"]);
+    assert_eq!(start["loss"], first["loss"]);
+    project.run("sim s.yml --from first", &["model.lora={alpha: 4}"], false, "alpha / rank");
+    project.alter("base");
+    project.run("sim s.yml --from first", &[], false, "another base model");
+}

@@ -129,6 +129,12 @@ pub trait Scoring {
         None
     }
 
+    /// The decision threshold of the model that training starts from.
+    #[doc(hidden)]
+    fn initial_threshold(&self) -> Option<f64> {
+        None
+    }
+
     /// The name of a node's site, if it is one.
     fn site_name(&self, _node: NodeId) -> Option<&str> {
         None

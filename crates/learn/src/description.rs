@@ -3,17 +3,19 @@
 use crate::data::DataSet;
 use crate::data::raw::Signature;
 use crate::model::Network;
-use hcddl_domain::{Choice, Tables};
+use hcddl_domain::{Choice, OptionError, Tables};
+use safetensors::SafeTensors;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// The only key of the metadata: several would be written in a random order.
 pub(crate) const KEY: &str = "hcddl";
-pub(crate) const FORMAT: u64 = 1;
+pub(crate) const FORMAT: u64 = 2;
 
 /// Everything that a prediction needs besides the weights.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
-    format: u64,
+    pub(crate) format: u64,
     /// The architecture.
     pub model: Choice,
     /// Shapes, class names and preprocessing.
@@ -40,5 +42,47 @@ impl Description {
             }
         }
         Some(Self { format: FORMAT, model, signature: Signature::of(data, dataset)? })
+    }
+}
+
+/// Why a model file cannot be used. The message follows the file's name.
+#[derive(Debug, thiserror::Error)]
+pub enum ModelError {
+    /// It is damaged, or something else.
+    #[error("is not a valid model file: {0}")]
+    Invalid(String),
+    /// It has a later format.
+    #[error("has the model format {0}, and this release reads {FORMAT}; upgrade hcddl")]
+    Newer(u64),
+    /// Its architecture is not registered.
+    #[error(
+        "needs a model that this program cannot build: {0}; use a custom model from the program that registers it, as with `run.predict` in Python"
+    )]
+    Architecture(OptionError),
+    /// Its pretrained base is missing or has changed.
+    #[error("needs its pretrained model: {0}")]
+    Base(OptionError),
+    /// The training diverged.
+    #[error("has weights that are NaN; train again with a lower learning rate")]
+    Diverged,
+}
+
+pub(crate) fn invalid(error: impl ToString) -> ModelError {
+    ModelError::Invalid(error.to_string())
+}
+
+/// The description in a model file, if it has one.
+///
+/// # Errors
+/// The file is damaged or from a newer release.
+pub fn description(bytes: &[u8]) -> Result<Option<Description>, ModelError> {
+    let (_, header) = SafeTensors::read_metadata(bytes).map_err(invalid)?;
+    let Some(json) = header.metadata().as_ref().and_then(|metadata| metadata.get(KEY)) else {
+        return Ok(None);
+    };
+    let value: Value = serde_json::from_str(json).map_err(invalid)?;
+    match value["format"].as_u64() {
+        Some(format) if format > FORMAT => Err(ModelError::Newer(format)),
+        _ => serde_json::from_value(value).map(Some).map_err(invalid),
     }
 }

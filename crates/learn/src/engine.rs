@@ -23,9 +23,10 @@ use super::capability::Capabilities;
 use super::data::{Average, DataSet, Names, Order, Samples};
 use super::description::Description;
 use super::frozen::FrozenWeights;
+use super::initial::Record;
 use super::layer::Linear;
 use super::local::{Buffers, LocalRule};
-use super::model::{Network, Output, Workspace};
+use super::model::{Network, Output, Workspace, mlp};
 use super::poison::Poisoned;
 use super::pretrained::Pretrained;
 use super::privacy::Alone;
@@ -179,6 +180,11 @@ impl Engine {
             let message = format!("the samples of shard {shard} have another shape than the dataset");
             return Err(LearnError::at("data", OptionError::new("", message, "one shape for all shards")));
         }
+        let record = Record::of(plan);
+        let (written, dataset) = plan.completed(record.as_ref());
+        let model =
+            mlp::for_table(&written, data.table_schema()).map_err(|error| LearnError::at("model", error))?;
+        let plan = &LearningPlan { model, data: dataset, ..plan.clone() };
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
@@ -186,7 +192,10 @@ impl Engine {
             pretrained::check(plan, model)?;
             model.set_augmented(!augment.is_empty());
         }
-        let mut start = Pretrained::load(plan.init_from.as_deref(), &network.tensors())?;
+        network.class_weights =
+            data.table_schema().map(|schema| schema.class_weights().to_vec()).unwrap_or_default();
+        let description = Description::of(&network, &written, &plan.data, &data, tables);
+        let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &network.tensors())?;
         let steps = data.train.mean_steps().round() as usize;
         let frozen = freeze::apply(plan, &mut network, &mut start, seeds.init, steps)
             .map_err(|error| LearnError::at("freeze", error))?;
@@ -209,7 +218,7 @@ impl Engine {
             rule: plan.rule.clone(),
             own_rules: plan.own_rules().collect(),
             data_seed: seeds.data,
-            description: Description::of(&network, &plan.model, &plan.data, &data, tables),
+            description,
             dense: network
                 .layers()
                 .map(|layer| layer.as_linear().cloned())

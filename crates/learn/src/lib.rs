@@ -19,6 +19,7 @@ pub mod environment;
 mod frozen;
 pub mod group;
 pub mod halves;
+mod initial;
 pub mod invert;
 pub mod layer;
 pub mod learners;

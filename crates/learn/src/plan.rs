@@ -92,15 +92,6 @@ impl LearningPlan {
         }
     }
 
-    /// The dataset with the preprocessing that a pretrained model brings.
-    ///
-    /// # Errors
-    /// The model is unavailable or does not fit the dataset. The key starts with `model` or `data`.
-    #[doc(hidden)]
-    pub fn dataset(&self) -> Result<Choice, hcddl_domain::OptionError> {
-        crate::model::pretrained::dataset(&self.model, &self.data)
-    }
-
     /// Samples in a batch of a shard.
     #[must_use]
     pub fn batch_of(&self, shard: u32) -> usize {

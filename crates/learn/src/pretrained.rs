@@ -1,5 +1,8 @@
 //! `training.init_from`: the tensors of a file that fit a model, and a report of those that do not.
 
+use crate::description::Description;
+use crate::initial::{Alignment, Record};
+use crate::plan::LearningPlan;
 use crate::safetensors::Tensors;
 use crate::tables::LearnError;
 use half::{bf16, f16};
@@ -15,28 +18,57 @@ pub(crate) struct Pretrained {
     pub values: BTreeMap<String, Vec<f32>>,
     /// What was and was not loaded, unless the file and the model match.
     pub note: Option<String>,
+    /// Where the run departs from what the file records.
+    pub warnings: Vec<String>,
+    /// The file's decision threshold, if it describes its model.
+    pub threshold: Option<f64>,
 }
 
 impl Pretrained {
+    /// As [`Pretrained::load`], with inputs and classes found by their names if both models are described.
+    pub fn continuing(
+        plan: &LearningPlan,
+        both: Option<(Record, &Description)>,
+        tensors: &Tensors,
+    ) -> Result<Self, LearnError> {
+        let path = plan.init_from.as_deref();
+        let Some((record, new)) = both else { return Self::load(path, tensors, &Alignment::default()) };
+        let differences = record.compare(new, plan).map_err(|error| LearnError::at("init_from", error))?;
+        let alignment = Alignment::new(&record.description, new, tensors);
+        Ok(Self {
+            warnings: differences
+                .iter()
+                .chain(&alignment.warnings)
+                .map(|text| format!("the model of `training.init_from` {text}"))
+                .collect(),
+            threshold: Some(record.threshold(&new.signature.names.classes)),
+            ..Self::load(path, tensors, &alignment)?
+        })
+    }
+
     /// Loads the tensors that have the name and shape of one of the model's; nothing without a file.
-    pub fn load(path: Option<&Path>, tensors: &Tensors) -> Result<Self, LearnError> {
+    pub fn load(path: Option<&Path>, tensors: &Tensors, alignment: &Alignment) -> Result<Self, LearnError> {
         let Some(path) = path else { return Ok(Self::default()) };
         let bytes = std::fs::read(path).map_err(|error| unfit(format!(" cannot be read: {error}")));
-        bytes.and_then(|bytes| Self::parse(&bytes, tensors)).map_err(|error| {
+        bytes.and_then(|bytes| Self::parse(&bytes, tensors, alignment)).map_err(|error| {
             let message = format!("`{}`{}", path.display(), error.message);
             LearnError::at("init_from", OptionError { message, ..error })
         })
     }
 
-    fn parse(bytes: &[u8], tensors: &Tensors) -> Result<Self, OptionError> {
+    fn parse(bytes: &[u8], tensors: &Tensors, alignment: &Alignment) -> Result<Self, OptionError> {
         let file = SafeTensors::deserialize(bytes)
             .map_err(|error| unfit(format!(": not a safetensors file: {error}")))?;
         let (mut values, mut skipped) = (BTreeMap::new(), Vec::new());
         let (mut has_matrix, mut has_mismatch) = (false, false);
+        if let Err(error) = crate::description::description(bytes) {
+            return Err(unfit(format!(" {error}")));
+        }
         for (name, shape) in tensors {
+            let shape = &alignment.stored_shape(name, shape);
             match file.tensor(name).or_else(|_| file.tensor(in_module(name))) {
                 Ok(found) if found.shape() == shape => {
-                    values.insert(name.clone(), widen(name, &found)?);
+                    values.insert(name.clone(), alignment.apply(name, shape.clone(), widen(name, &found)?));
                     has_matrix |= shape.len() > 1;
                 }
                 Ok(found) if found.shape().iter().rev().eq(shape) => {
@@ -66,7 +98,7 @@ impl Pretrained {
             let (count, total, loaded) = (names.len(), tensors.len(), listed("loaded", &names));
             format!("`training.init_from` provides {count} of {total} tensors{loaded}{left}")
         });
-        Ok(Self { values, note })
+        Ok(Self { values, note, ..Self::default() })
     }
 
     /// The flat vector of these tensors: loaded values where there are any, and those of `random` elsewhere.

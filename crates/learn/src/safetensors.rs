@@ -103,6 +103,10 @@ pub fn model_to_bytes(learner: &dyn Learner, values: &[f32]) -> Result<Vec<u8>, 
 #[doc(hidden)]
 pub const PRIVACY: &str = "privacy";
 
+/// The metadata key of the probability from which a model predicts the second of two classes.
+#[doc(hidden)]
+pub const THRESHOLD: &str = "decision_threshold";
+
 /// An entry of a file's metadata.
 #[doc(hidden)]
 #[must_use]

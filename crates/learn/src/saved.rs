@@ -2,58 +2,16 @@
 
 mod text;
 
+pub use crate::description::{ModelError, description};
 pub use text::GenerateOptions;
 
 use crate::batch::Batch;
 use crate::data::Samples;
-use crate::data::raw::Signature;
-use crate::description::{Description, FORMAT, KEY};
-use crate::model::{Network, Workspace, pretrained};
-use hcddl_domain::{OptionError, Tables, math};
-use safetensors::SafeTensors;
-use serde_json::Value;
-
-/// Why a model file cannot be used. The message follows the file's name.
-#[derive(Debug, thiserror::Error)]
-pub enum ModelError {
-    /// It is damaged, or something else.
-    #[error("is not a valid model file: {0}")]
-    Invalid(String),
-    /// It has a later format.
-    #[error("has the model format {0}, and this release reads {FORMAT}; upgrade hcddl")]
-    Newer(u64),
-    /// Its architecture is not registered.
-    #[error(
-        "needs a model that this program cannot build: {0}; use a custom model from the program that registers it, as with `run.predict` in Python"
-    )]
-    Architecture(OptionError),
-    /// Its pretrained base is missing or has changed.
-    #[error("needs its pretrained model: {0}")]
-    Base(OptionError),
-    /// The training diverged.
-    #[error("has weights that are NaN; train again with a lower learning rate")]
-    Diverged,
-}
-
-fn invalid(error: impl ToString) -> ModelError {
-    ModelError::Invalid(error.to_string())
-}
-
-/// The description in a model file, if it has one.
-///
-/// # Errors
-/// The file is damaged or from a newer release.
-pub fn description(bytes: &[u8]) -> Result<Option<Description>, ModelError> {
-    let (_, header) = SafeTensors::read_metadata(bytes).map_err(invalid)?;
-    let Some(json) = header.metadata().as_ref().and_then(|metadata| metadata.get(KEY)) else {
-        return Ok(None);
-    };
-    let value: Value = serde_json::from_str(json).map_err(invalid)?;
-    match value["format"].as_u64() {
-        Some(format) if format > FORMAT => Err(ModelError::Newer(format)),
-        _ => serde_json::from_value(value).map(Some).map_err(invalid),
-    }
-}
+use crate::data::raw::{Preprocessing, Signature};
+use crate::description::{Description, invalid};
+use crate::model::{Network, Workspace, mlp, pretrained};
+use crate::safetensors::{THRESHOLD, metadata};
+use hcddl_domain::{Tables, math};
 
 /// A trained model.
 pub struct SavedModel {
@@ -63,6 +21,8 @@ pub struct SavedModel {
     pub network: Network,
     /// All weights in flat order, also those that were frozen.
     pub weights: Vec<f32>,
+    /// The probability from which the second of two classes is predicted, unless the likelier one is.
+    pub threshold: Option<f64>,
 }
 
 impl SavedModel {
@@ -75,6 +35,9 @@ impl SavedModel {
         if !signature.is_consistent() {
             return Err(invalid("its preprocessing does not fit its shapes"));
         }
+        let schema =
+            if let Preprocessing::Table(schema) = &signature.preprocessing { Some(&**schema) } else { None };
+        let model = mlp::for_table(&model, schema).map_err(invalid)?;
         let (row, choice) = tables.of::<Network>().resolve(&model).map_err(ModelError::Architecture)?;
         let unbuilt = if pretrained::is_named(&choice) { ModelError::Base } else { ModelError::Architecture };
         let network = (row.build)(&choice, tables, &signature.shape).map_err(unbuilt)?;
@@ -86,7 +49,13 @@ impl SavedModel {
         if weights.iter().any(|weight| weight.is_nan()) {
             return Err(ModelError::Diverged);
         }
-        Ok(Self { signature, network, weights })
+        let read = |text: String| {
+            text.parse().ok().filter(|value| (0.0..=1.0).contains(value) && signature.shape.output_len() == 2)
+        };
+        let threshold = metadata(bytes, THRESHOLD)
+            .map(|text| read(text).ok_or_else(|| invalid("its decision threshold does not fit")))
+            .transpose()?;
+        Ok(Self { signature, network, weights, threshold })
     }
 
     /// Whether it predicts classes.

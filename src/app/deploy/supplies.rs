@@ -1,4 +1,4 @@
-//! What the hosts are given: who is where, the scenario, identities, samples and a pretrained model.
+//! What the hosts are given: who is where, the scenario, identities, samples, and a pretrained or an initial model.
 
 use crate::app::session::Session;
 use anyhow::Context as _;
@@ -30,6 +30,10 @@ pub fn parcel(
     let common = common.map(named).chain(session.surveyed.get().cloned()).collect();
     let mut parcel = Parcel { deployment, common, nodes, attached, node_program };
     add_pretrained_model(session, &mut parcel)?;
+    if let Some(path) = &plan.learning.init_from {
+        let bytes = std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
+        parcel.share(bundle::INITIAL_MODEL, bytes, |_| true);
+    }
     Ok(parcel)
 }
 

@@ -54,6 +54,8 @@ pub struct TargetArgs {
     #[command(flatten)]
     pub scenario: ScenarioArgs,
     #[command(flatten)]
+    start: crate::cli::from::FromArgs,
+    #[command(flatten)]
     pub reach: ReachArgs,
     /// Use this hcddl binary for devices of an architecture; repeatable
     #[arg(long = "binary", value_name = "ARCH=PATH")]
@@ -96,7 +98,7 @@ impl TargetArgs {
     pub fn options(&self) -> anyhow::Result<StartOptions> {
         let defaults = StartOptions::new(Scenario::file(self.file()?), self.hosts()?, self.programs()?);
         Ok(StartOptions {
-            overrides: self.scenario.overrides(),
+            overrides: self.start.apply(self.scenario.overrides())?,
             connection: self.reach.connection(),
             ..defaults
         })
@@ -142,8 +144,8 @@ impl TargetArgs {
     }
 
     /// The scenario file.
-    pub fn file(&self) -> anyhow::Result<&PathBuf> {
-        Ok(self.file.as_ref().ok_or_else(|| Usage("name a scenario file".to_owned()))?)
+    pub fn file(&self) -> anyhow::Result<PathBuf> {
+        Ok(self.start.scenario(self.file.as_ref())?)
     }
 }
 

@@ -18,7 +18,7 @@ pub struct RunArgs {
     out: Option<PathBuf>,
     /// Restart the stopped nodes of this run and attach to it
     #[arg(long, value_name = "RUN", conflicts_with_all = [
-        "file", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule",
+        "file", "from", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule",
         "inventory_json", "group", "limit", "devices", "user", "private_key"
     ])]
     resume: Option<PathBuf>,

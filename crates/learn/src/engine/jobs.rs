@@ -95,7 +95,11 @@ impl Engine {
     /// See [`Learner::join`]. Other layers than fully connected ones have many rows for each sample, or draws of their own; private steps
     /// go sample by sample; and an algorithm's terms may ask for a second gradient.
     pub(super) fn joined(&self, groups: &mut Groups, node: NodeId, job: &Train) -> Option<Member> {
-        if self.dense.is_empty() || self.rule.privacy.is_some() || job.terms.is_some() {
+        if self.dense.is_empty()
+            || self.rule.privacy.is_some()
+            || job.terms.is_some()
+            || !self.network.class_weights.is_empty()
+        {
             return None;
         }
         groups.join(node, job, self.batch_of(node).min(self.shard_len(node)))

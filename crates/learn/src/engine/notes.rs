@@ -2,11 +2,23 @@
 
 use super::Engine;
 use crate::layer::Layer;
+use crate::model::mlp;
 
 /// What the user should know of an engine.
 pub(super) fn of(engine: &Engine) -> Vec<String> {
     let mut notes = engine.data().notes.clone();
     notes.extend(engine.start.note.clone());
+    notes.extend(engine.start.warnings.clone());
+    if !engine.network.class_weights.is_empty() && (engine.halves.is_some() || engine.slices.is_some()) {
+        notes.push(
+            "`dataset.class_weights` has no effect with `training.split` or `training.overlap`".to_owned(),
+        );
+    }
+    let wants_embeddings = engine.description.as_ref().is_some_and(|it| mlp::embedding(&it.model).is_some());
+    if wants_embeddings && engine.data.table_schema().is_none_or(|schema| schema.embedded().next().is_none())
+    {
+        notes.push("`model.embedding` has no effect: the data has no embedded column".to_owned());
+    }
     notes.extend(short_shards(engine));
     notes.extend(small_batches(engine));
     notes

@@ -84,7 +84,11 @@ impl Ppo {
             data_seed: seeds.data,
             start: Pretrained::default(),
         };
-        all.start = Pretrained::load(plan.init_from.as_deref(), &all.tensors())?;
+        all.start = Pretrained::load(
+            plan.init_from.as_deref(),
+            &all.tensors(),
+            &crate::initial::Alignment::default(),
+        )?;
         Ok(all)
     }
 

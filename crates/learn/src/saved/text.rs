@@ -2,7 +2,7 @@
 
 use super::SavedModel;
 use crate::data::documents::Fields;
-use crate::data::raw::{Inputs, Preprocessing};
+use crate::data::raw::{Inputs, Preprocessing, Visit};
 use crate::model::pretrained::{PretrainedModel, Sampling};
 use hcddl_domain::OptionError;
 use hcddl_domain::rng::derived;
@@ -34,14 +34,14 @@ impl SavedModel {
         self.network.pretrained().filter(|model| fields.length <= model.positions()).zip(Some(fields))
     }
 
-    /// Reads raw input and encodes it as the training data were.
+    /// Reads raw input and encodes it as the training data were. `visit` gets all parts before the last.
     ///
     /// # Errors
     /// The input cannot be read or does not fit the model.
-    pub fn encode(&self, input: &Path) -> Result<Inputs, OptionError> {
+    pub fn encode(&self, input: &Path, visit: Visit<'_>) -> Result<Inputs, OptionError> {
         match self.text_model() {
             Some((model, fields)) => fields.encode(input, &model.encoder()?, &self.signature.names.classes),
-            None => self.signature.encode(input),
+            None => self.signature.encode(input, visit),
         }
     }
 
