@@ -47,6 +47,7 @@ mod servers;
 mod settings;
 mod sites;
 mod split;
+mod splits;
 mod stats;
 mod storm;
 mod study;

@@ -12,7 +12,7 @@ pub struct InitArgs {
     /// The file to write; `-` for stdout [default: scenario.yml, or study.yml for a study]
     file: Option<PathBuf>,
     /// A shipped scenario or study, with the files that it refers to; without NAME, list them
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "data_option"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "time", "group", "site", "data_option"])]
     example: Option<Option<String>>,
     /// Replace the file if it exists
     #[arg(long)]
@@ -29,7 +29,16 @@ pub struct InitArgs {
     /// A column to leave out; may be repeated
     #[arg(long, value_name = "COLUMN")]
     skip: Vec<String>,
-    /// A table of test rows [default: a random fifth of each class]
+    /// The column of dates or times; the latest rows are held out [default: recognised]
+    #[arg(long, value_name = "COLUMN")]
+    time: Option<String>,
+    /// The column that names each row's subject; whole subjects are held out [default: recognised]
+    #[arg(long, value_name = "COLUMN")]
+    group: Option<String>,
+    /// The column that names each row's site; each site becomes a client
+    #[arg(long, value_name = "COLUMN")]
+    site: Option<String>,
+    /// A table of test rows [default: a fifth of the rows]
     #[arg(long, value_name = "FILE")]
     test: Option<PathBuf>,
     /// Another option of the dataset, such as missing=-999; may be repeated
@@ -47,6 +56,9 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         target: targets,
         skip,
         test,
+        time,
+        group,
+        site,
         data_option: data_options,
     } = args;
     if example == Some(None) {
@@ -55,7 +67,20 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let example = example.flatten().as_deref().map(Example::find).transpose()?;
     let file = file.unwrap_or_else(|| example.map_or("scenario.yml", Example::default_file).into());
     let file = Some(file).filter(|file| file.as_os_str() != "-");
-    let options = InitOptions { file, force, example, data, test, label, targets, skip, data_options };
+    let options = InitOptions {
+        file,
+        force,
+        example,
+        data,
+        test,
+        label,
+        targets,
+        skip,
+        time,
+        group,
+        site,
+        data_options,
+    };
     let text = app::init(&context(registry), &options)?;
     output::result(&match (
         options.file.as_deref().map(Path::display),

@@ -38,7 +38,7 @@ impl Layout {
         let (layout, given) = (Self { path, kind }, given.display());
         if layout.has_images() && options.has_table_options() {
             return Err(Usage(format!(
-                "`{given}` holds images, whose folders are their labels; remove --label, --target and --skip"
+                "`{given}` holds images, whose folders are their labels; remove --label, --target and the other options about columns"
             )));
         }
         if !layout.has_images() && !has_output {

@@ -2,12 +2,16 @@
 
 mod example;
 mod layout;
+mod recipe;
+mod split;
 mod template;
 
 pub use example::Example;
 
 use crate::app::{Context, Error, Overrides, Scenario, Usage, UserError, session};
-use layout::Layout;
+use layout::{Kind, Layout};
+use recipe::{Recipe, noted};
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -32,6 +36,12 @@ pub struct InitOptions {
     pub targets: Vec<String>,
     /// A table's columns to leave out.
     pub skip: Vec<String>,
+    /// A table's column of dates or times. The latest rows are held out. Default: recognised.
+    pub time: Option<String>,
+    /// A table's column that names each row's subject. Whole subjects are held out. Default: recognised.
+    pub group: Option<String>,
+    /// A table's column that names each row's site. Each site becomes a client.
+    pub site: Option<String>,
     /// Further options of the dataset with YAML values, such as `missing=[-999]`.
     pub data_options: Vec<String>,
 }
@@ -75,7 +85,10 @@ pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
 
 impl InitOptions {
     fn has_table_options(&self) -> bool {
-        self.test.is_some() || self.label.is_some() || !self.targets.is_empty() || !self.skip.is_empty()
+        self.test.is_some()
+            || [&self.label, &self.time, &self.group, &self.site].iter().any(|name| name.is_some())
+            || !self.targets.is_empty()
+            || !self.skip.is_empty()
     }
 }
 
@@ -95,11 +108,60 @@ fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> any
 fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
     let layout = Layout::of(data, options)?;
     layout.unread_tables(options).inspect(|warning| cx.warn(warning));
-    let draft = Scenario::text(template::scenario(&layout, options, None, 0)?);
-    let holdings = session::load(&draft, &Overrides::default(), cx).and_then(|session| session.holdings());
-    let samples = holdings.map_err(without_place)?.data.train.len();
+    if layout.sites().is_some() && options.site.is_some() {
+        return Err(
+            Usage(format!("`{}` has a folder for each site already; remove --site", data.display())).into()
+        );
+    }
+    let load = |recipe: &Recipe| {
+        let draft = Scenario::text(template::scenario(&layout, options, None, recipe, false)?);
+        session::load(&draft, &Overrides::default(), cx).map_err(without_place)
+    };
+    let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images());
+    let mut found =
+        if layout.has_images() { window(&layout) } else { split::recognise(cx, &layout, &load(&draft)?) };
+    draft.dataset.extend(found.clone());
+    let session = load(&draft)?;
+    let is_log =
+        ["time", "ordered"].into_iter().any(|key| session.plan.learning.data.options.contains_key(key));
+    let data = session.holdings().map_err(without_place)?.data;
+    let owners = data.train.owners().map(|owners| owners.of.iter().collect::<BTreeSet<_>>().len());
+    let clients = layout.sites().or(owners).unwrap_or((data.train.len() / 32).clamp(2, 4));
+    let mut recipe = if layout.has_images() {
+        Recipe::for_images(clients, &data)
+    } else {
+        Recipe::for_table(clients, &data, is_log)
+    };
+    found.append(&mut recipe.dataset);
     let file = std::path::absolute(options.file.as_deref().unwrap_or(Path::new("-")))?;
-    Ok(template::scenario(&layout, options, file.parent(), samples)?)
+    Ok(template::scenario(
+        &layout,
+        options,
+        file.parent(),
+        &Recipe { dataset: found, ..recipe },
+        owners.is_some(),
+    )?)
+}
+
+/// The option that keeps the detail of 16-bit images.
+fn window(layout: &Layout) -> Vec<(&'static str, String)> {
+    let folders = match layout.kind {
+        Kind::ImageSites(_) => {
+            hcddl_learn::sites::subfolders(&layout.path).unwrap_or_default().into_values().collect()
+        }
+        _ => vec![layout.path.clone()],
+    };
+    let ends: BTreeSet<u16> = folders
+        .iter()
+        .filter_map(|folder| hcddl_learn::data::folders::deep_range(folder))
+        .flatten()
+        .collect();
+    let window =
+        ends.first().zip(ends.last()).map(|(low, high)| format!("[{}, {}]", low & !0xff, high | 0xff));
+    window
+        .map(|window| ("window", noted(window, "the 16-bit values that become black and white")))
+        .into_iter()
+        .collect()
 }
 
 /// The user has never seen the draft, so its line numbers would not help.

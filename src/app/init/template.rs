@@ -2,38 +2,34 @@
 
 use super::InitOptions;
 use super::layout::{Kind, Layout};
+use super::recipe::Recipe;
 use crate::app::Usage;
 use serde_json::Value;
 use std::path::Path;
 
-const BATCH: usize = 32;
-
-/// Paths below `base` are written relative to it. `samples` counts the training samples of all clients.
+/// Paths below `base` are written relative to it.
 pub(super) fn scenario(
     layout: &Layout,
     options: &InitOptions,
     base: Option<&Path>,
-    samples: usize,
+    recipe: &Recipe,
+    has_owners: bool,
 ) -> Result<String, Usage> {
     let name = layout.path.file_name().unwrap_or_default().to_string_lossy();
     let name = scalar(name.split('.').find(|part| !part.is_empty()).unwrap_or("own-data"));
-    let clients = layout.sites().unwrap_or((samples / BATCH).clamp(2, 4));
-    let dataset = dataset(layout, options, base)?;
+    let clients = recipe.clients;
+    let dataset = dataset(layout, options, base, recipe)?;
     let division = match layout.sites() {
         Some(_) => format!(
             "# Each client has one subfolder.\nsites: {}\n\
              # A deployed client reads the folder `hcddl_data` of the inventory on its own host.\ndeploy: {{data: local}}",
             path(&layout.path, base)
         ),
+        None if has_owners => "partition: natural              # a client for each `owner`".to_owned(),
         None => "partition: iid                  # for others, see `hcddl list partitioners`".to_owned(),
     };
-    let (model, learning_rate) = if layout.has_images() {
-        ("{name: cnn, filters: 8, kernel: 5, hidden: 64}", 0.05)
-    } else {
-        ("{name: mlp, hidden: [64]}", if options.targets.is_empty() { 0.1 } else { 0.03 })
-    };
-    // About an epoch, but enough to learn from few samples and few enough to finish soon on many.
-    let steps = (samples / clients / BATCH).clamp(10, 100);
+    let (model, training, evaluation) =
+        (&recipe.model, section(&recipe.training), section(&recipe.evaluation));
     Ok(format!(
         "\
 # Federated averaging (FedAvg) on one server and {clients} clients.
@@ -52,23 +48,22 @@ dataset:
 model: {model}
 
 training:
-  rounds: 30
-  local: {{steps: {steps}}}
-  batch_size: {BATCH}
-  optimizer: {{name: sgd, learning_rate: {learning_rate}, weight_decay: 0.001}}
-  clip_norm: 5                  # limits the effect of outliers
-
+{training}
 tiers:
   global:
     policy: fedavg              # see `hcddl list policies`
 
 evaluation:
-  every: 5                      # rounds between evaluations
-"
+{evaluation}"
     ))
 }
 
-fn dataset(layout: &Layout, options: &InitOptions, base: Option<&Path>) -> Result<String, Usage> {
+fn dataset(
+    layout: &Layout,
+    options: &InitOptions,
+    base: Option<&Path>,
+    recipe: &Recipe,
+) -> Result<String, Usage> {
     let mut entries = vec![("name", if layout.has_images() { "folders" } else { "table" }.to_owned())];
     match &layout.kind {
         Kind::Table { train, test } => {
@@ -81,11 +76,26 @@ fn dataset(layout: &Layout, options: &InitOptions, base: Option<&Path>) -> Resul
     if layout.has_images() {
         entries.extend([("resize", "[32, 32]".to_owned()), ("normalise", "[0.5, 0.25]".to_owned())]);
     }
-    entries.extend(options.label.as_ref().map(|label| ("label", scalar(label))));
+    for (key, name) in [
+        ("label", &options.label),
+        ("time", &options.time),
+        ("group", &options.group),
+        ("owner", &options.site),
+    ] {
+        entries.extend(name.as_ref().map(|name| (key, scalar(name))));
+    }
     for (key, names) in [("target", &options.targets), ("skip", &options.skip)] {
         let names: Vec<String> = names.iter().map(|name| scalar(name)).collect();
         entries.extend((!names.is_empty()).then(|| (key, format!("[{}]", names.join(", ")))));
     }
+    let is_written = |start: &&str| options.data_options.iter().any(|option| option.starts_with(start));
+    let is_overruled = |key: &str| match key {
+        "bins" => ["schema=", "standardise="].iter().any(is_written),
+        "positive" => ["schema=", "classes="].iter().any(is_written),
+        "words" | "class_weights" => is_written(&"schema="),
+        _ => false,
+    };
+    entries.extend(recipe.dataset.iter().filter(|(key, _)| !is_overruled(key)).cloned());
     for option in &options.data_options {
         let invalid =
             || Usage(format!("--data-option: expected KEY=VALUE, such as day_first=true, found `{option}`"));
@@ -95,7 +105,16 @@ fn dataset(layout: &Layout, options: &InitOptions, base: Option<&Path>) -> Resul
         let is_mark = matches!(value.as_bytes(), [byte] if !byte.is_ascii_alphanumeric());
         entries.push((key, if is_mark { scalar(value) } else { value.to_owned() }));
     }
-    Ok(entries.iter().map(|(key, value)| format!("  {key}: {value}\n")).collect())
+    Ok(section(&entries))
+}
+
+/// A second line of a value is its comment.
+fn section(entries: &[(&str, String)]) -> String {
+    let line = |(key, value): &(&str, String)| match value.split_once('\n') {
+        Some((value, comment)) => format!("  {:29} # {comment}\n", format!("{key}: {value}")),
+        None => format!("  {key}: {value}\n"),
+    };
+    entries.iter().map(line).collect()
 }
 
 fn path(path: &Path, base: Option<&Path>) -> String {
@@ -104,7 +123,7 @@ fn path(path: &Path, base: Option<&Path>) -> String {
 }
 
 /// A user's text in YAML, quoted unless it can only be read as text.
-fn scalar(text: &str) -> String {
+pub(super) fn scalar(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c))
         && text.parse::<f64>().is_err()

@@ -1,0 +1,89 @@
+//! Chooses how a table is split, from the user's flags or else from its rows.
+
+use super::layout::{Kind, Layout};
+use super::recipe::noted;
+use super::template::scalar;
+use crate::app::Context;
+use crate::app::session::Session;
+use hcddl_learn::data::readers::{listed, quoted};
+use hcddl_learn::data::table::inspect::{Dependence, Findings, inspect};
+use hcddl_learn::data::table::{TableOptions, files_in};
+use hcddl_learn::sites::subfolders;
+
+/// Of the table, or of the largest site's. Loading the data reports what cannot be read here.
+fn findings(layout: &Layout, draft: &Session<'_>) -> Option<Findings> {
+    let mut options = TableOptions::from_choice(&draft.plan.learning.data).ok()?;
+    if let Kind::TableSites(_) = layout.kind {
+        let files = subfolders(&layout.path).ok()?.into_values().filter_map(|site| {
+            let (train, test) = if options.train.as_os_str().is_empty() {
+                files_in(&site).ok()?
+            } else {
+                (site.join(&options.train), None)
+            };
+            Some((train, options.test.as_ref().map(|test| site.join(test)).or(test)))
+        });
+        (options.train, options.test) =
+            files.max_by_key(|(train, _)| train.metadata().map_or(0, |file| file.len()))?;
+    }
+    inspect(&options).ok()
+}
+
+/// The dataset's options that follow from its rows. Says what was recognised.
+pub(super) fn recognise(
+    cx: &Context<'_>,
+    layout: &Layout,
+    draft: &Session<'_>,
+) -> Vec<(&'static str, String)> {
+    let Some(Findings { dependence, test_fraction, codes, warnings }) = findings(layout, draft) else {
+        return Vec::new();
+    };
+    let (mut options, is_written) =
+        (Vec::new(), |key: &str| draft.plan.learning.data.options.contains_key(key));
+    if !["group", "time", "ordered", "test_rows"].into_iter().any(is_written) {
+        warnings.iter().for_each(|warning| cx.warn(warning));
+        options.extend(dependence.map(|dependence| {
+            let (key, value, finding, held) = match dependence {
+                Dependence::Group(name) => (
+                    "group",
+                    scalar(&name),
+                    format!("{} seems to name subjects with several rows", quoted(&name)),
+                    "whole subjects",
+                ),
+                Dependence::Time(name) => (
+                    "time",
+                    scalar(&name),
+                    format!("the rows seem to be a log over {}", quoted(&name)),
+                    "the latest rows",
+                ),
+                Dependence::Order => (
+                    "ordered",
+                    "true".to_owned(),
+                    "neighbouring rows are alike, as in a log".to_owned(),
+                    "the last rows",
+                ),
+            };
+            cx.note(
+                "split",
+                &format!("{finding}, so {held} are held out; remove `dataset.{key}` for a random split"),
+            );
+            (key, noted(value, &format!("{held} are held out")))
+        }));
+        if let Some(fraction) = test_fraction.filter(|_| !is_written("test_fraction")) {
+            let reason = "the label changes too rarely for a fifth of the rows to test it";
+            cx.note("split", &format!("{reason}, so `dataset.test_fraction` is {fraction}"));
+            options.push(("test_fraction", noted(fraction, reason)));
+        }
+    }
+    if !codes.is_empty() && !["columns", "schema", "group", "time"].into_iter().any(is_written) {
+        cx.note(
+            "columns",
+            &format!(
+                "the numbers in {} seem to be codes, so they are read as categories",
+                listed(&codes, 10)
+            ),
+        );
+        let each: Vec<String> = codes.iter().map(|name| format!("{}: categorical", scalar(name))).collect();
+        options.push(("columns", format!("{{{}}}", each.join(", "))));
+    }
+    options
+}
