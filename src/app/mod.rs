@@ -60,7 +60,7 @@ mod input;
 mod model;
 pub(crate) mod node;
 pub(crate) mod observer;
-mod predict;
+pub(crate) mod predict;
 pub(crate) mod profile;
 mod replay;
 mod report;

@@ -204,7 +204,9 @@ pub(super) fn parse_event(option: &str, text: &str, plan: &Plan) -> Result<Until
 /// A run that reached its target keeps that version's model, whatever it committed while it waited for the score.
 fn digest_at_target(dir: &Path, plan: &Plan, logs: &Logs) -> Option<hcddl_domain::Digest> {
     let root = hcddl_deploy::deploy::gather::results(dir, plan).ok()?.into_iter().next()?;
-    root.time_to_target_s?;
+    if root.time_to_target_s.is_none() && !root.evaluation?.stopped_early {
+        return None;
+    }
     logs.0.first()?.iter().rev().find_map(|entry| match entry.what {
         hcddl_runtime::record::order::What::Commit { version, digest } if version.0 == root.version => {
             Some(digest)

@@ -251,6 +251,9 @@ fn run(
     for warning in finish(&dir, recorder, &mut repeat, learner.as_ref(), &result)? {
         cx.warn(&warning);
     }
+    if session.plan.extension().saves_own_models {
+        save_own_models(&dir, &session.plan, learner.as_ref(), &result)?;
+    }
     if session.plan.evaluation.per_node {
         save_peers(&dir, &session.plan.name)?;
     }
@@ -317,6 +320,39 @@ fn save_peers(dir: &RunDir, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn save_model(
+    dir: &RunDir,
+    file: &str,
+    learner: &dyn Learner,
+    values: &[f32],
+    summary: &Summary,
+) -> anyhow::Result<()> {
+    let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
+    Ok(dir.write(file, &summary.label_model(file, &bytes).unwrap_or(bytes))?)
+}
+
+fn save_own_models(
+    dir: &RunDir,
+    plan: &Plan,
+    learner: &dyn Learner,
+    result: &RunResult,
+) -> anyhow::Result<()> {
+    std::fs::create_dir_all(dir.join(file::OWN_MODELS))?;
+    let mut summary = result.summary.clone();
+    // A personal model learns from its client's data beyond what an aggregator protects.
+    summary.privacy.retain(|_, _| plan.peers.is_some());
+    let own = result.models.iter().filter_map(|(id, model)| Some((&plan.nodes[id.index()], model.values()?)));
+    own.filter(|(node, _)| node.role.trains()).try_for_each(|(node, values)| {
+        save_model(
+            dir,
+            &format!("{}/{}.safetensors", file::OWN_MODELS, file_name(&node.name)),
+            learner,
+            values,
+            &summary,
+        )
+    })
+}
+
 /// Writes what only the end knows.
 pub(super) fn finish(
     dir: &RunDir,
@@ -325,10 +361,7 @@ pub(super) fn finish(
     learner: &dyn Learner,
     result: &RunResult,
 ) -> anyhow::Result<Vec<String>> {
-    let save = |file: &str, values: &[f32]| -> anyhow::Result<()> {
-        let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
-        Ok(dir.write(file, &result.summary.label_model(&bytes).unwrap_or(bytes))?)
-    };
+    let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.summary);
     let _running = recorder.take_monitor();
     let mut warnings = recorder.finish(&result.summary)?;
     warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));

@@ -47,12 +47,11 @@ fn assert_as_simulated(run: &Run) -> Summary {
 }
 
 #[test]
-fn trees_peers_and_secure_aggregation_give_the_simulated_results() {
+fn trees_and_secure_aggregation_give_the_simulated_results() {
     for rest in [
         "topology: {name: tree, fanout: [2, 2]}",
         "topology: flat(4)\ntiers: {global: {policy: fedavg, secure: {}}}",
         "topology: {name: flat, workers: 4, servers: 2}\ntiers: {global: {whole_below: 1}}",
-        "topology: ring(4)\npeers: {algorithm: d_psgd}",
     ] {
         let (run, _data) =
             sites(&format!("{rest}\ntraining: {{rounds: 5}}\nevaluation: {{every: 2, baselines: true}}"));
@@ -60,6 +59,24 @@ fn trees_peers_and_secure_aggregation_give_the_simulated_results() {
         assert_as_simulated(&run);
         assert!(rest.contains("secure") || run.replayed() >= 5);
     }
+}
+
+#[test]
+fn peers_give_the_simulated_scores_of_their_own_models() {
+    let (run, _data) = sites(
+        "topology: ring(4)\npeers: {algorithm: d_psgd}\ntraining: {rounds: 5}\nevaluation: {every: 2, baselines: true}",
+    );
+    run.wait(run.start_all());
+    let (deployed, simulated) = (run.gather().summary, run.simulated().summary);
+    assert_eq!(deployed.weight_digest, simulated.weight_digest);
+    for name in ["accuracy", "loss", "auroc", "f1", "site_auroc[north]"] {
+        assert_eq!(deployed.metrics[name], simulated.metrics[&format!("own_{name}")], "{name}");
+    }
+    let alone = |summary: Summary| {
+        Vec::from_iter(summary.evaluation.unwrap().sites.into_iter().map(|site| site.alone))
+    };
+    assert_eq!(alone(deployed), alone(simulated));
+    assert!(run.replayed() >= 5);
 }
 
 #[test]

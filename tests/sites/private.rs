@@ -101,8 +101,15 @@ fn deployed_sites_spend_what_their_simulation_does() {
         let (simulated, secret) =
             (farms.private("sim", "sim", &sets), farms.private("deploy", "secret", &sets));
         let seeded = farms.private("deploy", "seeded", &[&sets[..], &["--set=deploy.noise=seeded"]].concat());
-        for name in ["epsilon", "loss", "val_loss"] {
-            assert_eq!(metric(&seeded, name), metric(&simulated, name), "{name} {more:?}");
+        assert_eq!(metric(&seeded, "epsilon"), metric(&simulated, "epsilon"), "{more:?}");
+        for name in ["loss", "val_loss"] {
+            // Deployed peers score their own models, which on a complete graph are close to the mean.
+            if more == peers {
+                assert!(seeded["metrics"][name].is_null(), "{seeded}");
+                assert!((metric(&seeded, &format!("own_{name}")) - metric(&simulated, name)).abs() < 0.2);
+            } else {
+                assert_eq!(metric(&seeded, name), metric(&simulated, name), "{name} {more:?}");
+            }
         }
         assert_eq!(metric(&secret, "epsilon"), metric(&simulated, "epsilon"), "{more:?}");
         assert_eq!(secret["privacy"]["epsilon"]["unit"], "group by tail");

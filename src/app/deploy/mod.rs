@@ -7,6 +7,7 @@ mod hosts;
 pub(crate) mod known;
 pub(crate) mod logs;
 mod options;
+mod peers;
 pub(crate) mod programs;
 mod reach;
 pub(crate) mod render;

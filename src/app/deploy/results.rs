@@ -30,6 +30,9 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     interim::complete(dir, plan, &mut gathered, is_running, || {
         learner.clone().or_else(|| session.learner().ok())
     })?;
+    if plan.peers.is_some() && !is_running {
+        super::peers::settle(dir, &session, learner.as_ref(), &mut gathered)?;
+    }
     label_models(dir, &gathered.summary)?;
     note_generators(&gathered, cx);
     crate::app::diagnosis::of_deployment(cx, dir);
@@ -45,11 +48,9 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
 
 /// No node knows the epsilon of the whole run.
 fn label_models(dir: &Path, summary: &Summary) -> anyhow::Result<()> {
-    for path in
-        [file::MODEL, file::BEST].map(|name| dir.join(name)).iter().filter(|_| !summary.privacy.is_empty())
-    {
-        if let Some(bytes) = std::fs::read(path).ok().and_then(|bytes| summary.label_model(&bytes)) {
-            hcddl_files::atomic::replace(path, &bytes)
+    for (name, path) in [file::MODEL, file::BEST].map(|name| (name, dir.join(name))) {
+        if let Some(bytes) = std::fs::read(&path).ok().and_then(|bytes| summary.label_model(name, &bytes)) {
+            hcddl_files::atomic::replace(&path, &bytes)
                 .with_context(|| format!("cannot write `{}`", path.display()))?;
         }
     }

@@ -25,6 +25,10 @@ impl<'a> Target<'a> {
     pub fn load(options: &StartOptions, cx: &'a Context<'a>) -> anyhow::Result<Self> {
         let session = session::load(&options.scenario, &options.overrides, cx)?;
         let plan = &session.plan;
+        if plan.extension().saves_own_models && plan.peers.is_none() {
+            let text = "deployed clients cannot save their personal models; remove `evaluation.own_models`, or use `hcddl sim`";
+            return Err(Usage(text.to_owned()).into());
+        }
         if plan.timing_only {
             return Err(Usage(
                 "a timing-only run computes nothing that could be deployed; use `hcddl sim`".to_owned(),

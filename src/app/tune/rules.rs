@@ -74,7 +74,9 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
     if let Some(keys) = evaluation.as_object_mut() {
         keys.retain(|key, _| key != "metrics" || !is_at_sites || written.get(key).is_some());
         keys.extend(
-            written.get("noise_multiplier").map(|value| ("noise_multiplier".to_owned(), value.clone())),
+            ["noise_multiplier", "threshold"]
+                .into_iter()
+                .filter_map(|key| Some((key.to_owned(), written.get(key)?.clone()))),
         );
     }
     scenario["evaluation"] = evaluation;

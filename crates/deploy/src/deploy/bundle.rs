@@ -9,6 +9,10 @@ use hcddl_learn::split::Holdings;
 use hcddl_plan::plan::{NodePlan, Plan};
 use hcddl_protocol::node::split::Split;
 
+/// The name under which hosts find the file of `training.init_from`.
+#[doc(hidden)]
+pub const INITIAL_MODEL: &str = "initial.safetensors";
+
 /// A file of a run directory, by its path in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BundleFile {

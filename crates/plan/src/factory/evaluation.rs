@@ -48,7 +48,7 @@ impl Factory<'_> {
             (Role::Server(_), parent) => {
                 let root = parent.is_none().then(|| RootConfig {
                     schedule: plan.evaluation_schedule(self.init.len()),
-                    has_target: plan.target().is_some(),
+                    has_target: plan.target().is_some() || plan.extension().selection.patience.is_some(),
                     has_baselines: plan.evaluation.baselines,
                     incarnation,
                     init: self.init.clone(),

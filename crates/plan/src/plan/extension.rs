@@ -23,6 +23,28 @@ pub struct Extension {
     pub limits: Vec<(HostId, Limits)>,
     /// Senders and receivers whose messages take no time, in the simulation that a diagnosis compares with.
     pub free_links: BTreeSet<(NodeId, NodeId)>,
+    pub selection: Selection,
+    pub saves_own_models: bool,
+    /// Whether the clients are the owners of a central table's rows, and are scored like sites.
+    pub scores_owners: bool,
+}
+
+/// What the validation set decides.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Selection {
+    pub keeps_best: bool,
+    pub patience: Option<u32>,
+    pub threshold: Option<ThresholdMetric>,
+}
+
+/// What a decision threshold maximises.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ThresholdMetric {
+    /// The mean recall of both classes.
+    BalancedAccuracy,
+    /// F1 of the positive class.
+    F1,
 }
 
 impl Plan {

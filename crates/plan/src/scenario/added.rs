@@ -3,6 +3,7 @@
 
 use super::Source;
 use super::file::ScenarioFile;
+use crate::plan::extension::ThresholdMetric;
 use hcddl_domain::error::UserError;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,24 @@ pub(super) struct EvaluationFile {
     /// 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the square root of the number of
     /// evaluations, divided by `training.privacy.epsilon` if that is set.
     pub noise_multiplier: Option<f64>,
+    /// Which version is saved as `model.safetensors` and gives the run's scores. Default: `last`.
+    pub keep: Option<Keep>,
+    /// Early stopping: ends the run after so many evaluations without a new best on the validation set.
+    pub patience: Option<u32>,
+    /// Chooses the decision threshold between two classes for this metric on the validation set. Default: a probability of 0.5.
+    pub threshold: Option<ThresholdMetric>,
+    /// Whether each peer's model, or each client's personal one, is saved in `own_models/`.
+    pub own_models: Option<bool>,
+}
+
+/// A version of the model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Keep {
+    /// The last one.
+    Last,
+    /// The best by `evaluation.best`, unless a target ends the run.
+    Best,
 }
 
 impl AddedKeys {

@@ -138,6 +138,11 @@ impl Base {
         let is_found = foreign && !written.source.is_set("training.init_from");
         file.training.init_from =
             file.training.init_from.take().map(|file| if is_found { file } else { folder.join(file) });
+        file.training
+            .init_from
+            .iter_mut()
+            .filter(|path| path.is_dir())
+            .for_each(|run| run.push("model.safetensors"));
         file.sites = file.sites.take().map(|dir| sites_dir(&dir, &folder, file.data_dir.as_deref()));
         // The files of sites are relative to each site's folder.
         if let Some(data) = own_files(&file.data, &folder).filter(|_| !file.has_sites()) {

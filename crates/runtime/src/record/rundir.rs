@@ -39,6 +39,8 @@ pub mod file {
     pub const EPISODE: &str = "episode.csv";
     /// A folder with every model that was evaluated, if the scenario wants them kept.
     pub const MODELS: &str = "models";
+    /// The folder with the model of each peer, or the personal one of each client.
+    pub const OWN_MODELS: &str = "own_models";
 }
 
 impl RunDir {

@@ -6,6 +6,7 @@ use super::scoring::Evaluator;
 use hcddl_domain::{NodeId, Params};
 use hcddl_learn::{GoOn, Learner, Split};
 use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, clients};
+use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::plan::{LocalWork, Plan, Push};
 use hcddl_protocol::node::work::{Train, Trained, UpdateKind};
 use std::collections::BTreeMap;
@@ -94,12 +95,14 @@ pub fn simulate(
     models: &BTreeMap<NodeId, Params>,
     pool: &mut Pool,
     interrupt: &Arc<AtomicBool>,
+    (commits, scores): (u64, &Values),
     summary: &mut EvaluationSummary,
 ) {
-    let (evaluator, scorer) = (Evaluator::new(plan, learner), Scorer::new(plan, learner.as_ref()));
+    let (evaluator, scorer) =
+        (Evaluator::new(plan, learner), Scorer::new(plan, learner.as_ref()).deciding(scores));
     let present = clients(plan).filter(|node| plan.peers.is_none() || models.contains_key(node));
     let baselines: Vec<_> =
-        present.map(|node| (node, Baseline::new(plan, learner.as_ref(), node, summary.version.0))).collect();
+        present.map(|node| (node, Baseline::new(plan, learner.as_ref(), node, commits))).collect();
     let start = |&(node, baseline): &(NodeId, Baseline)| {
         let (evaluator, interrupt) = (evaluator.clone(), Arc::clone(interrupt));
         pool.start(move || {
@@ -113,7 +116,7 @@ pub fn simulate(
     let Some(common) = mean(models) else { return };
     summary.sites.clear();
     for ((node, _), alone) in baselines.into_iter().zip(alone) {
-        let mut site = scorer.site(node, &evaluator.site(node, models.get(&node).unwrap_or(&common)));
+        let mut site = scorer.site(node, &evaluator.site(node, &common));
         if let Some((own, overall)) = pool.wait(alone) {
             (site.alone, site.alone_overall) = (scorer.defined_values(&own), scorer.defined_values(&overall));
         }

@@ -1,5 +1,6 @@
 //! The probe turns evaluations into metrics. It computes those on central samples itself, beside the run.
 
+mod best;
 mod clients;
 mod results;
 mod sites;
@@ -55,6 +56,8 @@ pub struct ProbeState {
     kept: BTreeMap<NodeId, ThinVec<Params>>,
     /// The best model so far by the validation split, where there is one.
     pub best: Option<(Best, Params)>,
+    #[serde(default)]
+    of_best: best::BestState,
     /// The first version whose evaluation had a loss that is not finite, and when that was.
     not_finite: Option<(Version, Time)>,
     /// The details of the last finished evaluation.
@@ -119,12 +122,13 @@ struct Evaluation {
     candidate: Option<Params>,
     /// With sites, their reports take the place of the test split.
     sites: Option<Vec<(NodeId, Handle<SiteReport>)>>,
+    further: Vec<(NodeId, Handle<SiteReport>)>,
 }
 
 impl Evaluation {
     fn is_done(&self) -> bool {
         self.parts.iter().all(|measured| measured.handles.iter().all(Handle::is_done))
-            && self.sites.iter().flatten().all(|(_, handle)| handle.is_done())
+            && self.sites.iter().flatten().chain(&self.further).all(|(_, handle)| handle.is_done())
     }
 }
 
@@ -260,12 +264,13 @@ impl<'a> Probe<'a> {
         }
         self.state.evaluated = Some(version);
         let mut parts = Vec::new();
-        let (mut candidate, mut sites) = (None, None);
+        let (mut candidate, mut sites, mut further) = (None, None, Vec::new());
         if self.evaluates {
             if let Some(model) = mean(models) {
                 self.measure(pool, &model, "", &mut parts);
                 sites = (self.is_at_sites() && !self.asks_sites)
-                    .then(|| self.start_sites(pool, (version, charged), models, &model));
+                    .then(|| self.start_sites(pool, (version, charged), &model));
+                further = self.start_further(pool, models, &model);
                 candidate = Some(model);
             }
             if self.plan.evaluation.per_node && models.len() > 1 {
@@ -286,7 +291,7 @@ impl<'a> Probe<'a> {
             self.add_parts(pool, &mut row, parts);
             self.state.awaited.push_back(row);
         } else {
-            self.running.push_back(Evaluation { row, parts, candidate, sites });
+            self.running.push_back(Evaluation { row, parts, candidate, sites, further });
         }
     }
 
@@ -336,12 +341,18 @@ impl<'a> Probe<'a> {
             .front()
             .is_some_and(|first| wait || self.running.len() > backlog || first.is_done())
         {
-            let Evaluation { mut row, parts, candidate, sites } =
+            let Evaluation { mut row, parts, candidate, sites, further } =
                 self.running.pop_front().expect("just seen");
             self.add_parts(pool, &mut row, parts);
             if let Some(sites) = sites {
                 let reports = sites.into_iter().map(|(node, handle)| (node, pool.wait(handle))).collect();
                 self.add_reports(&mut row, reports);
+            }
+            if !further.is_empty() {
+                self.add_further(
+                    &mut row,
+                    &further.into_iter().map(|(node, handle)| (node, pool.wait(handle))).collect(),
+                );
             }
             self.conclude(row, candidate, observer);
         }
@@ -360,7 +371,10 @@ impl<'a> Probe<'a> {
     /// What a client keeps after a training job.
     pub fn note_kept(&mut self, node: NodeId, trained: &Trained) {
         let kept = &trained.around.kept;
-        if self.asks_clients && !kept.is_empty() && self.tools.has_own_model(node) {
+        if (self.asks_clients || self.plan.extension().saves_own_models)
+            && !kept.is_empty()
+            && self.tools.has_own_model(node)
+        {
             self.state.kept.insert(node, kept.clone());
         }
     }

@@ -5,7 +5,8 @@ use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::{Coded, NodeId, Params, Stream, Version};
 use hcddl_learn::tally::{Statistics, Tally};
 use hcddl_learn::{Learner, Split};
-use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, Scorer, SiteReport};
+use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, EvaluationSummary, Scorer, SiteReport, clients};
+use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::evaluation::{self, Evaluate};
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 pub struct Evaluator {
     pub learner: Arc<dyn Learner>,
     wanted: Statistics,
+    for_validation: Statistics,
     /// The noise multiplier of private sites.
     multiplier: Option<f64>,
     seed: u64,
@@ -30,6 +32,7 @@ impl Evaluator {
     pub fn new(plan: &Plan, learner: &Arc<dyn Learner>) -> Self {
         Self {
             wanted: Scorer::new(plan, learner.as_ref()).statistics(),
+            for_validation: Scorer::new(plan, learner.as_ref()).validation_statistics(),
             learner: Arc::clone(learner),
             multiplier: plan.privacy().site_scores.multiplier(),
             seed: plan.seeds.data,
@@ -42,10 +45,10 @@ impl Evaluator {
 
     pub(super) fn part(&self, model: &Params, split: Split, part: usize) -> Tally {
         let Some(model) = model.values() else { return Tally::default() };
-        let is_detailed =
-            self.wanted != Statistics::default() && (split != Split::Validation || self.on_validation);
-        match self.learner.capabilities().scoring.filter(|_| is_detailed) {
-            Some(scoring) => scoring.tally(model, split, part, self.wanted),
+        let wanted =
+            if split == Split::Validation && !self.on_validation { self.for_validation } else { self.wanted };
+        match self.learner.capabilities().scoring.filter(|_| wanted != Statistics::default()) {
+            Some(scoring) => scoring.tally(model, split, part, wanted),
             None => self.learner.evaluate(model, split, part).into(),
         }
     }
@@ -60,9 +63,26 @@ impl Evaluator {
         let test = match samples {
             0 => Tally::default(),
             1..DETAILED_SAMPLES_MIN => self.split(model, Split::Shard(node)).sums().into(),
-            _ => self.split(model, Split::Shard(node)),
+            _ => self.split(model, Split::Shard(node)).closed(),
         };
         SiteReport { samples, test, validation: Tally::default() }
+    }
+
+    /// Exact scores of a model on all test samples, which this process must hold.
+    pub fn score(
+        &self,
+        plan: &Plan,
+        version: Version,
+        model: &Params,
+    ) -> (Values, Option<EvaluationSummary>) {
+        let scorer = Scorer::new(plan, self.learner.as_ref());
+        if plan.learning.sites.is_none() {
+            let tally = self.split(model, Split::Test);
+            return (scorer.values(&tally), scorer.details(version, &tally));
+        }
+        let (values, summary) =
+            scorer.combine(version, &clients(plan).map(|node| (node, self.site(node, model))).collect());
+        (values, Some(summary))
     }
 
     pub fn is_noisy(&self) -> bool {
@@ -104,7 +124,12 @@ impl Evaluator {
         }
         let validation = match self.is_peer && self.learner.has_validation() {
             true => self.split(model, Split::Validation),
-            false => validate(Statistics::default()),
+            false => validate(self.for_validation),
+        };
+        let validation = if validation.sums().count < DETAILED_SAMPLES_MIN {
+            validation.sums().into()
+        } else {
+            validation
         };
         SiteReport { validation, ..self.site(node, model) }
     }
@@ -130,6 +155,10 @@ impl Evaluator {
         let Some(scoring) = self.learner.capabilities().scoring else { return 0 };
         let (task, predictions) = (scoring.task(), scoring.predictions(node));
         task.compact_bytes(self.wanted, predictions, self.is_noisy())
-            + task.compact_bytes(Statistics::default(), 0, false)
+            + task.compact_bytes(
+                self.for_validation,
+                scoring.evaluated_len(Some(node)) - scoring.test_len(node),
+                false,
+            )
     }
 }

@@ -72,10 +72,11 @@ impl<R: Runner> Conductor<'_, R> {
         self.keep_models(version, models);
         let charged = self.probe.charge_sites(models, &mut self.core.account);
         self.probe.begin(&mut self.pool, version, models, &self.core.account, at, &charged);
-        let wait = self.plan.target().is_some_and(|target| target.stop);
+        let wait = self.plan.target().is_some_and(|target| target.stop)
+            || self.plan.extension().selection.patience.is_some();
         let is_watched = self.core.tools.stops_on_evaluations();
         self.probe.collect(&mut self.pool, self.observer, wait || is_watched);
-        let reached = wait && self.probe.state.target_reached.is_some();
+        let reached = wait && self.probe.should_stop();
         self.stop_if_asked(version, reached);
         reached.then_some(Reason::Target)
     }

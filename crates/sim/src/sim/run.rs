@@ -339,8 +339,8 @@ impl<'a, R: Runner> Conductor<'a, R> {
         {
             self.finished = Some(Reason::Failed(why));
         }
-        let models = self.last_models();
-        let model = probe::mean(&models).unwrap_or_else(|| init.clone());
+        let mut models = self.last_models();
+        let mut model = probe::mean(&models).unwrap_or_else(|| init.clone());
         let weights = match models.len() {
             0 | 1 => model.values().map_or(of_values(&[]), of_values),
             _ => {
@@ -348,6 +348,10 @@ impl<'a, R: Runner> Conductor<'a, R> {
                 of_values(&all)
             }
         };
+        self.models.extend(self.probe.personal_models(&model));
+        if let Some(best) = self.finished.as_mut().and_then(|reason| self.probe.settle(reason)) {
+            (models, model) = (BTreeMap::from([(NodeId(0), best.clone())]), best);
+        }
         let lost_updates = self.lost_updates().await?;
         let (bytes_up, bytes_down, bytes_by_tier) = self.core.account.bytes();
         let time_split = self.core.account.time_split(self.plan, self.now);
@@ -399,14 +403,18 @@ impl<'a, R: Runner> Conductor<'a, R> {
         if self.plan.evaluation.baselines && self.finished.as_ref().is_some_and(Reason::is_complete) {
             let summary = summary.get_or_insert_default();
             let state = &self.probe.state;
-            summary.version =
+            let last =
                 state.reached.as_ref().map(|reached| reached.version).or(state.evaluated).unwrap_or_default();
+            if !summary.is_best {
+                summary.version = last;
+            }
             baselines::simulate(
                 self.plan,
                 &self.core.tools.learner,
                 models,
                 &mut self.pool,
                 &self.interrupt,
+                (last.0, &state.last),
                 summary,
             );
         }

@@ -283,7 +283,8 @@ impl<'a> Books<'a> {
         }
         let not_finite = self.probe.not_finite().filter(|_| top);
         let good = over.is_good && not_finite.is_none();
-        let reason = not_finite.map_or_else(|| over.reason.clone(), Reason::Failed);
+        let mut reason = not_finite.map_or_else(|| over.reason.clone(), Reason::Failed);
+        let saved = self.probe.settle(&mut reason).unwrap_or_else(|| self.model.clone());
         let result = NodeResult::of(self.plan, self.place.me, self.place.life, now, account)
             .with_evaluation(&self.probe, &self.model, self.version)
             .ended(reason.clone(), traffic, self.round_trips.clone());
@@ -300,7 +301,7 @@ impl<'a> Books<'a> {
                 .for_each(|took| self.trace.push(&Row::Handshake { at: now, node: *node, took: *took }));
         }
         self.trace.flush();
-        if let Some(values) = self.model.values().filter(|_| top) {
+        if let Some(values) = saved.values().filter(|_| top) {
             self.save_model(file::MODEL, values)?;
         }
         let best = self.probe.state.best.as_ref().and_then(|(_, model)| model.values());

@@ -11,6 +11,7 @@ use crate::scenario::{Written, resolve};
 use hcddl_domain::Pick;
 use hcddl_domain::error::UserError;
 use hcddl_domain::work::UpdateKind;
+use hcddl_learn::data::table::ModelNeeds;
 use hcddl_learn::protection::Protection;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::SECOND, seeded_noise),
     (Revision::SECOND, whole_modules),
     (Revision::THIRD, privacy_of_samples),
+    (Revision::THIRD, cells_and_initial_models),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.has_former_costs = true),
 ];
 
@@ -145,6 +147,15 @@ fn seeded_noise(_: &Written, plan: &mut Plan) {
 fn whole_modules(_: &Written, plan: &mut Plan) {
     plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
         && hcddl_learn::model::table().get(&plan.learning.model.name).is_err();
+}
+
+/// Dates had a trend, some cells another meaning, and `init_from` gave only weights.
+fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
+    let learning = &mut plan.learning;
+    if learning.data.name == "table" || learning.init_from.is_some() && learning.data.name != "lidar" {
+        ModelNeeds { is_former: true, ..ModelNeeds::default() }.put(&mut learning.data);
+    }
+    plan.evaluation.extension.scores_owners = false;
 }
 
 /// Records were split by position, and sites sent exact scores.

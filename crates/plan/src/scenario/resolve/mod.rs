@@ -17,6 +17,7 @@ mod peers;
 mod platform;
 mod privacy;
 mod schedule;
+mod selection;
 mod servers;
 mod sites;
 mod steps;
@@ -111,6 +112,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     plan.learning.sites = sites::resolve(&mut cx, &plan)?;
     evaluation::complete(&mut cx, &mut plan)?;
     privacy::complete(&mut cx, &mut plan)?;
+    selection::complete(&mut cx, &mut plan)?;
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;
     unused::warn(&mut cx, &plan, &servers)?;

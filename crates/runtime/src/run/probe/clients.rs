@@ -11,6 +11,12 @@ use hcddl_protocol::node::work::{Train, UpdateKind};
 use std::collections::BTreeMap;
 
 impl Probe<'_> {
+    /// The personal models that go with the server's last, if the run saves them.
+    pub fn personal_models(&self, common: &Params) -> BTreeMap<NodeId, Params> {
+        let kept = self.state.kept.iter().filter(|_| self.plan.extension().saves_own_models);
+        kept.filter_map(|(node, kept)| Some((*node, self.tools.own_model(*node, common, kept)?))).collect()
+    }
+
     /// Starts the evaluation of each client's model (of a server's clients: the server's) on its own samples.
     pub(super) fn measure_clients(
         &self,

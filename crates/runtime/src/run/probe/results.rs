@@ -1,14 +1,13 @@
-//! From tallies to a row of metrics, the best model and the target.
+//! From tallies to a row of metrics and the target.
 
 use super::{Measured, Probe, Row};
 use crate::run::pool::Pool;
 use hcddl_domain::{Params, Time, Version};
 use hcddl_learn::tally::Tally;
-use hcddl_plan::measure::evaluation::{Scorer, SiteReports};
+use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports};
 use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::Values;
-use hcddl_plan::measure::outcome::{Best, EvaluationRow, Observer};
-use hcddl_plan::plan::BestBy;
+use hcddl_plan::measure::outcome::{EvaluationRow, Observer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -33,18 +32,43 @@ impl Probe<'_> {
 
     /// Waits for the tallies of this process, and adds their metrics.
     pub(super) fn add_parts(&mut self, pool: &mut Pool, row: &mut Row, parts: Vec<Measured>) {
-        for Measured { prefix, suffix, handles } in parts {
-            let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
-            self.check_finite(row, &tally);
-            let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let wait = |part: Measured| {
+            (part.prefix, part.suffix, part.handles.into_iter().map(|handle| pool.wait(handle)).sum())
+        };
+        let tallies: Vec<(&str, String, Tally)> = parts.into_iter().map(wait).collect();
+        tallies.iter().for_each(|(.., tally)| self.check_finite(row, tally));
+        let (scorer, validation) = (
+            Scorer::new(self.plan, self.tools.learner.as_ref()),
+            if self.plan.evaluation.on_validation { "" } else { "val_" },
+        );
+        if let Some((.., tally)) =
+            tallies.iter().find(|(prefix, suffix, _)| *prefix == validation && suffix.is_empty())
+        {
+            scorer.choose_threshold(row.version, tally, &mut row.values);
+        }
+        let scorer = scorer.deciding(&row.values);
+        for (prefix, suffix, tally) in tallies {
             if tally.sums().count > 0 || !self.is_at_sites() {
                 let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
                 row.values.extend(scorer.values(&tally).into_iter().map(named));
             }
             if prefix.is_empty() && suffix.is_empty() {
-                self.state.summary =
-                    Some(scorer.summary(row.version, &tally)).filter(|it| !it.classes.is_empty());
+                self.state.summary = scorer.details(row.version, &tally);
             }
+        }
+    }
+
+    /// Adds what [`Probe::start_further`] measured.
+    pub(super) fn add_further(&mut self, row: &mut Row, reports: &SiteReports) {
+        let (values, of_sites) = Scorer::new(self.plan, self.tools.learner.as_ref())
+            .deciding(&row.values)
+            .combine(row.version, reports);
+        if self.is_at_sites() {
+            row.values.extend(values.into_iter().map(|(name, value)| (format!("{OWN}{name}"), value)));
+        } else {
+            row.values.extend(values.into_iter().filter(|(name, _)| name.contains("site_")));
+            let summary = self.state.summary.get_or_insert_default();
+            (summary.version, summary.sites) = (row.version, of_sites.sites);
         }
     }
 
@@ -53,8 +77,12 @@ impl Probe<'_> {
             .values()
             .flat_map(|report| [&report.test, &report.validation])
             .for_each(|tally| self.check_finite(row, tally));
-        let (combined, summary) =
-            Scorer::new(self.plan, self.tools.learner.as_ref()).combine(row.version, &reports);
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let validation = reports
+            .values()
+            .map(|report| if self.plan.evaluation.on_validation { &report.test } else { &report.validation });
+        scorer.choose_threshold(row.version, &validation.sum(), &mut row.values);
+        let (combined, summary) = scorer.deciding(&row.values).combine(row.version, &reports);
         row.values.extend(combined);
         self.state.summary = Some(summary);
         if self.plan.peers.is_some() && !self.sees_all {
@@ -78,10 +106,12 @@ impl Probe<'_> {
             {
                 values.extend(custom.of_evaluated(model));
             }
+            let evaluated = Reached { version, at, model };
             if values.contains_key("val_loss") {
-                self.judge(version, at, model.clone(), &values);
+                self.judge(evaluated.clone(), &values);
             }
-            self.follow_target(Reached { version, at, model }, &values);
+            self.follow_target(&evaluated, &values);
+            self.end_at(evaluated);
         }
         self.state.last = values.clone();
         let (updates, bytes) = (spent.map(|spent| spent.0), spent.map(|spent| spent.1));
@@ -89,7 +119,7 @@ impl Probe<'_> {
         observer.evaluation(&EvaluationRow { version, at, updates, bytes, energy_j, values });
     }
 
-    fn follow_target(&mut self, evaluated: Reached, values: &Values) {
+    fn follow_target(&mut self, evaluated: &Reached, values: &Values) {
         let (Some(target), state) = (&self.target, &mut self.state) else { return };
         let value = values.get(&target.metric).copied().unwrap_or(f64::NAN);
         state.target_reached = state.target_reached.or(target.follow(&mut state.streak, evaluated.at, value));
@@ -97,15 +127,15 @@ impl Probe<'_> {
             let summary = state.summary.get_or_insert_default();
             (summary.version, summary.target) = (evaluated.version, Some(target.clone()));
         }
+    }
+
+    fn end_at(&mut self, evaluated: Reached) {
         // The untrained model ends no run, and the last one has ended it already.
         let version = evaluated.version.0;
-        let can_end = target.stop
-            && version > 0
-            && self.schedule.is_due(version)
-            && self.plan.stop.rounds != Some(version);
-        if self.may_overshoot && can_end && state.target_reached.is_some() {
-            state.reached = Some(evaluated);
-            state.awaited.clear();
+        let can_end = version > 0 && self.schedule.is_due(version) && self.plan.stop.rounds != Some(version);
+        if self.may_overshoot && can_end && self.should_stop() {
+            self.state.reached = Some(evaluated);
+            self.state.awaited.clear();
             self.running.clear();
         }
     }
@@ -125,28 +155,6 @@ impl Probe<'_> {
         };
         metrics.insert(FINAL_EVALUATION.to_owned(), now.since(time).seconds());
         time
-    }
-
-    /// Keeps a model if it is the best so far; the first one of equals.
-    fn judge(&mut self, version: Version, at: Time, model: Params, values: &BTreeMap<String, f64>) {
-        let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
-        let best = Best {
-            version,
-            virtual_time_s: at.seconds(),
-            val_accuracy: value("val_accuracy"),
-            val_loss: value("val_loss"),
-            accuracy: value("accuracy"),
-            loss: value("loss"),
-        };
-        let score = |best: &Best| match self.plan.evaluation.best {
-            BestBy::ValLoss => -best.val_loss,
-            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
-            BestBy::ValAccuracy => best.val_accuracy,
-        };
-        let before = self.state.best.as_ref().map_or(f64::NEG_INFINITY, |(before, _)| score(before));
-        if score(&best) > before {
-            self.state.best = Some((best, model));
-        }
     }
 }
 

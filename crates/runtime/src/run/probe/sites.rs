@@ -57,7 +57,9 @@ impl Probe<'_> {
             Notice::Answered(_, None, reports) => {
                 let reports = self.decode(reports);
                 if let Some(summary) = &mut self.state.summary {
-                    Scorer::new(self.plan, self.tools.learner.as_ref()).add_baselines(summary, &reports);
+                    Scorer::new(self.plan, self.tools.learner.as_ref())
+                        .deciding(&self.state.last)
+                        .add_baselines(summary, &reports);
                 }
             }
             Notice::TrainingEnded(reason) => _ = self.state.ended.get_or_insert((now, reason)),
@@ -102,18 +104,39 @@ impl Probe<'_> {
             .collect()
     }
 
-    /// Workers evaluate the root's model, and each peer its own.
+    /// Scores beside the headline: of each simulated peer's own model at its site, or of the model for each owner of a table.
+    pub(super) fn start_further(
+        &self,
+        pool: &mut Pool,
+        models: &BTreeMap<NodeId, Params>,
+        common: &Params,
+    ) -> Vec<(NodeId, Handle<SiteReport>)> {
+        let has_own =
+            self.is_at_sites() && self.sees_all && self.plan.peers.is_some() && !self.evaluator.is_noisy();
+        let wanted = match (self.plan.evaluation.on_validation, has_own, self.plan.extension().scores_owners)
+        {
+            (false, true, _) => models.clone(),
+            (false, _, true) => clients(self.plan).map(|node| (node, common.clone())).collect(),
+            _ => BTreeMap::new(),
+        };
+        let start = |(node, model): (NodeId, Params)| {
+            let evaluator = self.evaluator.clone();
+            (node, pool.start(move || evaluator.site(node, &model)))
+        };
+        wanted.into_iter().map(start).collect()
+    }
+
+    /// The sites evaluate the model that the run would save. A deployed peer has only its own.
     pub(super) fn start_sites(
         &self,
         pool: &mut Pool,
         (version, charged): (Version, &[NodeId]),
-        models: &BTreeMap<NodeId, Params>,
         common: &Params,
     ) -> Vec<(NodeId, Handle<SiteReport>)> {
         let validates_centrally =
             self.sees_all && !self.evaluator.is_noisy() && !self.plan.evaluation.on_validation;
         let start = |node: NodeId| {
-            let (evaluator, model) = (self.evaluator.clone(), models.get(&node).unwrap_or(common).clone());
+            let (evaluator, model) = (self.evaluator.clone(), common.clone());
             let job = move || {
                 if validates_centrally {
                     evaluator.site(node, &model)

@@ -1,0 +1,46 @@
+//! Which models a run saves, and what its validation set decides.
+
+use super::Resolver;
+use crate::measure::evaluation::evaluates;
+use crate::measure::privacy::adds_noise;
+use crate::plan::Plan;
+use crate::plan::extension::Selection;
+use crate::scenario::added::Keep;
+use hcddl_domain::error::UserError;
+
+pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+    let written = cx.source.added.evaluation.clone();
+    cx.check(written.patience != Some(0), "evaluation.patience", 0, "1 or more evaluations")?;
+    let obstacles = [
+        (plan.peers.is_some(), "no peer evaluates the mean of all models"),
+        (adds_noise(plan), "a choice by the validation samples would be outside the epsilon"),
+        (!plan.timing_only && !evaluates(plan, &cx.registry.metrics), "the run evaluates no model"),
+    ];
+    match obstacles.into_iter().find(|(applies, _)| *applies) {
+        Some((_, why)) => ["keep", "patience", "threshold"]
+            .into_iter()
+            .for_each(|key| cx.without_effect(&format!("evaluation.{key}"), why)),
+        None => {
+            let (keeps_best, patience, threshold) =
+                (written.keep == Some(Keep::Best), written.patience, written.threshold);
+            plan.evaluation.extension.selection = Selection { keeps_best, patience, threshold };
+        }
+    }
+    let is_personal = |tier| {
+        cx.registry.method_of_tier(tier).is_ok_and(|method| method.is_some_and(|method| method.personal()))
+    };
+    if plan.peers.is_some() || plan.tiers.iter().any(is_personal) {
+        plan.evaluation.extension.saves_own_models = written.own_models == Some(true);
+    } else {
+        cx.without_effect(
+            "evaluation.own_models",
+            "only peers, and clients of a personalised policy, have models of their own",
+        );
+    }
+    let learning = &plan.learning;
+    plan.evaluation.extension.scores_owners = learning.sites.is_none()
+        && learning.data.name == "table"
+        && learning.partition.name == "natural"
+        && learning.shards > 1;
+    Ok(())
+}

@@ -1,0 +1,99 @@
+//! The best version by the validation set: early stopping, and keeping that version as the run's result.
+
+use super::{Probe, Reached};
+use hcddl_domain::Params;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, THRESHOLD, is_score};
+use hcddl_plan::measure::metrics::Values;
+use hcddl_plan::measure::outcome::Best;
+use hcddl_plan::plan::BestBy;
+use hcddl_protocol::node::Reason;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct BestState {
+    scores: Values,
+    summary: Option<EvaluationSummary>,
+    /// Evaluations since the best.
+    waited: u32,
+    /// A resumed node evaluates the version of its checkpoint again.
+    judged: u64,
+}
+
+impl Probe<'_> {
+    /// Keeps a model if it is the best so far; the first one of equals.
+    pub(super) fn judge(&mut self, Reached { version, at, model }: Reached, values: &Values) {
+        let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
+        let best = Best {
+            version,
+            virtual_time_s: at.seconds(),
+            val_accuracy: value("val_accuracy"),
+            val_loss: value("val_loss"),
+            accuracy: value("accuracy"),
+            loss: value("loss"),
+        };
+        let score = |best: &Best| match self.plan.evaluation.best {
+            BestBy::ValLoss => -best.val_loss,
+            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
+            BestBy::ValAccuracy => best.val_accuracy,
+        };
+        let (state, selection) = (&mut self.state, self.plan.extension().selection);
+        // Random weights are no result, even where training does not beat their loss.
+        let is_result =
+            |version: u64| version > 0 || !selection.keeps_best || self.plan.learning.init_from.is_some();
+        // A loss without some sites cannot be compared with one on all.
+        let missing = |summary: &Option<EvaluationSummary>| {
+            summary.as_ref().filter(|_| selection.keeps_best).map_or(0, |it| it.missing.len())
+        };
+        let is_comparable = missing(&state.summary) == missing(&state.of_best.summary);
+        let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0) && is_comparable);
+        if score(&best) > before.map_or(f64::NEG_INFINITY, |(before, _)| score(before)) {
+            state.best = Some((best, model));
+            state.of_best = BestState {
+                scores: values.clone(),
+                summary: state.summary.clone(),
+                waited: 0,
+                judged: version.0,
+            };
+        } else if version.0 > state.of_best.judged {
+            (state.of_best.waited, state.of_best.judged) = (state.of_best.waited + 1, version.0);
+        }
+    }
+
+    fn has_met_target(&self) -> bool {
+        self.target.as_ref().is_some_and(|target| target.stop) && self.state.target_reached.is_some()
+    }
+
+    /// Whether the evaluations so far end the run.
+    pub fn should_stop(&self) -> bool {
+        self.has_met_target()
+            || self
+                .plan
+                .extension()
+                .selection
+                .patience
+                .is_some_and(|patience| self.state.of_best.waited >= patience)
+    }
+
+    /// Settles the scores of a run that has ended. Returns the best model if that is the run's result, and its scores the last.
+    pub fn settle(&mut self, reason: &mut Reason) -> Option<Params> {
+        let (has_met_target, should_stop, state) =
+            (self.has_met_target(), self.should_stop(), &mut self.state);
+        let (best, model) = state.best.as_ref()?;
+        let BestState { scores, summary, .. } = state.of_best.clone();
+        let is_kept = self.plan.extension().selection.keeps_best && reason.is_complete() && !has_met_target;
+        if is_kept {
+            state.last.retain(|name, _| !is_score(name));
+            state.last.extend(scores.clone().into_iter().filter(|(name, _)| is_score(name)));
+            let mut summary = summary.unwrap_or_default();
+            summary.keep_from(state.summary.take().unwrap_or_default());
+            (summary.version, summary.is_best) = (best.version, true);
+            state.summary = Some(summary);
+        }
+        state.summary.iter_mut().for_each(|summary| summary.best_threshold = scores.get(THRESHOLD).copied());
+        // The closed `Reason` has no variant for early stopping, so the nodes were told of a target.
+        if *reason == Reason::Target && should_stop && !has_met_target {
+            (*reason, state.summary.get_or_insert_default().stopped_early) = (Reason::Rounds, true);
+        }
+        is_kept.then(|| model.clone())
+    }
+}

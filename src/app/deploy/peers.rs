@@ -1,0 +1,86 @@
+//! The model and the scores of a deployed run without a server. Each peer has scored only its own model.
+
+use crate::app::session::Session;
+use anyhow::Context as _;
+use hcddl_deploy::deploy::gather::Gathered;
+use hcddl_domain::{NodeId, Params, Version};
+use hcddl_learn::{Learner, safetensors};
+use hcddl_plan::measure::evaluation::{OWN, is_score};
+use hcddl_runtime::record::rundir::{file, file_name};
+use hcddl_runtime::run::probe::mean;
+use hcddl_runtime::run::scoring::Evaluator;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    let written = path
+        .parent()
+        .map_or(Ok(()), std::fs::create_dir_all)
+        .and_then(|()| hcddl_files::atomic::replace(path, bytes));
+    written.with_context(|| format!("cannot write `{}`", path.display()))
+}
+
+/// Saves the mean of the peers' models, as a simulation does, and makes the run's scores those of the saved model.
+pub(super) fn settle(
+    dir: &Path,
+    session: &Session<'_>,
+    learner: Option<&Arc<dyn Learner>>,
+    gathered: &mut Gathered,
+) -> anyhow::Result<()> {
+    let (plan, summary, mut models) = (&session.plan, &mut gathered.summary, BTreeMap::new());
+    for ((node, result), id) in plan.nodes.iter().zip(&gathered.nodes).zip(0..) {
+        let Some(result) = result else { continue };
+        let path = dir.join("nodes").join(&node.name).join(format!("life{}", result.life)).join(file::MODEL);
+        let values = learner.and_then(|learner| safetensors::load_trainable(&path, learner.as_ref()).ok());
+        models.extend(values.map(|values| (NodeId(id), Params::new(values))));
+        if plan.extension().saves_own_models
+            && let Ok(bytes) = std::fs::read(&path)
+        {
+            let name = format!("{}/{}.safetensors", file::OWN_MODELS, file_name(&node.name));
+            write(&dir.join(&name), &summary.label_model(&name, &bytes).unwrap_or(bytes))?;
+        }
+    }
+    let saved = learner.zip(mean(&models));
+    if let Some((learner, model)) = &saved {
+        write(
+            &dir.join(file::MODEL),
+            &safetensors::model_to_bytes(learner.as_ref(), model.values().unwrap_or_default())
+                .map_err(anyhow::Error::msg)?,
+        )?;
+    }
+    if summary.loss.is_none() {
+        return Ok(());
+    }
+    let is_headline = |name: &str| is_score(name) && (!name.contains('[') || name.starts_with("site_"));
+    let rename = |(name, value): (String, f64)| {
+        (if is_headline(&name) { format!("{OWN}{name}") } else { name }, value)
+    };
+    summary.metrics = std::mem::take(&mut summary.metrics).into_iter().map(rename).collect();
+    let scored = match saved {
+        // The saved model is then the first peer's, and every peer has the whole test set.
+        None if plan.learning.sites.is_none() => {
+            gathered.nodes[0].as_ref().map(|first| (first.metrics.clone(), first.evaluation.clone()))
+        }
+        // Exact scores would be outside the epsilon.
+        Some((learner, model)) if plan.privacy().site_scores.multiplier().is_none() => {
+            let with_samples =
+                if plan.reads_local_data() { session.learner().ok() } else { Some(Arc::clone(learner)) };
+            with_samples
+                .map(|learner| Evaluator::new(plan, &learner).score(plan, Version(summary.commits), &model))
+        }
+        _ => None,
+    };
+    if let Some((scores, mut details)) = scored {
+        summary.metrics.extend(scores.into_iter().filter(|(name, _)| is_headline(name)));
+        if let Some(own) = summary.evaluation.take() {
+            details.get_or_insert_default().keep_from(own);
+        }
+        summary.evaluation = details;
+    } else {
+        summary.evaluation.get_or_insert_default().are_own_models = true;
+    }
+    (summary.accuracy, summary.loss) =
+        (summary.metrics.get("accuracy").copied(), summary.metrics.get("loss").copied());
+    write(&dir.join(file::SUMMARY), hcddl_files::json(summary).as_bytes())
+}
