@@ -15,20 +15,21 @@ from pathlib import Path
 
 import pandas as pd
 from sklearn.compose import make_column_selector, make_column_transformer
+from sklearn.ensemble import HistGradientBoostingClassifier
 from sklearn.impute import SimpleImputer
-from sklearn.linear_model import LogisticRegression
 from sklearn.model_selection import train_test_split
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
 
 def reference(train: pd.DataFrame, test: pd.DataFrame, label: str) -> float:
-    """Imputation, scaling, one-hot encoding and logistic regression."""
+    """Imputation, scaling, one-hot encoding and gradient boosting."""
     columns = make_column_transformer(
         (make_pipeline(SimpleImputer(), StandardScaler()), make_column_selector(dtype_include="number")),
-        (OneHotEncoder(handle_unknown="ignore"), make_column_selector(dtype_exclude="number")),
+        (OneHotEncoder(handle_unknown="ignore", sparse_output=False), make_column_selector(dtype_exclude="number")),
     )
-    model = make_pipeline(columns, LogisticRegression(max_iter=1000)).fit(train.drop(columns=label), train[label])
+    model = make_pipeline(columns, HistGradientBoostingClassifier(random_state=0))
+    model.fit(train.drop(columns=label), train[label])
     return float(model.score(test.drop(columns=label), test[label]))
 
 

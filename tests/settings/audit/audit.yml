@@ -33,6 +33,12 @@ features:
       digits: {input: digit.csv, sets: ['dataset={name: digits, limit_train: 150, limit_test: 30}']}
       table: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>, group: <null|pet>}']}
       regression: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, target: <mass|[mass, tail]>}']}
+      encoded table:
+        input: new.csv
+        sets:
+          - 'dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>, time: <null|seen>, bins: 4}'
+          - 'dataset.class_weights=<null|sqrt|balanced>'
+          - 'model={name: mlp, hidden: [6], dropout: 0.1}'
       written schema:
         input: new.csv
         sets:
@@ -47,6 +53,7 @@ features:
   - chance: 0.4
     of:
       validation: {sets: [dataset.validation=0.2]}
+      best round: {sets: [dataset.validation=0.2, evaluation.keep=best, 'evaluation.patience=<null|1>', 'evaluation.threshold=<null|f1>']}
   - chance: 0.3
     of:
       DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1, epsilon: <null|12>}']}

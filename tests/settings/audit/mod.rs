@@ -8,6 +8,7 @@ mod data;
 mod deployed;
 mod outputs;
 mod resume;
+mod scores;
 mod sensitivity;
 mod traffic;
 
@@ -27,8 +28,12 @@ type Invariant = fn(&Case<'_>, &SimulatedRun) -> Result<bool>;
 
 const INVARIANTS: &[(&str, Invariant)] = &[
     ("outputs are read back", outputs::check),
+    ("predictions on the test rows give the headline", scores::headline),
+    ("a prediction depends on its own row alone", scores::rows_alone),
+    ("a continued run starts as the old model", scores::continued),
     ("a resumed run is the same run", resume::check),
     ("a deployment finishes and is read back", deployed::check),
+    ("predictions give a deployment's headline", scores::deployed_headline),
     ("a synchronous deployment sends what was simulated", traffic::check),
     ("one record moves no sum beyond its bound", sensitivity::of_records),
     ("one client moves no sum beyond its bound", sensitivity::of_clients),

@@ -31,7 +31,9 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     let written = hcddl::scenario::load::load(&simulated.dir.join("plan.yml"), &[])?;
     let plan = hcddl::scenario::resolve(&written, &hcddl::Registry::default())?;
     let (deployed, simulated): (Summary, _) = (serde_json::from_str(&text)?, &simulated.summary);
-    let ends_early = [&deployed, simulated].iter().any(|run| run.reason != Reason::Rounds);
+    let ends_early = [&deployed, simulated]
+        .iter()
+        .any(|run| run.reason != Reason::Rounds || run.metrics.contains_key("stopped_early"));
     if !is_synchronous(&plan) || ends_early && (plan.is_private() || plan.peers.is_some()) {
         return Ok(false);
     }
