@@ -1,4 +1,4 @@
-"""Peak memory of `hcddl predict` for ten times the rows: `python bench/own_data/predict.py PROGRAM`.
+"""Peak memory of `hcddl predict` for ten times the rows: `python bench/own_data/predict_memory.py PROGRAM`.
 
 Fails if it grows by more than a fifth.
 """
