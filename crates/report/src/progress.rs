@@ -183,6 +183,10 @@ impl Observer for Both<'_> {
         self.0.frame(snapshot, until)
     }
 
+    fn pause(&mut self, plan: &Plan, now: Time, server: hcddl_domain::NodeId, is_paused: bool) {
+        self.0.pause(plan, now, server, is_paused);
+    }
+
     fn fault(&mut self, plan: &Plan, now: Time, fault: &Fault) {
         self.0.fault(plan, now, fault);
     }

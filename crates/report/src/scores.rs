@@ -107,13 +107,18 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
 pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
     let row = |site: &SiteSummary| {
         let sizes = [site.train_samples, site.test_samples].map(|count| Some(count.to_string()));
+        let share = evaluation.commit_shares.get(&site.node).map(|share| format!("{:.0} %", 100.0 * share));
         (
             site.name.clone(),
-            sizes.into_iter().chain(METRICS.map(|metric| cell(&site.metrics, metric))).collect(),
+            sizes
+                .into_iter()
+                .chain(METRICS.map(|metric| cell(&site.metrics, metric)))
+                .chain([share])
+                .collect(),
         )
     };
     let rows: Vec<_> = evaluation.sites.iter().filter(|site| site.test_samples > 0).map(row).collect();
-    let columns = [&["train", "test"][..], &METRICS].concat();
+    let columns = [&["train", "test"][..], &METRICS, &["commits"]].concat();
     let caption = if evaluation.are_own_models {
         "Each peer's own model on its test samples"
     } else {

@@ -111,6 +111,10 @@ fn remarks(record: &Record, hosts: &[HostState]) -> String {
     if !paused.is_empty() {
         text += &format!("; paused by SIGSTOP: {paused}");
     }
+    let waiting = names(nodes().filter_map(|node| Some(format!("{} ({})", node.name, node.pause_cause()?))));
+    if !waiting.is_empty() {
+        text += &format!("; paused: {waiting}");
+    }
     let failed = names(nodes().filter(|node| state(node) == FAILED).map(|node| {
         let reason = node.progress.as_ref().and_then(|progress| progress.reason.as_ref()?.problem());
         format!("{} ({})", node.name, reason.or(node.ended.as_deref()).unwrap_or("no reason reported"))
@@ -190,6 +194,9 @@ pub fn table(record: &Record, hosts: &[HostState]) -> String {
                 }
                 (_, Some(problem)) => problem.clone(),
                 (Some(node), None) if node.paused => "paused by SIGSTOP".to_owned(),
+                (Some(node), None) if node.pause_cause().is_some() => {
+                    format!("paused: {}", node.pause_cause().unwrap_or_default())
+                }
                 (Some(node), None) if node.pid.is_some() => match &progress.lost[..] {
                     [] => "running".to_owned(),
                     lost => format!("running; has lost {}", names(lost.iter().cloned())),

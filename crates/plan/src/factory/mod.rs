@@ -4,6 +4,7 @@ mod codecs;
 mod evaluation;
 mod parts;
 mod privacy;
+mod quorum;
 mod relay;
 mod secure;
 mod split;
@@ -186,7 +187,7 @@ impl<'a> Factory<'a> {
             Role::Peer => self.peer(id, plan, begin, life)?,
         };
         let node = self.sliced(plan, node, sliced);
-        let node = self.secured(plan, node, secure, life);
+        let node = self.secured(id, node, secure, life);
         let node = self.in_parts(id, plan, node, parts);
         let node = self.relayed(plan, node, relay);
         let node = self.lossy(id, plan, node, lossy);
@@ -267,7 +268,7 @@ impl<'a> Factory<'a> {
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
         let (row, choice) = self.registry.policies.resolve(&tier.policy)?;
-        let Composition { mut policy, .. } = (row.build)(&choice, self.registry)?;
+        let Composition { mut policy, rounds, .. } = (row.build)(&choice, self.registry)?;
         if let Some(choice) = &tier.select {
             let (row, choice) = self.registry.selectors.resolve(choice)?;
             let selector = (row.build)(&choice, self.registry)?;
@@ -323,12 +324,17 @@ impl<'a> Factory<'a> {
         let cut = self.cut.as_ref().filter(|_| node.parent.is_none());
         let part = cut.map(|cut| cut.part(0, &self.init));
         let init = part.as_ref().unwrap_or(&self.init);
+        let quorum = self.quorum(id, tier, policy.as_ref(), rounds).map(|quorum| (quorum, policy.save()));
         let server = match begin {
             Begin::Continue(NodeState::Server(state)) => Server::new(config, policy, init, Some(*state)),
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
             _ => Server::new(config, policy, init, None),
         };
-        Ok(Box::new(server.with_reported_sizes(self.learner.capabilities().reported_sizes.is_some())))
+        Ok(Box::new(
+            server
+                .with_quorum(quorum)
+                .with_reported_sizes(self.learner.capabilities().reported_sizes.is_some()),
+        ))
     }
 
     fn optimizer(&self, tier: &TierPlan) -> Result<Option<Arc<dyn ServerOptimizer>>, OptionError> {

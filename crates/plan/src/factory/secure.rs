@@ -1,7 +1,7 @@
 //! What secure aggregation needs around servers and workers.
 
 use super::Factory;
-use crate::plan::{NodePlan, Role, Secure};
+use crate::plan::{Role, Secure};
 use hcddl_domain::NodeId;
 use hcddl_protocol::node::Node;
 use hcddl_protocol::node::secure::{Blind, Child, Grid, SecureConfig, SecureState};
@@ -11,11 +11,12 @@ impl Factory<'_> {
     /// The node with secure aggregation around it, if its tier has that.
     pub(super) fn secured(
         &self,
-        plan: &NodePlan,
+        id: NodeId,
         node: Box<dyn Node>,
         state: Option<SecureState>,
         life: u32,
     ) -> Box<dyn Node> {
+        let plan = &self.plan.nodes[id.index()];
         let tier = match (plan.role, plan.parent) {
             (Role::Server(tier), _) => &self.plan.tiers[usize::from(tier)],
             (Role::Worker, Some(parent)) => self.tier_of(parent),
@@ -41,9 +42,11 @@ impl Factory<'_> {
         let config = SecureConfig { scheme, grid, threshold, counting, most };
         match (plan.role, state) {
             (Role::Server(_), Some(SecureState::Server(state))) => {
-                Box::new(Blind::new(node, config, Some(state)))
+                Box::new(Blind::new(node, config, Some(state)).repeating_below(self.smallest_sum(id, tier)))
             }
-            (Role::Server(_), _) => Box::new(Blind::new(node, config, None)),
+            (Role::Server(_), _) => {
+                Box::new(Blind::new(node, config, None).repeating_below(self.smallest_sum(id, tier)))
+            }
             (_, state) => {
                 let state = match state {
                     Some(SecureState::Child(state)) => Some(state),

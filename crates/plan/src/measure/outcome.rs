@@ -54,6 +54,10 @@ pub trait Observer: Send {
     /// A fault is about to happen.
     #[doc(hidden)]
     fn fault(&mut self, _plan: &Plan, _now: Time, _fault: &Fault) {}
+
+    /// A server pauses or continues.
+    #[doc(hidden)]
+    fn pause(&mut self, _plan: &Plan, _now: Time, _server: NodeId, _is_paused: bool) {}
 }
 
 /// Watches nothing.

@@ -27,6 +27,8 @@ pub struct Extension {
     pub saves_own_models: bool,
     /// Whether the clients are the owners of a central table's rows, and are scored like sites.
     pub scores_owners: bool,
+    /// How long a server waits for workers. Runs of 0.2.0 never pause.
+    pub max_pause: Option<hcddl_domain::Span>,
 }
 
 /// What the validation set decides.
@@ -48,6 +50,22 @@ pub enum ThresholdMetric {
 }
 
 impl Plan {
+    /// What a server that has paused is waiting for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pause_cause(&self, server: NodeId) -> String {
+        let node = &self.nodes[server.index()];
+        let is_secure = node.role.tier().is_some_and(|tier| self.tiers[tier].secure.is_some());
+        let needs = [
+            self.deploy.settings.min_workers.map(|count| format!("`deploy.min_workers: {count}`")),
+            is_secure.then(|| "secure aggregation".to_owned()),
+        ];
+        match Vec::from_iter(needs.into_iter().flatten()).join(" and ") {
+            needs if needs.is_empty() => format!("{} has no worker", node.name),
+            needs => format!("{} has too few workers for {needs}", node.name),
+        }
+    }
+
     #[doc(hidden)]
     #[must_use]
     pub fn extension(&self) -> &Extension {

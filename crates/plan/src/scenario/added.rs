@@ -15,6 +15,15 @@ use serde_json::{Value, json};
 pub(super) struct AddedKeys {
     pub evaluation: EvaluationFile,
     pub training: TrainingFile,
+    pub deploy: DeployFile,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct DeployFile {
+    /// How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be resumed.
+    /// Default: `1h`.
+    pub max_pause: Option<hcddl_domain::units::Duration>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

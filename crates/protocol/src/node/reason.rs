@@ -25,7 +25,21 @@ pub enum Reason {
 /// What a stop that was read from a log says: its text is not kept there.
 const TOLD: &str = "told to stop";
 
+/// The enum is closed, so this text marks the end of a pause.
+const PAUSED_TOO_LONG: &str = "the pause exceeded `deploy.max_pause`";
+
 impl Reason {
+    pub(super) fn paused_too_long(cause: &str) -> Self {
+        Self::Stalled(format!("{PAUSED_TOO_LONG}: {cause}"))
+    }
+
+    /// Whether a deployment that ended so can be continued.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_resumable(&self) -> bool {
+        *self == Self::Interrupted || self.problem().is_some_and(|why| why.starts_with(PAUSED_TOO_LONG))
+    }
+
     /// Whether the run has come to an end that its scenario sets, so that nothing is left to resume.
     #[must_use]
     pub fn is_complete(&self) -> bool {

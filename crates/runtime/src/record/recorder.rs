@@ -272,6 +272,10 @@ impl Observer for Recorder {
         self.monitor.as_mut().map_or(NextFrame::NEVER, |monitor| monitor.frame(snapshot, until))
     }
 
+    fn pause(&mut self, plan: &Plan, now: Time, server: hcddl_domain::NodeId, is_paused: bool) {
+        self.monitor.iter_mut().for_each(|monitor| monitor.pause(plan, now, server, is_paused));
+    }
+
     fn fault(&mut self, plan: &Plan, now: Time, fault: &Fault) {
         if let Some(monitor) = &mut self.monitor {
             monitor.fault(plan, now, fault);

@@ -12,6 +12,7 @@ use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
 use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::kinds::{ACK, UPDATE};
+use hcddl_protocol::node::server::{PAUSED_S, PAUSES};
 use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
 use hcddl_protocol::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -233,6 +234,9 @@ pub trait Carrier<'a> {
         tracing::warn!("{text}");
     }
 
+    /// A server pauses or continues.
+    fn note_pause(&mut self, _now: Time, _server: NodeId, _is_paused: bool) {}
+
     /// The root says how the evaluations at its sites go.
     fn note_evaluation(&mut self, _now: Time, _root: NodeId, _notice: Notice) {}
 
@@ -307,7 +311,12 @@ pub trait Carrier<'a> {
                         self.warn(&text);
                     }
                 }
-                Effect::Record(metric) => self.core().account.counted(metric),
+                Effect::Record(metric) => {
+                    if [PAUSES, PAUSED_S].contains(&&*metric.name) {
+                        self.note_pause(now, node, metric.name == PAUSES);
+                    }
+                    self.core().account.counted(metric);
+                }
                 Effect::Finish(reason) => self.finish(now, node, reason),
             }
         }

@@ -34,6 +34,10 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         }
     }
 
+    fn note_pause(&mut self, now: Time, server: NodeId, is_paused: bool) {
+        self.observer.pause(self.plan, now, server, is_paused);
+    }
+
     fn note_evaluation(&mut self, _: Time, root: NodeId, notice: Notice) {
         self.follow_sites(root, notice);
     }

@@ -400,6 +400,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
     /// The details of the last evaluation. A complete run trains its baselines here, outside virtual time.
     fn evaluation_summary(&mut self, models: &BTreeMap<NodeId, Params>) -> Option<EvaluationSummary> {
         let mut summary = self.probe.state.summary.take();
+        summary.iter_mut().for_each(|summary| summary.count_commits(self.plan, &self.core.account.parts));
         if self.plan.evaluation.baselines && self.finished.as_ref().is_some_and(Reason::is_complete) {
             let summary = summary.get_or_insert_default();
             let state = &self.probe.state;

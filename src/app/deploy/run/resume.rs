@@ -13,7 +13,6 @@ use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::live::Mirror;
 use hcddl_plan::release;
-use hcddl_protocol::node::Reason;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
 use std::path::Path;
@@ -156,7 +155,7 @@ impl Run<'_> {
         }
         let gathered = results::gather(&self.dir, self.cx)?;
         let has_crashed = matches!(gathered.nodes.first(), Some(None));
-        if !is_discarded && (has_crashed || gathered.summary.reason == Reason::Interrupted) {
+        if !is_discarded && (has_crashed || gathered.summary.reason.is_resumable()) {
             return Ok(None);
         }
         self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");

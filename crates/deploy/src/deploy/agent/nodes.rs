@@ -129,6 +129,10 @@ impl Nodes {
             let read = std::fs::read(file).ok();
             let progress = read.and_then(|bytes| serde_json::from_slice::<NodeProgress>(&bytes).ok());
             node.progress = progress.or(node.progress.take());
+            if node.ended.as_ref().is_some_and(|how| how.ends_with(FULL)) {
+                node.progress.get_or_insert_default().reason =
+                    Some(hcddl_protocol::node::Reason::Stalled(FULL.to_owned()));
+            }
             node.paused = node.pid.is_some_and(sample::is_paused);
             node.memory_bytes = node.memory_bytes.max(node.pid.map_or(0, sample::peak_of));
         }

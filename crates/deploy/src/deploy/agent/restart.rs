@@ -42,6 +42,10 @@ impl Backoff {
         Some(delay)
     }
 
+    pub(super) fn is_enabled(&self) -> bool {
+        self.limit > 0
+    }
+
     pub(super) fn reset(&mut self) {
         self.failures = 0;
     }
@@ -52,8 +56,10 @@ impl Backoff {
 pub enum Exit {
     /// It finished, or reported an error that a restart would repeat.
     Final,
-    /// A signal, a panic or a full disk.
+    /// A signal or a panic.
     Crashed,
+    /// Its disk is full, which may pass by itself.
+    DiskFull,
     /// It or its server was asked to end before the run was over, as at a shutdown.
     Interrupted,
 }
@@ -64,6 +70,7 @@ impl Exit {
             ("code 0", Some(Reason::Interrupted)) => Self::Interrupted,
             ("code 0", Some(Reason::Failed(why))) if why.contains(UNWRITTEN) => Self::Interrupted,
             ("code 0" | "code 1" | "code 2", _) => Self::Final,
+            (how, _) if how.ends_with(super::FULL) => Self::DiskFull,
             (how, _) if how.starts_with("signal") || how.starts_with("code") => Self::Crashed,
             _ => Self::Final,
         }

@@ -62,6 +62,16 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
+    /// What it is waiting for, if it has paused.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pause_cause(&self) -> Option<&str> {
+        match self.progress.as_ref()?.reason.as_ref()? {
+            hcddl_protocol::node::Reason::Stalled(cause) if self.ended.is_none() => Some(cause),
+            _ => None,
+        }
+    }
+
     /// Whether it ended as it should.
     #[must_use]
     pub fn succeeded(&self) -> bool {

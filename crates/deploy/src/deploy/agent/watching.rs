@@ -80,13 +80,23 @@ struct Supervised {
     backoff: Backoff,
     /// The commits at its last failure. A node that always fails at the same point makes no progress.
     failed_after: u64,
+    full_since: Option<Time>,
 }
+
+/// A node whose disk is full tries again so often, and for so long.
+const DISK_RETRY: Span = Span::from_millis(5000);
+const DISK_PATIENCE: Span = Span::from_millis(3_600_000);
 
 impl Supervised {
     fn fail(&mut self, now: Time, exit: Exit, commits: u64) {
         let has_progressed = std::mem::replace(&mut self.failed_after, commits) != commits && commits > 0;
         let least = if exit == Exit::Interrupted { INTERRUPTED_DELAY } else { Span::ZERO };
-        self.restart_at = self.backoff.fail(now, has_progressed).map(|delay| now + delay.max(least));
+        self.full_since =
+            (exit == Exit::DiskFull).then(|| self.full_since.filter(|_| !has_progressed).unwrap_or(now));
+        self.restart_at = match self.full_since.filter(|_| self.backoff.is_enabled()) {
+            Some(since) => (now.since(since) < DISK_PATIENCE).then_some(now + DISK_RETRY),
+            None => self.backoff.fail(now, has_progressed).map(|delay| now + delay.max(least)),
+        };
         self.is_running = false;
     }
 }
@@ -94,8 +104,13 @@ impl Supervised {
 impl Watch {
     /// Over so many nodes, none of which runs.
     pub fn new(now: Time, lease: Span, attached: bool, nodes: usize) -> Self {
-        let node =
-            Supervised { is_running: false, restart_at: None, backoff: Backoff::new(0), failed_after: 0 };
+        let node = Supervised {
+            is_running: false,
+            restart_at: None,
+            backoff: Backoff::new(0),
+            failed_after: 0,
+            full_since: None,
+        };
         Self {
             lease,
             attached,

@@ -74,3 +74,16 @@ impl PeerEvaluations {
         summary.evaluation = Some(evaluation);
     }
 }
+
+/// How many updates of each node are in the gathered commits.
+pub(super) fn committed_updates(run: &std::path::Path, plan: &Plan) -> Vec<u64> {
+    let text =
+        std::fs::read_to_string(run.join(hcddl_runtime::record::rundir::file::COMMITS)).unwrap_or_default();
+    let mut counts: BTreeMap<&str, u64> = plan.nodes.iter().map(|node| (node.name.as_str(), 0)).collect();
+    for [contributors] in hcddl_files::columns::read(&text, ["contributors"]) {
+        contributors
+            .split(';')
+            .for_each(|name| counts.get_mut(name).into_iter().for_each(|count| *count += 1));
+    }
+    plan.nodes.iter().map(|node| counts[node.name.as_str()]).collect()
+}

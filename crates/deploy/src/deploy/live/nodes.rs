@@ -15,6 +15,7 @@ pub(super) struct Node {
     pub activity: Activity,
     starts: u32,
     lost_until_s: f64,
+    is_paused: bool,
 }
 
 /// What others say of a node.
@@ -27,6 +28,14 @@ pub(super) struct Evidence<'a> {
 impl Node {
     /// Returns the kind and the text of an incident if the node is newly lost or back.
     pub fn update(&mut self, time_s: f64, evidence: &Evidence<'_>) -> Option<(&'static str, String)> {
+        let cause = evidence.status.and_then(NodeStatus::pause_cause);
+        if std::mem::replace(&mut self.is_paused, cause.is_some()) != cause.is_some()
+            && evidence.status.is_some_and(|status| status.ended.is_none())
+        {
+            return Some(cause.map_or(("back", "continues".to_owned()), |cause| {
+                ("pause", format!("pauses: {}", in_cell(cause, 200)))
+            }));
+        }
         let was_lost = self.activity == Activity::Lost;
         let problem = self.problem(evidence);
         self.starts = evidence.status.map_or(self.starts, |status| status.starts);

@@ -19,6 +19,17 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         &mut self.core
     }
 
+    fn note_pause(&mut self, _: Time, server: NodeId, is_paused: bool) {
+        let cause = is_paused.then(|| self.plan.pause_cause(server));
+        match &cause {
+            Some(cause) => tracing::warn!("paused: {cause}"),
+            None => tracing::warn!("the pause is over"),
+        }
+        if !matches!(self.books.progress.reason, Some(Reason::Failed(_))) {
+            self.books.progress.reason = cause.map(Reason::Stalled);
+        }
+    }
+
     fn note_evaluation(&mut self, now: Time, _: NodeId, notice: Notice) {
         if self.books.follow_sites(now, notice, &self.core.account) {
             self.end_training(Reason::Target);

@@ -215,7 +215,7 @@ impl<'a, W: World> Stage<'a, W> {
             return Ok(());
         }
         self.settle_evaluations();
-        let is_stopped = self.over.as_ref().is_some_and(|over| over.reason == Reason::Interrupted);
+        let is_stopped = self.over.as_ref().is_some_and(|over| over.reason.is_resumable());
         if is_stopped && self.settings.checkpoint_every > 0 && self.plan.keeps_checkpoints(self.me) {
             // Resumed, it goes on from here.
             self.world.saved(true)?;

@@ -49,6 +49,9 @@ pub struct EvaluationSummary {
     pub sites: Vec<SiteSummary>,
     /// The sites that did not.
     pub missing: Vec<String>,
+    /// Each site's share of the committed updates, by the name of its worker.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub commit_shares: Values,
     /// Metrics on all test samples of a model trained on all sites' samples together.
     #[serde(deserialize_with = "crate::measure::outcome::numbers")]
     pub pooled: Values,
@@ -84,6 +87,18 @@ pub struct SiteSummary {
 }
 
 impl EvaluationSummary {
+    /// Sets the sites' shares from each node's number of committed updates.
+    #[doc(hidden)]
+    pub fn count_commits(&mut self, plan: &crate::plan::Plan, updates: &[u64]) {
+        let sites =
+            plan.nodes.iter().zip(updates).filter(|(node, _)| node.shard.is_some() && node.parent.is_some());
+        let total: u64 = sites.clone().map(|(_, count)| count).sum();
+        if plan.learning.sites.is_some() && total > 0 {
+            self.commit_shares =
+                sites.map(|(node, count)| (node.name.to_string(), *count as f64 / total as f64)).collect();
+        }
+    }
+
     /// Takes over what does not depend on the evaluated model: the target, and the sites' baselines.
     #[doc(hidden)]
     pub fn keep_from(&mut self, other: Self) {

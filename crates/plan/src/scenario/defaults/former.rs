@@ -36,6 +36,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::SECOND, seeded_noise),
     (Revision::SECOND, whole_modules),
     (Revision::THIRD, privacy_of_samples),
+    (Revision::THIRD, |_, plan| plan.evaluation.extension.max_pause = None),
     (Revision::THIRD, cells_and_initial_models),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.has_former_costs = true),
 ];

@@ -13,6 +13,7 @@ mod machines;
 mod matrix;
 mod names;
 mod network;
+mod pause;
 mod peers;
 mod platform;
 mod privacy;
@@ -113,6 +114,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     evaluation::complete(&mut cx, &mut plan)?;
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
+    pause::complete(&mut cx, &mut plan);
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;
     unused::warn(&mut cx, &plan, &servers)?;

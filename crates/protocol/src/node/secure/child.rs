@@ -2,11 +2,12 @@
 
 use super::coded::{Code, Pieces, What};
 use super::keys::{self, SEALED};
+use super::retry::{take_round, version_of};
 use super::{BUNDLE, KEYS, Mask, OPEN, REVEAL, ROSTER, SHARES, Scheme, Secret, SecureConfig, SecureState};
 use super::{entries, entries_of, entry, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, UPDATE};
 use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Work};
-use hcddl_domain::{Data, Head, JobId, Message, NodeId, Strange};
+use hcddl_domain::{Data, Era, Head, JobId, Message, NodeId, Progress, Strange, Task};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,6 +47,9 @@ struct Round {
     /// Masks are used once: two updates under the same ones would reveal their difference.
     #[serde(default)]
     has_masked: bool,
+    /// Of the assignment. The worker may still be busy with that of an abandoned attempt.
+    #[serde(default)]
+    era: Option<Era>,
 }
 
 /// See the module.
@@ -99,7 +103,10 @@ impl Child {
                 Effect::Send { message, .. } if message.kind == UPDATE => {
                     let round = self.state.round.as_mut();
                     // An update of a version that the server has left behind is of use to nobody.
-                    if let Some(round) = round.filter(|round| round.version == message.head.version.0) {
+                    if let Some(round) = round.filter(|round| {
+                        version_of(round.version) == message.head.version.0
+                            && round.era.is_none_or(|era| era == Progress::from(message.head.detail).era)
+                    }) {
                         round.update = Some(message);
                     }
                 }
@@ -110,15 +117,15 @@ impl Child {
     }
 
     /// Another version begins: says which keys it has for that.
-    fn begin(&mut self, cx: &Cx, assignment: &Message, out: &mut Effects) {
-        let version = assignment.head.version.0;
+    fn begin(&mut self, cx: &Cx, assignment: &mut Message, out: &mut Effects) {
+        let (version, era) = (take_round(&mut assignment.head), Some(Task::from(assignment.head.detail).era));
         let (len, is_real) = match assignment.bodies.first().map(|body| &body.data) {
             Some(Data::Dense(model)) => (model.len(), model.values().is_some()),
             Some(Data::Coded(coded)) => (coded.len, coded.payload.is_some()),
             None => (0, false),
         };
         self.state.nonce = self.state.nonce.max(u64::from(self.incarnation) << 32) + 1;
-        self.state.round = Some(Round { version, len, is_real, ..Round::default() });
+        self.state.round = Some(Round { version, len, is_real, era, ..Round::default() });
         let key = |purpose| keys::public(&self.own(cx, purpose, version));
         out.send(self.parent, message(KEYS, version, [key("shares"), key("masks")].concat()));
     }
@@ -294,8 +301,8 @@ impl Node for Child {
     fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
         let current = self.state.round.as_ref().map(|round| round.version);
         match event {
-            Event::Received { from, message } if message.kind == ASSIGN => {
-                self.begin(cx, &message, out);
+            Event::Received { from, mut message } if message.kind == ASSIGN => {
+                self.begin(cx, &mut message, out);
                 self.pass_on(cx, Event::Received { from, message }, out);
             }
             Event::Received { message, .. } if [ROSTER, BUNDLE, REVEAL].contains(&message.kind) => {

@@ -27,6 +27,7 @@ mod child;
 mod coded;
 mod grid;
 mod keys;
+mod retry;
 mod server;
 mod shamir;
 #[cfg(test)]

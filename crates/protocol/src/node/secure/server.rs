@@ -2,12 +2,14 @@
 
 use super::child::JOB_BIT;
 use super::coded::Code;
+use super::retry::{Retries, put_round, version_of};
 use super::{
     BUNDLE, KEYS, LEAST, MASKED, OPEN, REVEAL, ROSTER, SHARES, Scheme, Secret, SecureConfig, SecureState,
     Unmask,
 };
 use super::{entries, entries_of, entry, keys, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
+use crate::node::server::REPEAT;
 use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason, Work};
 use crate::policy::Why;
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Strange, Task};
@@ -19,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct BlindState {
     round: Option<Round>,
     jobs: u64,
+    #[serde(default)]
+    retries: Retries,
 }
 
 impl BlindState {
@@ -73,13 +77,52 @@ pub struct Blind {
     inner: Box<dyn Node>,
     config: SecureConfig,
     state: BlindState,
+    smallest_sum: Option<usize>,
 }
 
 impl Blind {
     /// Wraps a server.
     #[must_use]
     pub fn new(inner: Box<dyn Node>, config: SecureConfig, state: Option<BlindState>) -> Self {
-        Self { inner, config, state: state.unwrap_or_default() }
+        Self { inner, config, state: state.unwrap_or_default(), smallest_sum: None }
+    }
+
+    /// Repeats a round with fewer clients than this, instead of ending the run. The wrapped server needs a quorum.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn repeating_below(self, smallest_sum: Option<usize>) -> Self {
+        Self { smallest_sum, ..self }
+    }
+
+    fn abandon(&mut self, cx: &Cx, why: String, out: &mut Effects) {
+        let Some(round) = self.state.round.take() else { return };
+        if self.smallest_sum.is_none() || !self.state.retries.abandon(round.version) {
+            return out.push(Effect::Finish(Reason::Failed(why)));
+        }
+        round.masked.into_keys().for_each(|from| out.push(Effect::Dropped { from, why: Why::Late }));
+        for event in self.state.retries.take_postponed() {
+            // Work that the policy hands out now belongs to the abandoned round.
+            let mut effects = Effects::default();
+            self.inner.on(cx, event, &mut effects);
+            out.0.extend(
+                effects.0.into_iter().filter(
+                    |effect| !matches!(effect, Effect::Send { message, .. } if message.kind == ASSIGN),
+                ),
+            );
+        }
+        self.pass_on(cx, Event::Timer(REPEAT), out);
+    }
+
+    fn neighbour_changed(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Effects) {
+        let round = self.smallest_sum.and(self.state.round.as_ref());
+        match self.state.retries.note(
+            node,
+            is_there,
+            round.is_some_and(|round| round.masked.contains_key(&node)),
+        ) {
+            Some(event) => self.pass_on(cx, event, out),
+            None => self.advance(cx, out),
+        }
     }
 
     fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
@@ -88,8 +131,8 @@ impl Blind {
         let mut late = Vec::new();
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if message.kind == ASSIGN => {
-                    if self.takes_part(to, &message, out) {
+                Effect::Send { to, mut message } if message.kind == ASSIGN => {
+                    if self.takes_part(to, &mut message, out) {
                         out.send(to, message);
                     } else {
                         late.push((to, message.head));
@@ -134,8 +177,9 @@ impl Blind {
     }
 
     /// A child is given a model; says whether it can still join the others on this version.
-    fn takes_part(&mut self, child: NodeId, assignment: &Message, out: &mut Effects) -> bool {
-        let version = assignment.head.version.0;
+    fn takes_part(&mut self, child: NodeId, assignment: &mut Message, out: &mut Effects) -> bool {
+        let version = self.state.retries.round(assignment.head.version.0);
+        put_round(&mut assignment.head, version);
         let round = self.state.round.get_or_insert_default();
         if round.version != version || round.members.is_empty() {
             let len = match assignment.bodies.first().map(|body| &body.data) {
@@ -180,6 +224,7 @@ impl Blind {
                 Phase::Keys => LEAST,
                 _ => self.config.needed(round.keys.len()).max(2),
             };
+            let enough = enough.max(self.smallest_sum.filter(|_| round.phase < Phase::Opening).unwrap_or(0));
             let left = match round.phase {
                 Phase::Unmasking => return,
                 // Who has answered is needed no more.
@@ -189,12 +234,11 @@ impl Blind {
                 _ => round.present().count(),
             };
             if left < enough {
-                let (version, of) = (round.version, round.members.len());
-                self.state.round = None;
-                out.push(Effect::Finish(Reason::Failed(format!(
+                let (version, of) = (version_of(round.version), round.members.len());
+                let why = format!(
                     "secure aggregation of version {version} needs {enough} clients, and {left} of {of} are left"
-                ))));
-                return;
+                );
+                return self.abandon(cx, why, out);
             }
             if !next {
                 return;
@@ -303,6 +347,7 @@ impl Blind {
         for (child, (head, _)) in round.masked {
             self.tell(cx, child, head, mean.clone(), out);
         }
+        self.state.retries.take_postponed().into_iter().for_each(|event| self.pass_on(cx, event, out));
     }
 
     /// A masked update; one that cannot be added to the others is as if its child were gone.
@@ -317,7 +362,13 @@ impl Blind {
             }
             Data::Dense(_) => false,
         };
-        let current = round.phase == Phase::Updates && head.version.0 == round.version;
+        let is_of_another_attempt = self
+            .smallest_sum
+            .and(round.given.get(&from))
+            .is_some_and(|given| Task::from(given.detail).era != Progress::from(head.detail).era);
+        let current = round.phase == Phase::Updates
+            && head.version.0 == version_of(round.version)
+            && !is_of_another_attempt;
         match data {
             Some(data) if current && round.members.contains(&from) && fits(&data) => {
                 round.masked.insert(from, (head, data));
@@ -403,8 +454,9 @@ impl Node for Blind {
             }
             Event::Down(node) => {
                 self.lose(node);
-                self.pass_on(cx, Event::Down(node), out);
+                self.neighbour_changed(cx, node, false, out);
             }
+            Event::Up(node) => self.neighbour_changed(cx, node, true, out),
             event => self.pass_on(cx, event, out),
         }
     }

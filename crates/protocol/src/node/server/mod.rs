@@ -6,12 +6,16 @@
 
 mod claims;
 mod inbox;
+mod quorum;
 mod state;
 #[cfg(test)]
 mod tests;
 mod time;
 mod update;
 
+pub(super) use quorum::REPEAT;
+#[doc(hidden)]
+pub use quorum::{PAUSED_S, PAUSES, Quorum};
 pub use state::ServerState;
 
 use super::kinds::{CANCEL, GO_ON, SEND};
@@ -98,6 +102,7 @@ pub struct Server {
     uplink: Option<Uplink>,
     /// At hand, so that a child's place can be guessed without waiting for memory.
     first_child: NodeId,
+    quorum: Option<Box<(Quorum, String)>>,
 }
 
 /// The policy's one timer.
@@ -135,6 +140,7 @@ impl Server {
             time: PolicyTime::default(),
             uplink: None,
             policy: String::new(),
+            attendance: None,
         });
         if !state.policy.is_empty() {
             policy.load(&state.policy).expect("a state that this policy saved");
@@ -142,7 +148,7 @@ impl Server {
         let saved = state.uplink.take();
         let uplink = config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved));
         let first_child = config.children.first().copied().unwrap_or(NodeId(0));
-        Self { config, state, policy, uplink, first_child }
+        Self { config, state, policy, uplink, first_child, quorum: None }
     }
 
     /// A server that starts again from a durable state: its model and version survive, and what its policy has learned; its
@@ -249,7 +255,11 @@ impl Server {
     /// order in which it happened, so an update of before a loss is not one of a child that is not there.
     fn pump(&mut self, cx: &Cx, out: &mut Effects) {
         let is_mixing = |uplink: &Option<Uplink>| uplink.as_ref().is_some_and(Uplink::is_mixing);
-        while self.state.folding.is_none() && !self.state.finished && !is_mixing(&self.uplink) {
+        while self.state.folding.is_none()
+            && !self.state.finished
+            && !is_mixing(&self.uplink)
+            && self.release(cx, out)
+        {
             let Some(input) = self.state.inbox.pop_front() else { return };
             // A server that cannot keep up has heard of this child long ago.
             self.state.inbox.next_sender().into_iter().for_each(|next| self.prefetch_child(next));
@@ -298,7 +308,7 @@ impl Server {
             self.reply(child, assignment, out);
         }
         if !verdict.fold.is_empty() {
-            self.start_fold(verdict.fold, out);
+            self.aggregate(verdict.fold, out);
         }
     }
 
@@ -347,6 +357,7 @@ impl Server {
     /// A neighbour is lost or back. A child gets nothing more from the moment of its loss, and something again only
     /// once the policy has heard of both.
     fn neighbour_changed(&mut self, cx: &Cx, child: NodeId, alive: bool, out: &mut Effects) {
+        self.note_presence(cx, child, alive, out);
         if !self.state.children.contains_key(&child) {
             if !alive {
                 self.tell_uplink(uplink::Input::Lost, out);
@@ -391,6 +402,7 @@ impl Node for Server {
         }
         match event {
             Event::Start => {
+                self.count_workers(cx, out);
                 self.state.inbox.push_back(Input::Event(PolicyEvent::Start));
                 self.pump(cx, out);
             }
@@ -399,6 +411,11 @@ impl Node for Server {
             }
             Event::Received { message, .. } => self.tell_uplink(uplink::Input::Heard(message), out),
             Event::Done { job, outcome } => self.done(cx, job, outcome, out),
+            Event::Timer(quorum::PAUSE_TIMER) => self.stop_waiting(out),
+            Event::Timer(REPEAT) => {
+                self.abandon_round();
+                self.pump(cx, out);
+            }
             Event::Timer(_) if !self.state.time.is_due() => {}
             Event::Timer(_) => {
                 self.state.inbox.push_back(Input::Event(PolicyEvent::Timer));

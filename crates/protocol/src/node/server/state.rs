@@ -41,6 +41,8 @@ pub struct ServerState {
     pub(super) uplink: Option<UplinkState>,
     /// Filled in when it is saved, as the policy keeps its own.
     pub(super) policy: String,
+    #[serde(default)]
+    pub(super) attendance: Option<Box<super::quorum::Attendance>>,
 }
 
 impl ServerState {

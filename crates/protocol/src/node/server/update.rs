@@ -56,6 +56,8 @@ impl Server {
                 // so this has to count as its update.
                 _ => self.got(cx, from, head, (Params::absent(0), beside), out),
             }
+        } else if message.kind == super::quorum::PRESENT {
+            self.note_report(cx, from, &message.head, out);
         }
     }
 

@@ -44,6 +44,20 @@ impl Monitor {
         NextFrame { time, events: snapshot.account.events + pause }
     }
 
+    pub fn pause(&mut self, plan: &Plan, now: Time, server: NodeId, is_paused: bool) {
+        let name = &plan.nodes[server.index()].name;
+        let (kind, text) = match is_paused {
+            true => ("pause", format!("{name} pauses: {}", plan.pause_cause(server))),
+            false => ("back", format!("{name} continues")),
+        };
+        self.live.history.note(Incident {
+            time_s: now.seconds(),
+            kind: kind.to_owned(),
+            node: Some(server.0),
+            text,
+        });
+    }
+
     pub fn fault(&mut self, plan: &Plan, now: Time, fault: &Fault) {
         let name = |node: &NodeId| &plan.nodes[node.index()].name;
         let of = |kind, node: &NodeId, what: &str| (kind, Some(node.0), format!("{} {what}", name(node)));
