@@ -37,7 +37,7 @@ impl Accountant {
             _ if steps == 0 || rate == 0.0 => gaussian_epsilon(1.0, precision, delta),
             _ if noise <= 0.0 => f64::INFINITY,
             Self::Pld => pld::epsilon(rate, noise, steps, precision, delta),
-            Self::Rdp => renyi_epsilon(rate, noise, steps, precision, delta),
+            Self::Rdp => renyi_epsilon(&[(rate, noise, steps)], precision, delta),
         }
     }
 
@@ -120,9 +120,17 @@ pub fn epsilon(rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
     Accountant::Rdp.epsilon(rate, noise, steps, delta)
 }
 
-fn renyi_epsilon(rate: f64, noise: f64, steps: u64, precision: f64, delta: f64) -> f64 {
+/// As [`Accountant::composed`] by Rényi DP, for several runs with their own rate, noise and steps.
+#[doc(hidden)]
+#[must_use]
+pub fn renyi_epsilon(runs: &[(f64, f64, u64)], precision: f64, delta: f64) -> f64 {
+    let runs = runs.iter().filter(|(rate, _, steps)| *steps > 0 && *rate > 0.0);
+    if runs.clone().any(|(_, noise, _)| *noise <= 0.0) {
+        return f64::INFINITY;
+    }
     let at = |order: f64| {
-        let renyi = steps as f64 * renyi(rate, noise, order) + order * precision / 2.0;
+        let each = runs.clone().map(|(rate, noise, steps)| *steps as f64 * renyi(*rate, *noise, order));
+        let renyi = each.sum::<f64>() + order * precision / 2.0;
         renyi - (math::ln(delta) + math::ln(order)) / (order - 1.0) + math::ln((order - 1.0) / order)
     };
     orders().map(at).filter(|epsilon| !epsilon.is_nan()).fold(f64::INFINITY, f64::min).max(0.0)

@@ -70,6 +70,7 @@ pub struct SiteReader<'a> {
     seed: u64,
     shard_limit: Option<usize>,
     is_redacting: bool,
+    limits: Option<table::Limits>,
     tables: &'a dyn Tables,
 }
 
@@ -101,6 +102,7 @@ impl<'a> SiteReader<'a> {
             seed,
             shard_limit,
             is_redacting: false,
+            limits: None,
             tables,
         })
     }
@@ -109,6 +111,13 @@ impl<'a> SiteReader<'a> {
     #[must_use]
     pub fn redacting(self) -> Self {
         Self { is_redacting: true, ..self }
+    }
+
+    /// Applies the rules of the site's owner.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within(self, limits: Option<table::Limits>) -> Self {
+        Self { limits, ..self }
     }
 
     /// Whether the schema depends on the sites' summaries.
@@ -122,6 +131,13 @@ impl<'a> SiteReader<'a> {
     /// # Errors
     /// When they are missing or damaged.
     pub fn open(&self, folder: &Path) -> Result<Site, OptionError> {
+        let has_columns = self.limits.as_ref().is_some_and(|limits| limits.columns.is_some());
+        table::Refusal::unless(
+            self.table.is_some() || !has_columns,
+            "columns",
+            "the run needs `dataset: table`",
+        )
+        .map_err(table::Refusal::into_option_error)?;
         if let Some(options) = &self.documents {
             return Ok(Site::Documents(Box::new(Corpus::of_site(folder, options)?)));
         }
@@ -138,6 +154,10 @@ impl<'a> SiteReader<'a> {
         } else {
             options.train = folder.join(&options.train);
         }
+        self.limits
+            .iter()
+            .try_for_each(|limits| limits.confine(&mut options))
+            .map_err(table::Refusal::into_option_error)?;
         let data = TableData::open(&options, self.seed).map_err(|error| self.error(error))?;
         Ok(Site::Table(Box::new(data)))
     }
@@ -146,6 +166,7 @@ impl<'a> SiteReader<'a> {
     #[must_use]
     pub fn summarise(&self, site: &Site) -> SiteSummary {
         let min_count = self.table.as_ref().and_then(|table| table.min_count).unwrap_or(SITE_MIN_COUNT);
+        let min_count = min_count.max(self.limits.as_ref().map_or(1, |limits| limits.min_count));
         match site {
             Site::Table(data) => SiteSummary::Table(Box::new(data.summary(min_count))),
             Site::Documents(corpus) => {
@@ -195,6 +216,10 @@ impl<'a> SiteReader<'a> {
     pub fn load(&self, site: &Site, schema: &SiteSchema) -> Result<DataSet, OptionError> {
         let mut data = match (site, schema) {
             (Site::Table(data), SiteSchema::Table(agreement)) => {
+                self.limits
+                    .iter()
+                    .try_for_each(|limits| limits.check_schema(data, &agreement.schema))
+                    .map_err(table::Refusal::into_option_error)?;
                 let mut loaded = data.load(&agreement.schema).map_err(|error| self.error(error))?;
                 if self.table.as_ref().is_some_and(|table| table.train.as_os_str().is_empty()) {
                     loaded.notes.extend(data.unread_tables());

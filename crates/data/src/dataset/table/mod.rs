@@ -35,6 +35,7 @@ mod header;
 mod holdout;
 #[doc(hidden)]
 pub mod inspect;
+mod limits;
 mod load;
 mod merged;
 mod names;
@@ -66,7 +67,12 @@ pub use schema::{Feature, Kind, TableSchema, Target};
 pub use summary::Summary;
 pub use survey::TableData;
 #[doc(hidden)]
-pub use {encoding::InputName, needs::ModelNeeds, words::WORD_PATTERN};
+pub use {
+    encoding::InputName,
+    limits::{Limits, Refusal},
+    needs::ModelNeeds,
+    words::WORD_PATTERN,
+};
 
 use super::files::given;
 use super::{BuildData, DataContext, DataSet};

@@ -1,0 +1,103 @@
+//! What the owner of a table allows a scenario to read and reveal.
+
+use super::error::quoted;
+use super::file::TableFile;
+use super::options::{Format, Scalar, Scalars, TableOptions, texts};
+use super::schema::TableSchema;
+use super::survey::TableData;
+use hcddl_domain::OptionError;
+use std::path::Path;
+
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// `None` allows all.
+    pub columns: Option<Vec<String>>,
+    pub min_count: u64,
+    /// Whether a scenario may say where the header is.
+    pub allows_layout: bool,
+}
+
+/// A rule of a site that a run breaks.
+#[derive(Debug, thiserror::Error)]
+#[error("refused by the site's rule `{rule}`: {why}")]
+pub struct Refusal {
+    rule: &'static str,
+    why: String,
+}
+
+impl Refusal {
+    /// # Errors
+    /// The rule is not kept.
+    pub fn unless(is_kept: bool, rule: &'static str, why: &str) -> Result<(), Self> {
+        if is_kept { Ok(()) } else { Err(Self { rule, why: why.to_owned() }) }
+    }
+
+    #[must_use]
+    pub fn into_option_error(self) -> OptionError {
+        OptionError::new("", self.to_string(), "")
+    }
+}
+
+impl Limits {
+    /// Column names leave the site, also in errors. A scenario that moves the header would turn a row into such names.
+    fn open(&self, path: &Path, format: &Format, wanted: &[&str]) -> Result<Option<TableFile>, Refusal> {
+        let chosen = TableFile::open(path, format, wanted).ok();
+        let detected =
+            Format { encoding: format.encoding.clone(), sheet: format.sheet.clone(), ..Format::default() };
+        let is_usual = match (&chosen, TableFile::open(path, &detected, &[])) {
+            (Some(chosen), Ok(detected)) => {
+                chosen.header.names == detected.header.names || !chosen.has_names() && self.columns.is_none()
+            }
+            (None, Err(_)) => true,
+            _ => false,
+        };
+        let why = "the scenario finds another header than the site does; remove `header`, `skip_rows` and `separator`, or name the `sheet`";
+        Refusal::unless(is_usual || self.allows_layout, "allow_layout_options", why).map(|()| chosen)
+    }
+
+    fn forbids(&self, name: &String) -> bool {
+        self.columns.as_ref().is_some_and(|allowed| !allowed.contains(name))
+    }
+
+    fn check_use<'a>(
+        &self,
+        file: &TableFile,
+        mut used: impl Iterator<Item = &'a String>,
+    ) -> Result<(), Refusal> {
+        used.try_for_each(|name| {
+            let is_forbidden =
+                file.columns.column(name).is_some_and(|at| self.forbids(&file.header.names[at]));
+            Refusal::unless(
+                !is_forbidden,
+                "columns",
+                &format!("{} is not allowed; list it under `dataset.skip` only", quoted(name)),
+            )
+        })
+    }
+
+    /// Refuses options that break the limits, and skips the columns that are not allowed. A `group` never leaves the site.
+    pub(crate) fn confine(&self, options: &mut TableOptions) -> Result<(), Refusal> {
+        let written = options.min_count.unwrap_or(self.min_count);
+        let why = format!("`dataset.min_count` is {written}, and must be at least {}", self.min_count);
+        Refusal::unless(written >= self.min_count, "min_count", &why)?;
+        let (mut used, format) = (options.outputs(), options.reading().format);
+        let wanted: Vec<&str> = used.iter().map(String::as_str).collect();
+        let Some(file) = self.open(&options.train, &format, &wanted)? else { return Ok(()) };
+        if let Some(test) = &options.test {
+            self.open(test, &Format { header: Some(file.has_names()), ..format }, &wanted)?;
+        }
+        used.extend([&options.owner, &options.time].into_iter().flatten().map(Scalar::text));
+        self.check_use(&file, used.iter().chain(options.columns.keys()))?;
+        let forbidden = file.header.names.iter().filter(|name| self.forbids(name)).cloned();
+        options.skip = Some(Scalars::Several(
+            texts(options.skip.as_ref()).into_iter().chain(forbidden).map(Scalar::Text).collect(),
+        ));
+        Ok(())
+    }
+
+    /// The agreed schema comes from the controller too.
+    pub(crate) fn check_schema(&self, data: &TableData, schema: &TableSchema) -> Result<(), Refusal> {
+        let used = || schema.features.iter().map(|feature| &feature.name).chain(schema.outputs());
+        data.parts.iter().try_for_each(|part| self.check_use(&part.file, used()))
+    }
+}
