@@ -5,7 +5,10 @@ use anyhow::Context as _;
 use hcddl_deploy::deploy;
 use hcddl_deploy::deploy::inventory::is_host_name;
 use hcddl_deploy::deploy::join::{Terms, Token, serve_on};
+use hcddl_deploy::deploy::site::Journal;
+use hcddl_runtime::record::live::Tail;
 use std::path::Path;
+use std::time::Duration;
 
 /// Runs one node of a deployment.
 pub fn run(cx: &Context<'_>, dir: &Path, node: &str) -> anyhow::Result<Ending> {
@@ -49,9 +52,38 @@ pub fn join(
         return Err(Usage(text).into());
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    runtime.block_on(serve_on(&terms, address, &token.identity(), &name, cx.interrupt()));
-    runtime.shutdown_background();
-    Ok(())
+    let identity = token.identity();
+    let served = runtime.block_on(async {
+        tokio::select! {
+            never = show_journal(cx, terms.journal()) => match never {},
+            served = serve_on(&terms, address, &identity, &name, cx.interrupt()) => served,
+        }
+    });
+    // Long enough for cancelled requests to be entered in the journal.
+    runtime.shutdown_timeout(Duration::from_secs(1));
+    served.with_context(|| format!("cannot write into `{}`", Journal::at_home().dir().display()))
+}
+
+/// Prints what the site's other processes enter from now on.
+async fn show_journal(cx: &Context<'_>, journal: Option<Journal>) -> std::convert::Infallible {
+    let Some(journal) = journal else { return std::future::pending().await };
+    cx.note(
+        "site",
+        &format!("its log, its models and the record of what it sends are in {}", journal.dir().display()),
+    );
+    let mut tail = Tail::default();
+    tail.read_latest(&journal.log(), 1);
+    loop {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        for line in tail.read_latest(&journal.log(), 1 << 20).lines() {
+            cx.note("site", line.split_once(' ').map_or(line, |(_, text)| text));
+        }
+    }
+}
+
+/// Applies this device's policy to an installed run.
+pub fn admit(cx: &Context<'_>, dir: &Path, host: &str) -> anyhow::Result<()> {
+    deploy::node::admit(dir, host, cx.registry)
 }
 
 fn host_name() -> Option<String> {

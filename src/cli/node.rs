@@ -5,6 +5,7 @@ use crate::cli::terminal::context;
 use crate::cli::{Ending, Usage};
 use clap::Args;
 use hcddl_deploy::deploy::join::Terms;
+use hcddl_deploy::deploy::site::Policy;
 use hcddl_plan::registry::Registry;
 use std::path::PathBuf;
 
@@ -31,6 +32,9 @@ pub struct NodeArgs {
     /// This device's data, for `deploy.data: local`; with --own-program, runs on other data are refused
     #[arg(long, value_name = "DIR", requires = "join")]
     data_dir: Option<PathBuf>,
+    /// The rules that this site applies to every run, in YAML; implies --own-program
+    #[arg(long, value_name = "FILE", requires = "data_dir")]
+    policy: Option<PathBuf>,
 }
 
 impl NodeArgs {
@@ -42,7 +46,18 @@ impl NodeArgs {
 
 pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
     if let (Some(address), Some(token)) = (&args.join, &args.token) {
-        let terms = Terms { own_program: args.own_program, data_dir: args.data_dir.clone() };
+        let policy = args.policy.as_deref().map(Policy::read).transpose()?;
+        let terms = Terms {
+            own_program: args.own_program || policy.is_some(),
+            data_dir: args.data_dir.clone(),
+            token: Some(std::path::absolute(token)?),
+            policy,
+        };
+        crate::cli::interrupt::announce_as(if args.data_dir.is_some() {
+            "leaving the run; nothing more is sent"
+        } else {
+            "taking no more requests; running nodes continue"
+        });
         app::node::join(&context(registry), address, token, args.name.as_deref(), terms)?;
         return Ok(Ending::Interrupted);
     }

@@ -11,6 +11,8 @@ mod transfer;
 pub use client::{Client, without_credentials};
 pub use error::DownloadError;
 pub use progress::terminal_progress;
+#[doc(hidden)]
+pub use proxy::TunnelProxy;
 
 /// Looks up an environment variable, or what stands in for one.
 pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;

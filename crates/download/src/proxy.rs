@@ -13,6 +13,30 @@ pub(crate) struct Proxies {
     exceptions: String,
 }
 
+/// The proxy for a TLS connection that is not HTTP. It has no `Debug`, because of its password.
+pub struct TunnelProxy {
+    pub address: String,
+    /// `USER:PASSWORD`
+    pub credentials: Option<Vec<u8>>,
+}
+
+impl TunnelProxy {
+    /// The one that this process has for `HOST:PORT`.
+    ///
+    /// # Errors
+    /// It is not a plain HTTP proxy.
+    pub fn from_env(address: &str) -> Result<Option<Self>, DownloadError> {
+        let Ok(uri) = format!("https://{address}").parse() else { return Ok(None) };
+        let Some(proxy) = Proxies::new(&crate::environment).choose(&uri)? else { return Ok(None) };
+        if proxy.protocol() != ProxyProtocol::Http {
+            return Err(DownloadError::Settings("HTTPS_PROXY must begin with http://".to_owned()));
+        }
+        let login = proxy.username().map(|user| format!("{user}:{}", proxy.password().unwrap_or_default()));
+        let credentials = login.map(|login| percent_encoding::percent_decode_str(&login).collect());
+        Ok(Some(Self { address: format!("{}:{}", proxy.host(), proxy.port()), credentials }))
+    }
+}
+
 impl Proxies {
     pub fn new(variables: Variables<'_>) -> Self {
         let proxy = |lower, upper| first_set(variables, &[lower, upper, "all_proxy", "ALL_PROXY"]);

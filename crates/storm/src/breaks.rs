@@ -64,6 +64,14 @@ impl World<'_> {
                     }
                 }
             }
+            Fault::Revoke { node } => {
+                self.wiretap.revoked = Some((NodeId(node), self.now));
+                let excluded = self.excluded();
+                self.slots
+                    .iter_mut()
+                    .flat_map(|slot| &mut slot.stage)
+                    .for_each(|stage| stage.world.excluded.clone_from(&excluded));
+            }
             Fault::FullDisk { node, down } => {
                 let slot = &mut self.slots[node as usize];
                 slot.is_full = true;

@@ -32,6 +32,7 @@ pub(super) struct Desk {
     pub is_saving: bool,
     pub disk_full: bool,
     pub interrupted: bool,
+    pub excluded: Vec<String>,
 }
 
 impl Desk {
@@ -66,6 +67,10 @@ impl World for Desk {
 
     fn notice(&mut self, to: NodeId, bytes: Vec<u8>) {
         self.wants.push(Want::Notice(to, bytes));
+    }
+
+    fn excluded(&self) -> Vec<String> {
+        self.excluded.clone()
     }
 
     fn traffic(&self) -> Traffic {

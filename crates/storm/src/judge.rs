@@ -17,6 +17,7 @@ const STATE_MAX: usize = 40_000;
 /// What became of a run.
 pub(super) fn judge(world: &World<'_>, ready: &Ready, dir: &Path) -> Result<Report, String> {
     let plan = &ready.plan;
+    world.wiretap.violation.clone().map_or(Ok(()), Err)?;
     let (node, bytes) = world.largest;
     if bytes > STATE_MAX {
         return Err(format!("the state of {} grew to {bytes} bytes", plan.nodes[node.index()].name));
@@ -53,6 +54,7 @@ pub(super) fn judge(world: &World<'_>, ready: &Ready, dir: &Path) -> Result<Repo
         for life in 0..lives {
             let path = own.join(format!("life{life}/commits.csv"));
             let table = std::fs::read_to_string(path).unwrap_or_default();
+            super::federation::check_commits(plan, i, &table)?;
             once(&table, &node.name, &|who| hands_out_once && !lost.contains(who))?;
         }
         if hcddl_deploy::deploy::node::evaluates(plan, NodeId(i as u32)) {

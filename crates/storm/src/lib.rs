@@ -9,6 +9,7 @@ mod breaks;
 mod connections;
 mod desk;
 mod edge;
+mod federation;
 pub mod fleet;
 mod judge;
 pub mod plain;

@@ -19,6 +19,7 @@ impl World<'_> {
         let own = self.own(node);
         std::fs::create_dir_all(&own).map_err(|error| error.to_string())?;
         let ready = self.ready;
+        let excluded = self.excluded();
         let slot = &mut self.slots[node.index()];
         if slot.stage.is_some() || slot.ended.is_some() || !slot.is_powered {
             return Ok(());
@@ -40,6 +41,7 @@ impl World<'_> {
             is_saving: false,
             disk_full: slot.is_full,
             interrupted: false,
+            excluded,
         };
         let Ready { plan, registry, learner, settings } = ready;
         let parts = StageParts { place, plan, registry, learner, settings, saved };
@@ -117,6 +119,7 @@ impl World<'_> {
         for want in std::mem::take(&mut stage.world.wants) {
             match want {
                 Want::Send(to, stamp, message) => {
+                    self.overhear(node, to, &message);
                     let at = self.edge_to(node, to);
                     self.ask(at, Told::Send((stamp, Box::new(message))), None);
                 }

@@ -35,6 +35,8 @@ pub enum Fault {
     Reset { a: u32, b: u32 },
     /// A node's order log cannot be written any more, until it is started again: its disk is full.
     FullDisk { node: u32, down: u64 },
+    /// The other nodes are told that a worker's token is revoked. The worker itself goes on.
+    Revoke { node: u32 },
 }
 
 impl Fault {
@@ -44,7 +46,7 @@ impl Fault {
         match *self {
             Self::Kill { down, .. } | Self::PowerCut { down, .. } | Self::FullDisk { down, .. } => down,
             Self::Pause { pause, .. } | Self::Isolate { pause, .. } | Self::Cut { pause, .. } => pause,
-            Self::Reset { .. } => 0,
+            Self::Reset { .. } | Self::Revoke { .. } => 0,
         }
     }
 }
@@ -195,7 +197,7 @@ fn scenario(stream: &mut Stream) -> (String, u32, u64) {
     (text, nodes, detection)
 }
 
-fn fault(stream: &mut Stream, nodes: u32) -> Fault {
+pub(super) fn fault(stream: &mut Stream, nodes: u32) -> Fault {
     let node = stream.below(u64::from(nodes)) as u32;
     let other = (node + 1 + stream.below(u64::from(nodes) - 1) as u32) % nodes;
     let long = pick(stream, &[20u64, 200, 900, 2500, 6000]) + stream.below(50);

@@ -133,6 +133,7 @@ pub(super) struct World<'a> {
     pub events: u64,
     /// The largest saved state of a node, in bytes.
     pub largest: (NodeId, usize),
+    pub wiretap: super::federation::Wiretap,
     pub(super) over_since: Option<Time>,
 }
 
@@ -182,6 +183,7 @@ impl<'a> World<'a> {
             stream: Stream::new(weather.seed, "storm", 1, 0),
             events: 0,
             largest: (NodeId(0), 0),
+            wiretap: Default::default(),
             over_since: None,
         };
         for node in 0..plan.nodes.len() as u32 {

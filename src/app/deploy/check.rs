@@ -3,13 +3,14 @@
 use super::programs::{Destination, Installer, concurrently};
 use super::survey::Survey;
 use super::target::Target;
-use super::{StartOptions, block_on, supplies};
+use super::{StartOptions, block_on, registration, supplies};
 use crate::app::Context;
 use hcddl_deploy::deploy::controller::check::{Findings, judge};
 use hcddl_deploy::deploy::controller::rehearsal::Rehearsal;
 use hcddl_deploy::deploy::controller::{self, Fleet, HostRecord, Location, Parcel, Probe, each, random_hex};
 use hcddl_deploy::deploy::node::rehearsal::{self, Report};
 use hcddl_deploy::deploy::placement;
+use hcddl_deploy::deploy::remote::Remote;
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::{Plan, Role};
@@ -18,13 +19,22 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The findings for each host of the target.
-pub fn check(target: &Target<'_>, options: &StartOptions) -> anyhow::Result<Vec<Findings>> {
+pub fn check<'a>(
+    cx: &'a Context<'a>,
+    mut options: StartOptions,
+) -> anyhow::Result<(Target<'a>, Vec<Findings>)> {
     block_on(async {
-        let fleet = options.connection.connect(target.hosts.clone()).await?;
+        let (reach, _) = registration::open(cx, &mut options).await?;
+        let mut loaded = Target::load(&options, cx)?;
+        let installer =
+            Installer::new(cx, &options.programs, Some(&loaded.session), options.hosts.is_local())?;
+        loaded.use_own_program(&installer)?;
+        let (target, options) = (&loaded, &options);
+        let fleet = reach.connect(target.hosts.clone()).await?;
         let mut check = Check::inspect(target, options, &fleet).await?;
         // Pushed samples are measured before anything is installed. Other parcels depend on the survey.
         let parcel = target.session.plan.pushes_samples().then(|| check.parcel()).transpose()?;
-        let ready = check.install(options).await?;
+        let ready = check.install(&installer).await;
         let paths: Vec<_> = ready.iter().map(|host| Some(host.as_ref()?.program.clone())).collect();
         if Survey::run(target, &fleet, &paths).await?.add_to(&mut check.found) {
             let parcel = parcel.map_or_else(|| check.parcel(), Ok)?;
@@ -32,7 +42,7 @@ pub fn check(target: &Target<'_>, options: &StartOptions) -> anyhow::Result<Vec<
         }
         let found = check.found;
         fleet.close().await;
-        Ok(found)
+        Ok((loaded, found))
     })
 }
 
@@ -54,8 +64,10 @@ impl<'a> Check<'a> {
         let probed = fleet.each(|_, remote| async move { Probe::of(&remote).await }).await;
         let probes: Vec<Probe> = probed.iter().map(|probe| probe.clone().unwrap_or_default()).collect();
         let mut locations = controller::locate(fleet, &probes).await;
-        if options.hosts.is_local() {
-            locations[0].base = fleet.control.path().display().to_string();
+        if let Some(own) =
+            target.hosts.iter().position(|host| options.hosts.is_local() || registration::is_controller(host))
+        {
+            locations[own].base = fleet.control.path().display().to_string();
         }
         let found =
             target.hosts.iter().zip(&locations).zip(probed).map(|((host, location), probed)| match probed {
@@ -79,7 +91,9 @@ impl<'a> Check<'a> {
         let mut parcel = supplies::parcel(session, deployment, false, None)?;
         let mut sizes = vec![0; hosts.len()];
         for ((own, node), seat) in parcel.nodes.iter_mut().zip(&session.plan.nodes).zip(seats) {
-            if let Some((_, bytes)) = own.data.take() {
+            if let Some((_, bytes)) =
+                own.data.take_if(|_| !self.fleet.remotes[seat.host].as_ref().is_ok_and(Remote::is_restricted))
+            {
                 sizes[seat.host] += bytes.len() as u64;
                 own.files.push((format!("data/{}.bin", node.name), Arc::unwrap_or_clone(bytes)));
             }
@@ -94,10 +108,7 @@ impl<'a> Check<'a> {
     }
 
     /// Pushes the program, once for hosts that see the same files. Returns the hosts on which it runs.
-    async fn install(&mut self, options: &StartOptions) -> anyhow::Result<Vec<Option<HostRecord>>> {
-        let session = &self.target.session;
-        let installer =
-            &Installer::new(session.context(), &options.programs, Some(session), options.hosts.is_local())?;
+    async fn install(&mut self, installer: &Installer<'_>) -> Vec<Option<HostRecord>> {
         let jobs =
             self.locations.iter().enumerate().map(|(index, location)| {
                 let to = Destination::of(self.fleet, index, location)
@@ -121,7 +132,7 @@ impl<'a> Check<'a> {
                 None => {}
             }
         }
-        Ok(ready)
+        ready
     }
 
     async fn rehearse(&mut self, ready: &[Option<HostRecord>], parcel: Arc<Parcel>) {

@@ -14,17 +14,21 @@ pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Dep
     let run_dir = known::find(&options.run)?;
     let (dir, _hold) = destination(&run_dir, options.take_over)?;
     let record = known::read(&run_dir)?;
-    let (mut ending, mut status) = (Ending::Done, None);
+    let (mut ending, mut status, mut connected) = (Ending::Done, None, None);
     // Nothing is left on the hosts of a run that was cleaned.
     if !record.cleaned {
-        let (_, record, fleet, _reach) = known::open(cx, options).await?;
+        let (_, record, fleet, reach) = known::open(cx, options).await?;
         let hosts = known::asked(&fleet, &record).await;
         let is_running = ask_for_model(cx, &fleet, &record, &hosts, &Deployment::read(&run_dir)?).await;
         ending = known::ending(!known::fetch_all(cx, &fleet, &record, &dir).await.contains(&false));
-        fleet.close().await;
+        connected = Some((fleet, reach));
         status = is_running.then_some(Status { record, hosts });
     }
     let results = results::gather_so_far(&dir, status.is_some(), cx)?;
+    if let Some((fleet, _reach)) = connected {
+        super::delivery::to_sites(cx, &fleet, &record, &dir, &results.summary).await;
+        fleet.close().await;
+    }
     // It may have finished meanwhile.
     let status = status.filter(|_| !results.summary.reason.is_complete());
     hcddl_deploy::deploy::live::settle(&dir, Some(&results.summary), status.is_some());

@@ -29,7 +29,7 @@ impl Hosts {
             Self::Local => Ok(Pool::new("--local".to_owned(), vec![Host::here()])),
             Self::Join(JoinOptions { address, joined, .. }) => {
                 if joined.is_empty() {
-                    let text = "--join works only with `hcddl deploy run`";
+                    let text = "--join works only with `hcddl deploy run` and `check`";
                     return Err(Usage(text.to_owned()).into());
                 }
                 Ok(Pool::new(format!("--join {address}"), joined.clone()))
@@ -87,6 +87,8 @@ pub struct JoinOptions {
     /// How long to wait for them. Default: 10 minutes.
     pub patience: Duration,
     pub(crate) joined: Vec<Host>,
+    /// `deploy.placement`, and where the other servers go.
+    pub(crate) placement: Vec<(hcddl_domain::NodeId, String)>,
 }
 
 impl JoinOptions {
@@ -99,6 +101,7 @@ impl JoinOptions {
             devices: None,
             patience: Duration::from_secs(600),
             joined: Vec::new(),
+            placement: Vec::new(),
         }
     }
 }

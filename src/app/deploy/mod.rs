@@ -2,6 +2,8 @@
 
 mod build;
 pub(crate) mod check;
+mod delivery;
+pub(crate) mod endpoint;
 mod fetch;
 mod hosts;
 pub(crate) mod known;
@@ -10,6 +12,7 @@ mod options;
 mod peers;
 pub(crate) mod programs;
 mod reach;
+mod registration;
 pub(crate) mod render;
 mod results;
 mod run;
@@ -17,6 +20,7 @@ pub(crate) mod supervisor;
 mod supplies;
 pub(crate) mod survey;
 pub(crate) mod target;
+mod upkeep;
 mod watch;
 
 pub use build::{BuildOptions, build};

@@ -5,20 +5,23 @@ use crate::app::{Context, Usage};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{ControlDir, Fleet, Record};
 use hcddl_deploy::deploy::inventory::Host;
-use hcddl_deploy::deploy::join::{Desk, Joined, Relay, Token};
+use hcddl_deploy::deploy::join::{Desk, Joined, Relay, Token, valid_token};
 use hcddl_deploy::deploy::remote::Remote;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// In the run directory: names the socket of the process that has the endpoint.
-const RELAY: &str = ".endpoint";
+pub(super) const RELAY: &str = ".endpoint";
+/// The endpoint of a detached run stays for so long after its last use.
+const LINGER: Duration = Duration::from_secs(2);
 /// Devices call at least every 10 s.
 pub const RECONNECT: Duration = Duration::from_secs(15);
 
 pub struct Reach {
     connection: Connection,
     way: Way,
+    token: Option<PathBuf>,
     shared: Option<(ControlDir, PathBuf)>,
 }
 
@@ -30,7 +33,10 @@ enum Way {
 
 impl Drop for Reach {
     fn drop(&mut self) {
-        if let Some((_, file)) = &self.shared {
+        // Another process may have taken over.
+        if let Some((folder, file)) = &self.shared
+            && std::fs::read_to_string(file).is_ok_and(|socket| Path::new(&socket).starts_with(folder.path()))
+        {
             let _ = std::fs::remove_file(file);
         }
     }
@@ -45,13 +51,29 @@ impl Reach {
         let way = match endpoint {
             None => Way::Ssh,
             Some((address, path)) => {
-                let desk = Desk::open_with_token(*address, &Token::read(path, "controller")?, path).await;
+                let (token, begun) = (Token::read(path, "controller")?, Instant::now());
+                let desk = loop {
+                    match Desk::open_with_token(*address, &token, path).await {
+                        Err(error)
+                            if error.kind() == std::io::ErrorKind::AddrInUse
+                                && begun.elapsed() < 3 * LINGER =>
+                        {
+                            tokio::time::sleep(Duration::from_millis(100)).await
+                        }
+                        desk => break desk,
+                    }
+                };
                 Way::Endpoint(
                     desk.map_err(|error| Usage(format!("--join {address}: cannot listen: {error}")))?,
                 )
             }
         };
-        Ok(Self { connection: connection.clone(), way, shared: None })
+        Ok(Self {
+            connection: connection.clone(),
+            way,
+            token: endpoint.map(|(_, token)| token.clone()),
+            shared: None,
+        })
     }
 
     /// For commands that work with and without a running controller.
@@ -61,15 +83,24 @@ impl Reach {
         dir: &Path,
         record: &Record,
     ) -> anyhow::Result<Self> {
+        let endpoint = Roster::read(dir)?.endpoint;
         if let Ok(socket) = std::fs::read_to_string(dir.join(RELAY))
             && let relay = Relay(socket.into())
             && relay.devices().await.is_ok()
         {
-            return Ok(Self { connection: connection.clone(), way: Way::Relayed(relay), shared: None });
+            let reach = Self {
+                connection: connection.clone(),
+                way: Way::Relayed(relay),
+                token: endpoint.map(|(_, token)| token),
+                shared: None,
+            };
+            let age = dir.join(RELAY).metadata()?.modified()?.elapsed().unwrap_or_default();
+            reach.wait_for_devices(cx, record, RECONNECT.saturating_sub(age)).await?;
+            return Ok(reach);
         }
-        let mut reach = Self::open(connection, Roster::read(dir)?.endpoint.as_ref()).await?;
-        reach.wait_for_devices(cx, record, RECONNECT.max(connection.timeout)).await?;
+        let mut reach = Self::open(connection, endpoint.as_ref()).await?;
         reach.share(dir)?;
+        reach.wait_for_devices(cx, record, RECONNECT.max(connection.timeout)).await?;
         Ok(reach)
     }
 
@@ -80,6 +111,16 @@ impl Reach {
         let socket = folder.path().join("devices.sock");
         desk.share(&socket)?;
         std::fs::write(file, socket.as_os_str().as_encoded_bytes())
+    }
+
+    pub fn owns_endpoint(&self) -> bool {
+        matches!(self.way, Way::Endpoint(_))
+    }
+
+    pub async fn until_unused(&self) {
+        if let Way::Endpoint(desk) = &self.way {
+            desk.until_unused(LINGER).await;
+        }
     }
 
     pub fn is_joined(&self) -> bool {
@@ -113,19 +154,22 @@ impl Reach {
         record: &Record,
         patience: Duration,
     ) -> anyhow::Result<()> {
-        if !self.is_joined() {
-            return Ok(());
+        let Some(token) = &self.token else { return Ok(()) };
+        let hosts = record
+            .hosts
+            .iter()
+            .filter(|host| !host.is_vacant() && !host.host.local)
+            .map(|host| &host.host.name);
+        let awaited: Vec<&String> =
+            hosts.filter(|name| !matches!(valid_token(token, name), Ok(None))).collect();
+        if self.owns_endpoint() {
+            cx.step("waiting", &format!("up to {} s for the devices to reconnect", patience.as_secs()));
         }
-        cx.step("waiting", &format!("up to {} s for the devices to reconnect", patience.as_secs()));
         let begun = Instant::now();
         while begun.elapsed() < patience {
             cx.check_cancelled()?;
             let there = self.joined().await;
-            if record
-                .hosts
-                .iter()
-                .all(|host| host.is_vacant() || there.iter().any(|device| device.name == host.host.name))
-            {
+            if awaited.iter().all(|name| there.iter().any(|device| device.name == **name)) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -147,7 +191,7 @@ impl Reach {
 
     /// Connects to one more host for a fleet, if it answers.
     pub async fn dial(&self, fleet: &Fleet, host: &Host) -> Option<Remote> {
-        if !self.is_joined() {
+        if !self.is_joined() || host.local {
             return Remote::connect(host, fleet.timeout, fleet.control.path()).await.ok();
         }
         let device = self.joined().await.into_iter().find(|device| device.name == host.name)?;
@@ -158,7 +202,7 @@ impl Reach {
     pub fn link(&self, fleet: &Fleet, index: usize) -> Option<Remote> {
         let host = &fleet.hosts[index];
         match &self.way {
-            Way::Endpoint(desk) => Some(Remote::joined(host, desk.expect(&host.name))),
+            Way::Endpoint(desk) if !host.local => Some(Remote::joined(host, desk.expect(&host.name))),
             _ => fleet.remotes[index].as_ref().ok().cloned(),
         }
     }

@@ -4,15 +4,14 @@ mod absent;
 mod first_commit;
 mod follow;
 mod late;
-mod registration;
 mod restore;
 pub(super) mod resume;
 
 use super::programs::Installer;
 use super::reach::Reach;
 use super::target::Target;
-use super::{Deployed, Hosts, StartOptions, known, results, supplies};
-use crate::app::{Context, Ending, Usage, session};
+use super::{Deployed, StartOptions, known, registration, results, supplies};
+use crate::app::{Context, Ending, Usage};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{
     self, Fleet, Hold, HostRecord, HostState, Location, Parcel, Probe, RECORD, Record, random_hex,
@@ -51,15 +50,7 @@ struct Run<'a> {
 
 pub async fn start(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
     let mut options = options.clone();
-    let mut roster = Roster::default();
-    if let Hosts::Join(join) = &options.hosts {
-        roster.endpoint = Some((join.address, std::path::absolute(&join.token)?));
-    }
-    let reach = Reach::open(&options.connection, roster.endpoint.as_ref()).await?;
-    if let Hosts::Join(join) = &mut options.hosts {
-        let session = session::load(&options.scenario, &options.overrides, cx)?;
-        join.joined = registration::wait(cx, join, &reach, &session.plan).await?;
-    }
+    let (reach, roster) = registration::open(cx, &mut options).await?;
     deploy(&options, reach, roster, cx).await
 }
 
@@ -110,6 +101,7 @@ async fn deploy(
     let learner = has_data.then(|| target.session.learner()).transpose()?;
     warn_of_what_is_left_out(&target, cx);
     let installer = Installer::new(cx, &options.programs, Some(&target.session), options.hosts.is_local())?;
+    target.use_own_program(&installer)?;
     roster.python = options.programs.python.clone();
     let interrupt = cx.interrupt();
     let mut fleet = reach.connect(target.hosts.clone()).await?;
@@ -172,6 +164,10 @@ async fn deploy(
     if options.detach {
         let detached = run.result(Ending::Done);
         run.fleet.close().await;
+        if run.reach.is_joined() {
+            drop(run.reach);
+            super::endpoint::spawn(&run.installer.local_program()?, &run.dir).await?;
+        }
         return Ok(detached);
     }
     let deployed = run.follow().await?;
@@ -207,7 +203,7 @@ fn prepare(
     let dir = RunDir::create(Some(&out), &plan.name)?;
     let hosts = target.hosts.iter().zip(locations).zip(programs).enumerate().map(
         |(index, ((host, location), program))| {
-            let base = match options.hosts.is_local() {
+            let base = match options.hosts.is_local() || registration::is_controller(host) {
                 true => dir.join("local").display().to_string(),
                 // It could not be reached, so its place is vacant.
                 false if location.probe.home.is_empty() => String::new(),
@@ -272,8 +268,7 @@ impl Run<'_> {
         self.cx.step("pushed", &text);
         for (host, _) in self.fleet.hosts.iter().zip(&self.fleet.remotes).filter(|(_, remote)| remote.is_ok())
         {
-            self.roster.outdated.remove(&host.name);
-            self.roster.fetched.remove(&host.name);
+            self.roster.supplied(host);
         }
         self.roster.write(&self.dir)?;
         let started = self.fleet.each(|index, remote| {

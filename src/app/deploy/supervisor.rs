@@ -58,8 +58,8 @@ fn wait_until(patience: Duration, holds: impl Fn() -> bool) {
 /// Supervises a run again after a reboot, unless it has ended.
 pub fn boot(dir: &Path) -> anyhow::Result<()> {
     let (deployment, host) = (Deployment::read(dir)?, AgentStatus::read(dir)?.host);
-    // Neither cron nor a user service waits for the network.
-    wait_until(Duration::from_secs(600), || {
+    // Neither cron nor a user service waits for the network. The host may also have a new address.
+    wait_until(Duration::from_secs(60), || {
         let mut own = deployment.nodes.iter().filter(|node| node.host == host);
         own.all(|node| std::net::UdpSocket::bind((node.bind.as_str(), 0)).is_ok())
     });

@@ -1,6 +1,8 @@
 //! What is to be deployed where: the same for `check`, `plan`, `run` and `render`.
 
 use super::StartOptions;
+use super::programs::Installer;
+use super::registration::is_controller;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Usage};
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
@@ -23,7 +25,10 @@ pub struct Target<'a> {
 impl<'a> Target<'a> {
     /// Reads scenario and inventory and places the nodes.
     pub fn load(options: &StartOptions, cx: &'a Context<'a>) -> anyhow::Result<Self> {
-        let session = session::load(&options.scenario, &options.overrides, cx)?;
+        let mut session = session::load(&options.scenario, &options.overrides, cx)?;
+        if let super::Hosts::Join(join) = &options.hosts {
+            session.plan.deploy.placement.clone_from(&join.placement);
+        }
         let plan = &session.plan;
         if plan.extension().saves_own_models && plan.peers.is_none() {
             let text = "deployed clients cannot save their personal models; remove `evaluation.own_models`, or use `hcddl sim`";
@@ -76,16 +81,52 @@ impl<'a> Target<'a> {
         };
         let hosts = used.iter().map(|host| pool[*host].clone()).collect();
         let mut target = Self { session, hosts, data_dirs, seats: seats.into_iter().map(place).collect() };
-        if options.hosts.is_local() && !target.session.has("deploy.port") {
-            target.take_free_ports()?;
+        let own = target.hosts.iter().position(|host| options.hosts.is_local() || is_controller(host));
+        if let Some(own) = own {
+            target.check_callers(own)?;
+            if !target.session.has("deploy.port") {
+                target.take_free_ports(own)?;
+            }
         }
         Ok(target)
     }
 
+    /// Nodes on the controller's host have no token with which to call a device.
+    fn check_callers(&self, own: usize) -> Result<(), Usage> {
+        for ((node, seat), id) in self.session.plan.nodes.iter().zip(&self.seats).zip(0..) {
+            let mut called = node
+                .parent
+                .into_iter()
+                .chain(node.neighbours.iter().map(|other| other.node).filter(|other| other.0 < id));
+            if let Some(other) =
+                called.find(|other| seat.host == own && self.seats[other.index()].host != own)
+            {
+                let other = &self.session.plan.nodes[other.index()].name;
+                return Err(Usage(format!(
+                    "`deploy.placement`: `{}` is on the controller, so `{other}` must be there too",
+                    node.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Nothing is pushed to the controller's own host.
+    pub(super) fn use_own_program(&mut self, installer: &Installer<'_>) -> anyhow::Result<()> {
+        if let Some(host) = self.hosts.iter_mut().find(|host| is_controller(host)) {
+            host.program = Some(installer.local_program()?);
+        }
+        Ok(())
+    }
+
     /// Several runs on one machine, as in tests, must not meet.
-    fn take_free_ports(&mut self) -> anyhow::Result<()> {
-        let free = hcddl_deploy::transport::free_ports(self.seats.len())?;
-        self.seats.iter_mut().zip(free).for_each(|(seat, port)| seat.port = port);
+    fn take_free_ports(&mut self, host: usize) -> anyhow::Result<()> {
+        let free = hcddl_deploy::transport::free_ports(self.nodes_of(host).len())?;
+        self.seats
+            .iter_mut()
+            .filter(|seat| seat.host == host)
+            .zip(free)
+            .for_each(|(seat, port)| seat.port = port);
         Ok(())
     }
 

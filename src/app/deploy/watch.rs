@@ -58,7 +58,9 @@ async fn follow(
         }
     }
     let interrupt = cx.interrupt();
+    let upkeep = super::upkeep::Upkeep { cx, reach: &reach, fleet: &fleet, record: &record, dir: &dir };
     let end = tokio::select! {
+        never = upkeep.exclude_revoked() => match never {},
         end = following.until_end(&interrupt, show) => Some(end),
         () = changed(&dir, &record) => None,
     };

@@ -33,7 +33,7 @@ pub struct TargetArgs {
     /// The controller's token (`hcddl deploy token`)
     #[arg(long, value_name = "FILE", requires = "join")]
     pub token: Option<PathBuf>,
-    /// Devices to wait for [default: one for each node]
+    /// Devices to wait for [default: until each node has a host]
     #[arg(long, value_name = "N", requires = "join", value_parser = clap::value_parser!(u16).range(1..))]
     pub devices: Option<u16>,
     /// How long to wait for devices to register

@@ -10,9 +10,8 @@ use hcddl_plan::registry::Registry;
 use serde_json::json;
 
 pub fn execute(args: &TargetArgs, registry: &Registry) -> anyhow::Result<Ending> {
-    let (cx, options) = (&context(registry), &args.options()?);
-    let target = Target::load(options, cx)?;
-    let found = deploy::check::check(&target, options)?;
+    let cx = &context(registry);
+    let (target, found) = deploy::check::check(cx, args.options()?)?;
     show(&target, &found, args.json)?;
     let good = found.iter().all(|findings| findings.problems.is_empty());
     Ok(if good { Ending::Done } else { Ending::Failed })

@@ -67,6 +67,12 @@ enum What {
     Render(render::RenderArgs),
     /// Cross-compile the programs for devices, after an install from source
     Build(build::BuildArgs),
+    /// Keep the registration endpoint of a detached run open
+    #[command(hide = true)]
+    Endpoint {
+        /// Directory of the run
+        dir: std::path::PathBuf,
+    },
 }
 
 pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -82,6 +88,10 @@ pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending>
         Some(What::Clean(args)) => known::clean(args, registry),
         Some(What::Fetch(args)) => known::fetch(args, registry),
         Some(What::Build(args)) => build::execute(args, registry),
+        Some(What::Endpoint { dir }) => {
+            crate::app::deploy::endpoint::serve(&super::terminal::context(registry), dir)
+                .map(|()| Ending::Done)
+        }
         Some(What::Token(args)) => token::execute(args),
         Some(What::Render(args)) => render::execute(args, registry),
     }

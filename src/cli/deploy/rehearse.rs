@@ -15,9 +15,15 @@ pub struct RehearseArgs {
     /// This host's name in the run
     #[arg(value_name = "HOST")]
     host: String,
+    /// Only apply this device's policy
+    #[arg(long)]
+    admit: bool,
 }
 
 pub fn execute(args: &RehearseArgs, registry: &Registry) -> anyhow::Result<Ending> {
+    if args.admit {
+        return crate::app::node::admit(&context(registry), &args.dir, &args.host).map(|()| Ending::Done);
+    }
     let (sender, lines) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         std::io::stdin().lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));

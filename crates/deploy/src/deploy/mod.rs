@@ -35,12 +35,17 @@ pub mod placement;
 pub mod remote;
 pub mod result;
 #[doc(hidden)]
+pub mod site;
+#[doc(hidden)]
 pub mod survey;
 pub mod trace;
 mod undone;
 mod versioned;
 
 pub use deployment::{Deployment, NodeProgress, NodeState, Placed};
+
+/// In a run's directory on a host: the nodes of revoked devices, one per line.
+const EXCLUDED: &str = "excluded.txt";
 
 /// File names in the directory of a node.
 pub mod node_file {

@@ -37,6 +37,30 @@ where
     first_success(attempts).await
 }
 
+/// The first success of two attempts. The second begins when the first has failed, or after its head start.
+pub(crate) async fn prefer<T>(
+    first: impl Future<Output = io::Result<T>>,
+    head_start: Duration,
+    second: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    let (mut first, mut second) = (Box::pin(first), Box::pin(second));
+    let both = |a: io::Error, b: io::Error| io::Error::new(a.kind(), format!("{a}; {b}"));
+    let ended = match tokio::time::timeout(head_start, &mut first).await {
+        Ok(ended) => ended,
+        Err(_) => tokio::select! {
+            ended = &mut first => ended,
+            ended = &mut second => return match ended {
+                Err(b) => first.await.map_err(|a| both(a, b)),
+                success => success,
+            },
+        },
+    };
+    match ended {
+        Err(a) => second.await.map_err(|b| both(a, b)),
+        success => success,
+    }
+}
+
 async fn first_success<T: 'static>(mut attempts: JoinSet<io::Result<T>>) -> io::Result<T> {
     let mut first_error = None;
     while let Some(ended) = attempts.join_next().await {

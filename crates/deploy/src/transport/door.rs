@@ -120,9 +120,13 @@ impl Door {
 /// # Errors
 /// When nobody answers, or not the controller that the identity belongs to.
 pub async fn call(address: &str, identity: &Identity) -> io::Result<Box<dyn Connection>> {
+    Ok(Box::new(connect(address, identity, &Arc::default()).await?.io))
+}
+
+pub(super) async fn connect(address: &str, identity: &Identity, totals: &Arc<Totals>) -> io::Result<Stream> {
     let tls = Tls::new(SUBJECT, identity).map_err(io::Error::other)?;
-    let totals = Arc::new(Totals::default());
-    let calling = Stream::connect(address, Some(&tls), CONTROLLER, &totals);
-    let stream = tokio::time::timeout(HANDSHAKE, calling).await.map_err(|_| io::ErrorKind::TimedOut)??;
-    Ok(Box::new(stream.io))
+    let calling = async {
+        Stream::plain(super::proxy::connect(address).await?, totals)?.secured(Some(&tls), CONTROLLER).await
+    };
+    tokio::time::timeout(HANDSHAKE, calling).await?
 }

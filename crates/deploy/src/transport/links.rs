@@ -202,7 +202,7 @@ impl Links {
     /// # Errors
     /// [`LinkError`] when the address is taken, the identity is unusable or the configuration contradicts itself.
     pub async fn start(config: LinksConfig, inputs: UnboundedSender<Input>) -> Result<Self, LinkError> {
-        Self::start_with_frozen(config, None, inputs).await
+        Self::start_with_frozen(config, None, None, inputs).await
     }
 
     /// As [`Links::start`]. The digest of frozen weights is part of the run's name in the handshake, so that nodes with
@@ -210,6 +210,7 @@ impl Links {
     pub(crate) async fn start_with_frozen(
         config: LinksConfig,
         frozen: Option<hcddl_domain::digest::Digest>,
+        router: Option<super::route::Router>,
         inputs: UnboundedSender<Input>,
     ) -> Result<Self, LinkError> {
         let name = config.check()?.to_owned();
@@ -235,6 +236,7 @@ impl Links {
             names: config.names,
             life: config.life,
             tls,
+            router,
             lines,
             handshake_timeout: config.handshake_timeout,
             limits: config.limits,

@@ -6,6 +6,7 @@ use super::edge::EdgeSender;
 use super::gate::{Repeats, plain};
 use super::hello::{Answer, Hello, Purpose, Standing, hear, say};
 use super::identity::Tls;
+use super::route::{Route, Router};
 use super::stream::{Duplex, Meter, Stream, Totals};
 use super::wire::{Limits, WIRE_VERSION};
 use bytes::BytesMut;
@@ -22,6 +23,7 @@ pub(super) struct Process {
     pub names: Vec<String>,
     pub life: u32,
     pub tls: Option<Tls>,
+    pub router: Option<Router>,
     /// Where updates travel in pieces.
     pub lines: Option<Lines>,
     pub handshake_timeout: Duration,
@@ -120,7 +122,9 @@ async fn call(
 ) -> Result<(Stream, Standing, BytesMut), String> {
     let calling = async {
         let name = process.name(node);
-        let mut stream = Stream::connect(address, process.tls.as_ref(), name, &process.totals).await?;
+        let route =
+            process.router.as_ref().map_or_else(|| Route::Direct(address.to_owned()), |router| router(node));
+        let mut stream = route.connect(process.tls.as_ref(), name, &process.totals).await?;
         say(&mut stream.io, &hello).await?;
         let (answer, early) = hear::<Answer>(&mut stream.io).await?;
         std::io::Result::Ok((stream, answer, early))

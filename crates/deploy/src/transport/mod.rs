@@ -22,6 +22,8 @@ pub mod links;
 mod listen;
 mod meet;
 mod ports;
+mod proxy;
+pub(crate) mod route;
 #[doc(hidden)]
 pub mod rules;
 mod scavenger;

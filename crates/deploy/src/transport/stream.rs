@@ -77,13 +77,21 @@ impl Stream {
         node: &str,
         totals: &Arc<Totals>,
     ) -> io::Result<Self> {
-        let (tcp, meter) = Metered::new(super::dial::connect(address, TcpStream::connect).await?, totals)?;
-        let io: Box<dyn Duplex> = match tls {
-            None => Box::new(tcp),
-            Some(tls) => {
-                Box::new(TlsConnector::from(tls.client.clone()).connect(tls.name_of(node), tcp).await?)
-            }
-        };
+        Self::plain(super::dial::connect(address, TcpStream::connect).await?, totals)?
+            .secured(tls, node)
+            .await
+    }
+
+    pub fn plain(tcp: TcpStream, totals: &Arc<Totals>) -> io::Result<Self> {
+        Metered::new(tcp, totals).map(|(tcp, meter)| Self { io: Box::new(tcp), meter })
+    }
+
+    /// Begins TLS with this node, as the client.
+    pub async fn secured(self, tls: Option<&Tls>, node: &str) -> io::Result<Self> {
+        let Self { mut io, meter } = self;
+        if let Some(tls) = tls {
+            io = Box::new(TlsConnector::from(tls.client.clone()).connect(tls.name_of(node), io).await?);
+        }
         Ok(Self { io, meter })
     }
 

@@ -1,15 +1,17 @@
 //! Controls a running deployment, and collects its results.
 
 use super::{Run, absent, succeeded};
-use crate::app::deploy::{Deployed, Status, known, results};
+use crate::app::deploy::upkeep::Upkeep;
+use crate::app::deploy::{Deployed, Status, delivery, known, results};
 use crate::app::{Ending, Event};
 use hcddl_deploy::deploy::agent::Ended;
+use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{End, Following, HostState, Mode, Record};
 use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_deploy::deploy::remote::RemoteError;
 use hcddl_domain::NodeId;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 impl Run<'_> {
     pub(super) async fn follow(mut self) -> anyhow::Result<Deployed> {
@@ -30,7 +32,17 @@ impl Run<'_> {
         mirror.start(&self.record);
         let mut following =
             Following::new(&self.record, Mode::Control { restarts }).with_mirror(Some(Arc::clone(&mirror)));
+        let is_apart = AtomicBool::new(false);
         let show = |record: &Record, hosts: &[HostState]| {
+            let mut nodes = hosts
+                .iter()
+                .flat_map(|host| &host.status)
+                .flat_map(|status| &status.nodes)
+                .flat_map(|node| &node.progress);
+            is_apart.store(
+                nodes.any(|node| !node.lost.is_empty() || node.life > 0 && node.bytes_received == 0),
+                Ordering::SeqCst,
+            );
             mirror.update(record, hosts);
             show(record, hosts);
         };
@@ -39,7 +51,16 @@ impl Run<'_> {
             following.attach(&self.fleet, &self.record, index, self.reach.link(&self.fleet, index));
         }
         loop {
+            let upkeep = Upkeep {
+                cx: self.cx,
+                reach: &self.reach,
+                fleet: &self.fleet,
+                record: &self.record,
+                dir: &self.dir,
+            };
             let arrival = tokio::select! {
+                never = upkeep.exclude_revoked(), if self.reach.is_joined() => match never {},
+                never = upkeep.follow_addresses(self.plan, &is_apart), if !self.reach.is_joined() => match never {},
                 end = following.until_end(stop, |hosts| show(&self.record, hosts)) => return Ok((end, following.into_states())),
                 arrival = self.next_arrival() => arrival,
             };
@@ -64,13 +85,12 @@ impl Run<'_> {
         }
     }
 
-    /// Whether every node has a result. A scenario that states a minimum of workers accepts vacant places.
+    /// Whether every node has a result. A scenario that states a minimum of workers accepts vacant places, and none misses a revoked device.
     fn is_complete(&self, gathered: &Gathered) -> bool {
-        let vacant = self
-            .record
-            .hosts
-            .iter()
-            .filter(|host| host.is_vacant() && self.plan.deploy.settings.min_workers.is_some());
+        let vacant = self.record.hosts.iter().filter(|host| {
+            host.is_vacant() && self.plan.deploy.settings.min_workers.is_some()
+                || self.roster.is_revoked(&host.host)
+        });
         let excused: Vec<NodeId> = vacant.flat_map(|host| absent::ids(self.plan, &host.nodes)).collect();
         (0..).map(NodeId).zip(&gathered.nodes).all(|(id, result)| result.is_some() || excused.contains(&id))
     }
@@ -128,6 +148,19 @@ impl Run<'_> {
         let real = self.installer.programs.node_program.is_none();
         let gathered = real.then(|| results::gather(&self.dir, self.cx)).transpose()?;
         self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.summary));
+        if let Some(Gathered { summary, .. }) = &gathered {
+            delivery::to_sites(cx, &self.fleet, &self.record, &self.dir, summary).await;
+            if summary.reason.is_resumable() && summary.reason.problem().is_some() {
+                cx.note("to continue", &format!("hcddl deploy run --resume {}", self.dir.display()));
+            }
+        }
+        let roster = Roster::read(&self.dir)?;
+        let fetched = fetched
+            || self
+                .fleet
+                .hosts
+                .iter()
+                .all(|host| roster.fetched.contains(&host.name) || roster.is_revoked(host));
         self.cx.step("run directory", &self.dir.display().to_string());
         // A node without a result may never have trained: that must not look like a good run.
         let complete = gathered.as_ref().is_none_or(|gathered| self.is_complete(gathered));

@@ -121,8 +121,7 @@ impl Run<'_> {
         Arrival { index, host, remote, deployment }: Arrival,
     ) -> anyhow::Result<usize> {
         self.cx.step("joined", &format!("`{}` takes the place of {}", host.host.name, host.nodes.join(", ")));
-        self.roster.outdated.remove(&host.host.name);
-        self.roster.fetched.remove(&host.host.name);
+        self.roster.supplied(&host.host);
         (self.fleet.hosts[index], self.fleet.remotes[index]) = (host.host.clone(), Ok(remote.clone()));
         self.record.hosts[index] = host;
         self.write_records(&deployment)?;

@@ -3,6 +3,7 @@
 use super::late::reseat;
 use super::{Run, absent, all};
 use crate::app::deploy::programs::Installer;
+use crate::app::deploy::registration::is_controller;
 use crate::app::deploy::supplies;
 use crate::app::session::Session;
 use anyhow::Context as _;
@@ -19,11 +20,13 @@ pub(super) fn is_local(record: &Record) -> bool {
     matches!(&record.hosts[..], [only] if only.host.local && only.base.ends_with("/local"))
 }
 
-/// Points a `--local` run at this program and this directory; either may have moved.
+/// Points the nodes on this machine at this program and this directory; either may have moved.
 pub(super) fn relocate(record: &mut Record, dir: &Path, installer: &Installer<'_>) -> anyhow::Result<()> {
-    if is_local(record) {
-        record.hosts[0].base = std::path::absolute(dir.join("local"))?.display().to_string();
-        record.hosts[0].program = installer.local_program()?;
+    let is_local = is_local(record);
+    for own in record.hosts.iter_mut().filter(|own| is_local || is_controller(&own.host)) {
+        own.base = std::path::absolute(dir.join("local"))?.display().to_string();
+        own.program = installer.local_program()?;
+        own.host.program.iter_mut().for_each(|program| program.clone_from(&own.program));
     }
     Ok(())
 }

@@ -73,6 +73,7 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     let programs = Programs { python: roster.python.clone(), ..programs.clone() };
     let installer = Installer::new(cx, &programs, Some(&session), restore::is_local(&record))?;
     restore::relocate(&mut record, &dir, &installer)?;
+    crate::app::deploy::endpoint::dismiss(&dir);
     let mut reach = reopen(options, &mut roster, (&record, &deployment), cx).await?;
     reach.share(&dir)?;
     let devices = reach.devices().await;
@@ -184,6 +185,9 @@ impl Run<'_> {
         // The run's authority is not stored, so a host can get keys only if all get new ones.
         let needs_keys = told.contains(&Some(None))
             || !self.awaited().is_empty()
+ || self.fleet.hosts.iter().any(|host| self.roster.is_revoked(host))
+ // A device with its own program takes only whole runs.
+ || needs_upgrade && self.reach.is_joined()
             || self.fleet.hosts != self.record.pool()
             || absent::of(&self.fleet).into_iter().any(|index| needs_upgrade || self.is_fetched(index));
         if needs_keys || needs_upgrade {

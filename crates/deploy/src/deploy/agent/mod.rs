@@ -149,8 +149,8 @@ impl Agent {
                                 nodes.refresh();
                                 self.status.nodes.clone_from(&nodes.status);
                                 watch.mask(&mut self.status.nodes);
-            publisher.publish(&self.status);
-                                Told::Time
+                                publisher.publish(&self.status);
+                                if super::site::has_left() { Told::Shutdown } else { Told::Time }
                             }
                             _ = sample.tick() => {
                                 let _ = self.sampler.sample(&nodes.running());

@@ -5,6 +5,7 @@ use super::record::HostRecord;
 use crate::deploy::join::Request;
 use crate::deploy::node_file;
 use crate::deploy::remote::{Remote, quote};
+use crate::deploy::site::Journal;
 use serde::{Deserialize, Serialize};
 
 /// See the module.
@@ -18,6 +19,11 @@ pub enum Action {
     Clean { cache: bool },
     Snapshot { node: String },
     Log { node: String, lines: u32, follow: bool },
+    Admit { host: String },
+    Rehearse { host: String },
+    Exclude { node: String },
+    KeepModel { bytes: u64 },
+    KeepScores { bytes: u64 },
 }
 
 impl Action {
@@ -29,10 +35,19 @@ impl Action {
     /// The name in it, which a restricted device must check.
     pub(crate) fn argument(&self) -> Option<&str> {
         match self {
-            Self::Say { order: name } | Self::Snapshot { node: name } | Self::Log { node: name, .. } => {
-                Some(name)
-            }
-            Self::Start | Self::Follow | Self::Status | Self::Stop | Self::Clean { .. } => None,
+            Self::Admit { host: name }
+            | Self::Rehearse { host: name }
+            | Self::Exclude { node: name }
+            | Self::Say { order: name }
+            | Self::Snapshot { node: name }
+            | Self::Log { node: name, .. } => Some(name),
+            Self::Start
+            | Self::Follow
+            | Self::Status
+            | Self::Stop
+            | Self::Clean { .. }
+            | Self::KeepModel { .. }
+            | Self::KeepScores { .. } => None,
         }
     }
 
@@ -43,6 +58,16 @@ impl Action {
         match self {
             Self::Start => format!("exec {program} agent {dir}"),
             Self::Follow => talk,
+            Self::Admit { host } => {
+                format!("cd {dir} && exec {program} rehearse --admit {dir} {}", quote(host))
+            }
+            Self::Rehearse { host } => format!(
+                "dir={dir}; trap 'rm -rf \"$dir\"' EXIT; cd {dir} && {program} rehearse {dir} {} 2>&1",
+                quote(host)
+            ),
+            Self::Exclude { node } => format!("echo {} >>{dir}/{}", quote(node), crate::deploy::EXCLUDED),
+            Self::KeepModel { bytes } => Journal::keep_script(&quote(run), "model.safetensors", *bytes),
+            Self::KeepScores { bytes } => Journal::keep_script(&quote(run), "scores.json", *bytes),
             Self::Say { order } => format!("{talk} --say {}", quote(order)),
             Self::Status => format!("[ -d {dir} ] || exit 0; {talk} --status"),
             Self::Stop => format!("[ -d {dir} ] || exit 0; {talk} --stop"),

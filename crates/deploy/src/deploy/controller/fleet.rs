@@ -131,6 +131,7 @@ impl Fleet {
     pub fn joined(hosts: Vec<Host>, devices: &[Joined], timeout: Duration, forks: usize) -> io::Result<Self> {
         let control = Arc::new(ControlDir::create()?);
         let remote = |host: &Host| match devices.iter().find(|device| device.name == host.name) {
+            _ if host.local => Ok(Remote::here(host)),
             Some(device) => Ok(Remote::joined(host, device.clone())),
             None => Err(Arc::new(RemoteError::Unreachable {
                 host: host.name.clone(),

@@ -218,6 +218,10 @@ impl Link {
             tokio::select! {
                 () = sleep(SILENT.saturating_sub(heard.elapsed())) => {
                     let problem = format!("its supervisor has not responded for {} s", SILENT.as_secs());
+                    if remote.is_joined() {
+                        // After a change of address, the device is back long before this connection times out.
+                        return Err(problem);
+                    }
                     self.tell(Update::Lost(problem)).await;
                     heard = Instant::now();
                 }

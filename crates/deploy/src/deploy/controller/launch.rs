@@ -57,7 +57,11 @@ pub(super) async fn push_shared(
 }
 
 /// Offers a run to a restricted device, which may refuse it before any samples travel.
-async fn offer(remote: &Remote, host: &HostRecord, parcel: &Parcel) -> Result<Launched, RemoteError> {
+pub(super) async fn offer(
+    remote: &Remote,
+    host: &HostRecord,
+    parcel: &Parcel,
+) -> Result<Launched, RemoteError> {
     let install = Request::Install { run: parcel.deployment.run.clone() };
     remote.must("install the run", &install.encode(), &parcel.archive(&host.host.name)).await?;
     let data = parcel.data_of(&host.host.name);
@@ -68,6 +72,8 @@ async fn offer(remote: &Remote, host: &HostRecord, parcel: &Parcel) -> Result<La
     for (_, _, bytes) in &shared {
         remote.must("store the pretrained model", &Request::Store.encode(), bytes).await?;
     }
+    let admit = Action::Admit { host: host.host.name.clone() }.command(remote, host, &parcel.deployment.run);
+    remote.must("take part", &admit, b"").await?;
     Ok(Launched { program: false, data: data.len() + shared.len() })
 }
 

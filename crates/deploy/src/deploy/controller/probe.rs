@@ -8,6 +8,7 @@ pub(crate) const SCRIPT: &str = r#"
 echo "home=$HOME"; echo "system=$(uname -s)"; echo "machine=$(uname -m)"; echo "clock=$(date +%s)"
 echo "connection=$SSH_CONNECTION"; echo "free=$(df -Pk "$HOME" 2>/dev/null | awk 'NR == 2 { print $4 }')"
 echo "cores=$(nproc 2>/dev/null)"; echo "congestion=$(cat /proc/sys/net/ipv4/tcp_congestion_control 2>/dev/null)"
+[ ! -d "$HCDDL_SITE" ] || echo "has_data=1"; [ -z "$HCDDL_DEVICE" ] || echo "has_tunnel=1"
 for tool in tar cut mktemp; do command -v "$tool" >/dev/null || echo "missing_$tool=1"; done
 command -v sha256sum >/dev/null || command -v shasum >/dev/null || echo "missing_sha256sum=1"
 dir="$HOME"; [ -d "$HOME/.hcddl" ] && dir="$HOME/.hcddl"
@@ -45,13 +46,30 @@ pub struct Probe {
 }
 
 impl Probe {
+    /// Whether a registered device has data of its own, and whether its nodes can connect through the controller.
+    #[doc(hidden)]
+    pub async fn of_device(remote: &Remote) -> Result<[bool; 2], RemoteError> {
+        let text = Self::ask(remote).await?;
+        Ok(["has_data=1", "has_tunnel=1"]
+            .map(|fact| String::from_utf8_lossy(&text).lines().any(|line| line == fact)))
+    }
+
+    async fn ask(remote: &Remote) -> Result<Vec<u8>, RemoteError> {
+        remote
+            .must(
+                "inspect the host",
+                &remote.command(SCRIPT.to_owned(), &crate::deploy::join::Request::Probe),
+                b"",
+            )
+            .await
+    }
+
     /// Looks at a host.
     ///
     /// # Errors
     /// [`RemoteError`].
     pub async fn of(remote: &Remote) -> Result<Self, RemoteError> {
-        let script = remote.command(SCRIPT.to_owned(), &crate::deploy::join::Request::Probe);
-        let text = remote.must("inspect the host", &script, b"").await?;
+        let text = Self::ask(remote).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let mut probe = Self::read(&String::from_utf8_lossy(&text), now);
         // Where somebody reached a joined device's shell tells nothing about where it came here from.

@@ -3,7 +3,7 @@
 use super::HostRecord;
 use super::parcel::{LAST, Parcel};
 use crate::deploy::node::rehearsal::{PREFIX, Report};
-use crate::deploy::remote::{Process, Remote, RemoteError, quote};
+use crate::deploy::remote::{Process, Remote, RemoteError};
 use futures_util::StreamExt;
 use hcddl_domain::text::in_line;
 use std::time::Duration;
@@ -29,16 +29,18 @@ impl Rehearsal {
         host: &HostRecord,
         parcel: &Parcel,
     ) -> Result<(Self, Report), RemoteError> {
-        let dir = host.run_dir(&parcel.deployment.run);
-        // A pretrained model stays in the cache, so that the run need not push it again.
-        super::launch::push_shared(remote, host, parcel).await?;
-        remote.unpack(&dir, &parcel.archive(&host.host.name), LAST).await?;
-        let script = format!(
-            "dir={}; trap 'rm -rf \"$dir\"' EXIT; cd \"$dir\" && {} rehearse \"$dir\" {} 2>&1",
-            quote(&dir),
-            quote(&host.program),
-            quote(&host.host.name)
-        );
+        let run = &parcel.deployment.run;
+        if remote.is_restricted() {
+            if let Err(refusal) = super::launch::offer(remote, host, parcel).await {
+                return super::clean(remote, host, run, false).await.and(Err(refusal));
+            }
+        } else {
+            // A pretrained model stays in the cache, so that the run need not push it again.
+            super::launch::push_shared(remote, host, parcel).await?;
+            remote.unpack(&host.run_dir(run), &parcel.archive(&host.host.name), LAST).await?;
+        }
+        let script =
+            super::action::Action::Rehearse { host: host.host.name.clone() }.command(remote, host, run);
         let mut process = remote.start(DOING, &script).await?;
         let stdout = std::mem::replace(&mut process.stdout, Box::new(tokio::io::empty()));
         let mut rehearsal =

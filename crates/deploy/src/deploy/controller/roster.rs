@@ -8,7 +8,7 @@ use hcddl_files::atomic;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_runtime::record::order::{self, What};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -32,6 +32,8 @@ pub struct Roster {
     pub fetched: BTreeSet<String>,
     /// Hosts that were away when the others got new keys.
     pub outdated: BTreeSet<String>,
+    /// The token that each device had when it got the run's keys.
+    tokens: BTreeMap<String, String>,
 }
 
 /// How hosts get the environment for Python components.
@@ -64,6 +66,24 @@ impl PythonOptions {
 }
 
 impl Roster {
+    /// Notes that a host has the run's current files and keys.
+    pub fn supplied(&mut self, host: &Host) {
+        self.outdated.remove(&host.name);
+        self.fetched.remove(&host.name);
+        self.tokens.extend(self.valid_token(host).flatten().map(|token| (host.name.clone(), token)));
+    }
+
+    fn valid_token(&self, host: &Host) -> Option<Option<String>> {
+        crate::deploy::join::valid_token(&self.endpoint.as_ref().filter(|_| !host.local)?.1, &host.name).ok()
+    }
+
+    /// Whether the token with which a device got the run's keys no longer holds.
+    #[must_use]
+    pub fn is_revoked(&self, host: &Host) -> bool {
+        let has_changed = |valid| self.tokens.get(&host.name).is_some_and(|former| *former != valid);
+        self.valid_token(host).is_some_and(|valid| valid.is_none_or(has_changed))
+    }
+
     /// # Errors
     /// The file is damaged or from a newer release.
     pub fn read(dir: &Path) -> io::Result<Self> {

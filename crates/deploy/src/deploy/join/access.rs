@@ -59,6 +59,15 @@ pub(super) fn admit(token: &Path, name: &str, credential: &Credential) -> Result
     }
 }
 
+/// What identifies the token with which a device can register now; `None` if it has none.
+///
+/// # Errors
+/// The controller's token cannot be read.
+pub fn valid_token(token: &Path, name: &str) -> anyhow::Result<Option<String>> {
+    let Some(list) = Token::read(token, CONTROLLER)?.access else { return Ok(Some(SHARED.to_owned())) };
+    Ok(list.devices.get(name).cloned().unwrap_or((!list.is_shared_revoked).then(|| SHARED.to_owned())))
+}
+
 /// Writes `NAME.token` into a directory of tokens, which is created if need be. Returns its path.
 ///
 /// # Errors

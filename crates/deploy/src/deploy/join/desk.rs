@@ -4,6 +4,8 @@ use super::access::{self, Refusal};
 use super::frame::{Frame, hear, say};
 use super::relay;
 use super::token::Token;
+use super::tunnel::{self, CONTROLLER, Destination};
+use super::twins::{Claim, Claims};
 use crate::transport::Identity;
 use crate::transport::door::{Connection, Credential, Door};
 use hcddl_domain::name::is_name;
@@ -11,15 +13,15 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex, split};
-use tokio::sync::{Notify, oneshot};
-use tokio::task::JoinHandle;
+use std::time::{Duration, SystemTime};
+use tokio::sync::Notify;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-/// Bytes of a stream in one frame, and in each pipe.
-const CHUNK: usize = 64 << 10;
+/// Between two looks for revoked tokens.
+const REVIEW: Duration = Duration::from_millis(500);
 /// How long a device may take to come back for its next script.
 const RETURN: Duration = Duration::from_secs(30);
 /// Devices that are remembered. With the shared token, one may give any number of names.
@@ -39,12 +41,15 @@ pub(super) struct Devices {
     token: Option<PathBuf>,
     known: Mutex<BTreeMap<String, Device>>,
     changed: Notify,
+    /// How many requests of other commands have begun and ended.
+    pub relayed: [AtomicU64; 2],
 }
 
 struct Device {
     address: IpAddr,
     credential: Credential,
     is_restricted: bool,
+    claims: Claims,
     /// The connection that waits for a script.
     standby: Option<Box<dyn Connection>>,
 }
@@ -82,18 +87,6 @@ pub(super) enum Route {
     },
 }
 
-/// A script that runs on a device.
-pub struct Script {
-    /// Its standard input.
-    pub stdin: DuplexStream,
-    /// Its standard output.
-    pub stdout: DuplexStream,
-    /// Its standard error.
-    pub stderr: DuplexStream,
-    /// Its exit code, in the end.
-    pub exit: oneshot::Receiver<Result<Option<i32>, String>>,
-}
-
 impl Desk {
     /// Opens the desk.
     ///
@@ -119,6 +112,18 @@ impl Desk {
         Ok(())
     }
 
+    /// Waits until no other command has used the endpoint for a while.
+    #[doc(hidden)]
+    pub async fn until_unused(&self, quiet: Duration) {
+        loop {
+            let ended = self.devices.relayed[1].load(Ordering::SeqCst);
+            tokio::time::sleep(quiet).await;
+            if self.devices.relayed[0].load(Ordering::SeqCst) == ended {
+                return;
+            }
+        }
+    }
+
     /// The device of this name, which need not have registered yet.
     #[doc(hidden)]
     pub fn expect(&self, name: &str) -> Joined {
@@ -135,10 +140,13 @@ impl Desk {
         let welcoming = {
             let devices = Arc::clone(&devices);
             tokio::spawn(async move {
+                // Streams end with the desk, and free its port.
+                let mut callers = JoinSet::new();
                 loop {
                     let caller = door.accept().await;
+                    while callers.try_join_next().is_some() {}
                     let (door, devices) = (Arc::clone(&door), Arc::clone(&devices));
-                    tokio::spawn(async move {
+                    callers.spawn(async move {
                         let address = caller.address;
                         if let Some((connection, credential)) = door.authenticate(caller).await
                             && let Err((kind, why)) = welcome(&devices, connection, credential, address).await
@@ -150,8 +158,9 @@ impl Desk {
                 }
             })
         };
+        let reviewing = tokio::spawn(review(Arc::clone(&devices)));
         let breathing = tokio::spawn(breathe(Arc::clone(&devices)));
-        Ok(Self { devices, tasks: vec![welcoming, breathing] })
+        Ok(Self { devices, tasks: vec![welcoming, breathing, reviewing] })
     }
 
     /// Waits until `count` devices are there, or `patience` is over; those that are, by name.
@@ -201,7 +210,47 @@ impl Devices {
         Some(connection)
     }
 
-    async fn until_forgotten(&self, name: &str) {
+    pub(super) fn is_restricted(&self, name: &str) -> bool {
+        self.known().get(name).is_some_and(|device| device.is_restricted)
+    }
+
+    /// Passes a node's stream on, until it ends or a token at either end is revoked.
+    async fn pass_on(
+        &self,
+        caller: Box<dyn Connection>,
+        credential: &Credential,
+        to: &Destination,
+    ) -> io::Result<()> {
+        let passing = async {
+            if to.host == CONTROLLER && !self.known().contains_key(CONTROLLER) {
+                return tunnel::deliver(caller, to.port).await;
+            }
+            let device = self.send(&to.host, &Frame::Connect(to.clone())).await.map_err(io::Error::other)?;
+            tokio::select! {
+                ended = tunnel::splice(caller, device) => ended,
+                () = self.until_forgotten(&to.host) => Ok(()),
+            }
+        };
+        // A node may call before its device has registered again.
+        let revoked = async {
+            let mut checked = None;
+            while !self.has_new_tokens(&mut checked) || self.admit(&to.from, credential).is_ok() {
+                tokio::time::sleep(REVIEW).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = revoked => Err(io::ErrorKind::PermissionDenied.into()),
+            ended = passing => ended,
+        }
+    }
+
+    fn has_new_tokens(&self, checked: &mut Option<SystemTime>) -> bool {
+        let modified = self.token.as_ref().and_then(|path| path.metadata().ok()?.modified().ok());
+        std::mem::replace(checked, modified) != modified || modified.is_none()
+    }
+
+    pub(super) async fn until_forgotten(&self, name: &str) {
         loop {
             let changed = self.changed.notified();
             if !self.known().contains_key(name) {
@@ -212,13 +261,13 @@ impl Devices {
     }
 
     /// Sends a script to a device; returns the connection on which it runs.
-    pub(super) async fn send(&self, name: &str, script: &str) -> Result<Box<dyn Connection>, String> {
+    pub(super) async fn send(&self, name: &str, request: &Frame) -> Result<Box<dyn Connection>, String> {
         let deadline = Instant::now() + RETURN;
         loop {
             let changed = self.changed.notified();
             if let Some(mut connection) = self.take(name) {
                 // A connection that broke while it waited shows it now.
-                if say(&mut connection, &Frame::Run(script.to_owned())).await.is_ok() {
+                if say(&mut connection, request).await.is_ok() {
                     return Ok(connection);
                 }
             } else if !self.known().contains_key(name) {
@@ -229,18 +278,31 @@ impl Devices {
         }
     }
 
-    fn register(&self, name: &str, device: Device) -> Result<(), (&'static str, String)> {
+    fn register(&self, name: &str, process: &str, mut device: Device) -> Result<(), (&'static str, String)> {
         self.admit(name, &device.credential).map_err(|refusal| ("token", refusal.to_string()))?;
         let mut known = self.known();
-        match known.get(name) {
-            None if known.len() >= DEVICES_MAX => {
-                Err(("too many", format!("{DEVICES_MAX} devices have joined already")))
-            }
+        let claim = known.get(name).map(|first| first.claims.judge(process));
+        let is_full = known.len() >= DEVICES_MAX;
+        match known.get_mut(name) {
+            Some(first) if claim == Some(Claim::Refused) => Err((
+                "twin",
+                format!(
+                    "the token of `{name}` is in use on two machines, and the one at {} was first; stop one, or revoke the token",
+                    first.address
+                ),
+            )),
+            None if is_full => Err(("too many", format!("{DEVICES_MAX} devices have joined already"))),
             // Only its own token proves that it is the same device at a new address.
-            Some(first) if first.address != device.address && device.credential == Credential::Shared => {
+            Some(first)
+                if first.address != device.address
+                    && device.credential == Credential::Shared
+                    && claim != Some(Claim::Same) =>
+            {
                 Err(("second", format!("a second device calls itself `{name}`; give it another --name")))
             }
-            _ => {
+            first => {
+                device.claims = first.map(|first| std::mem::take(&mut first.claims)).unwrap_or_default();
+                device.claims.accept(process);
                 // A device calls anew only when its last connection was used or broke.
                 known.insert(name.to_owned(), device);
                 Ok(())
@@ -251,6 +313,7 @@ impl Devices {
     fn put(&self, name: &str, connection: Box<dyn Connection>) {
         if let Some(device) = self.known().get_mut(name) {
             device.standby.get_or_insert(connection);
+            device.claims.seen = Some(std::time::Instant::now());
         }
         self.changed.notify_waiters();
     }
@@ -263,15 +326,27 @@ async fn welcome(
     credential: Credential,
     address: SocketAddr,
 ) -> Result<(), (&'static str, String)> {
-    let (name, is_restricted) = match tokio::time::timeout(RETURN, hear(&mut connection)).await {
-        Ok(Ok(Frame::Hello(name))) if is_name(&name) => (name, false),
-        Ok(Ok(Frame::Restricted(name))) if is_name(&name) => (name, true),
-        _ => return Err(("no name", "its name must consist of letters, digits, dots and dashes".to_owned())),
+    let (greeting, is_restricted) = match tokio::time::timeout(RETURN, hear(&mut connection)).await {
+        Ok(Ok(Frame::Hello(greeting))) => (greeting, false),
+        Ok(Ok(Frame::Restricted(greeting))) => (greeting, true),
+        Ok(Ok(Frame::Connect(to))) => {
+            // The nodes report a stream that breaks.
+            let _ = devices.pass_on(connection, &credential, &to).await;
+            return Ok(());
+        }
+        // A node has found a direct way first.
+        Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData => return Ok(()),
+        _ => Default::default(),
     };
-    let registered =
-        devices.register(&name, Device { address: address.ip(), credential, is_restricted, standby: None });
+    let (name, process) = greeting.split_once(' ').unwrap_or((&greeting, ""));
+    if !is_name(name) || process.len() > 64 || !process.chars().all(|c| c.is_ascii_hexdigit()) {
+        return Err(("no name", "its name must consist of letters, digits, dots and dashes".to_owned()));
+    }
+    let device =
+        Device { address: address.ip(), credential, is_restricted, claims: Claims::default(), standby: None };
+    let registered = devices.register(name, process, device);
     match &registered {
-        Ok(()) => devices.put(&name, connection),
+        Ok(()) => devices.put(name, connection),
         Err((_, why)) => _ = say(&mut connection, &Frame::Failed(why.clone())).await,
     }
     registered
@@ -292,95 +367,14 @@ async fn breathe(devices: Arc<Devices>) {
     }
 }
 
-impl Joined {
-    /// Whether the device runs only its own program, and no scripts.
-    #[must_use]
-    pub fn is_restricted(&self) -> bool {
-        match &self.route {
-            Route::Direct(devices) => {
-                devices.known().get(&self.name).is_some_and(|device| device.is_restricted)
-            }
-            Route::Relayed { is_restricted, .. } => *is_restricted,
+/// Forgets the devices whose tokens are revoked.
+async fn review(devices: Arc<Devices>) {
+    let mut checked = None;
+    loop {
+        tokio::time::sleep(REVIEW).await;
+        if devices.has_new_tokens(&mut checked) {
+            devices.known().retain(|name, device| devices.admit(name, &device.credential).is_ok());
+            devices.changed.notify_waiters();
         }
-    }
-
-    async fn until_revoked(self) {
-        match &self.route {
-            Route::Direct(devices) => devices.until_forgotten(&self.name).await,
-            Route::Relayed { .. } => std::future::pending().await,
-        }
-    }
-
-    /// Starts a script of the POSIX shell on the device.
-    ///
-    /// # Errors
-    /// When the device does not come for it in time.
-    pub async fn start(&self, script: &str) -> Result<Script, String> {
-        let mut connection = match &self.route {
-            Route::Direct(devices) => devices.send(&self.name, script).await?,
-            Route::Relayed { socket, .. } => relay::send(socket, &self.name, script)
-                .await
-                .map_err(|error| format!("the controller has ended: {error}"))?,
-        };
-        let revoked = self.clone().until_revoked();
-        let (stdin, input) = duplex(CHUNK);
-        let (stdout, output) = duplex(CHUNK);
-        let (stderr, error) = duplex(CHUNK);
-        let (ended, exit) = oneshot::channel();
-        connection.flush().await.map_err(|error| error.to_string())?;
-        tokio::spawn(async move {
-            let exit = tokio::select! {
-                exit = bridge(connection, input, output, error) => exit,
-                () = revoked => Err("its token was revoked".to_owned()),
-            };
-            // Nobody may be waiting for the end any more.
-            let _ = ended.send(exit);
-        });
-        Ok(Script { stdin, stdout, stderr, exit })
-    }
-}
-
-async fn bridge(
-    connection: Box<dyn Connection>,
-    mut input: impl AsyncRead + Unpin,
-    output: impl AsyncWrite + Unpin,
-    error: impl AsyncWrite + Unpin,
-) -> Result<Option<i32>, String> {
-    let (mut reader, mut writer) = split(connection);
-    let feed = async {
-        let mut buffer = vec![0; CHUNK];
-        loop {
-            let bytes = input.read(&mut buffer).await.unwrap_or(0);
-            if say(&mut writer, &Frame::Input(buffer[..bytes].to_vec())).await.is_err() || bytes == 0 {
-                // From here on only the answer matters.
-                return std::future::pending::<()>().await;
-            }
-        }
-    };
-    let listen = async {
-        let (mut output, mut error) = (Some(output), Some(error));
-        loop {
-            match hear(&mut reader).await {
-                Ok(Frame::Output(bytes)) => pass(&mut output, &bytes).await,
-                Ok(Frame::Error(bytes)) => pass(&mut error, &bytes).await,
-                Ok(Frame::Exit(code)) => return Ok(code),
-                Ok(Frame::Failed(why)) => return Err(why),
-                Ok(_) => {}
-                Err(_) => return Err("the connection broke".to_owned()),
-            }
-        }
-    };
-    tokio::select! {
-        ended = listen => ended,
-        () = feed => unreachable!("feeding never ends"),
-    }
-}
-
-/// Passes bytes on; nothing, or nobody who listens, ends the stream.
-async fn pass(to: &mut Option<impl AsyncWrite + Unpin>, bytes: &[u8]) {
-    if let Some(open) = to
-        && (bytes.is_empty() || open.write_all(bytes).await.is_err())
-    {
-        *to = None;
     }
 }

@@ -1,7 +1,9 @@
 //! The device's end: waits for scripts and runs them.
 
 use super::frame::{Frame, hear, say};
-use super::restricted;
+use super::replies::Replies;
+use super::{restricted, tunnel};
+use crate::deploy::site::{self, Device, Journal, Policy};
 use crate::transport::Identity;
 use crate::transport::door::{self, Connection};
 use std::io;
@@ -16,9 +18,9 @@ use tokio::process::{Child, Command};
 use tokio::sync::mpsc::{Sender, channel};
 
 /// First and longest pause between two calls.
-const REDIAL: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
+const REDIAL: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 /// Silence of an idle controller after which the device calls anew.
-const SILENCE: Duration = Duration::from_secs(30);
+const SILENCE: Duration = Duration::from_secs(12);
 /// A controller that had taken this device has ended.
 const GONE: io::ErrorKind = io::ErrorKind::ConnectionAborted;
 /// Between two looks at the interrupt flag.
@@ -33,9 +35,19 @@ pub struct Terms {
     pub own_program: bool,
     /// The absolute path of its data.
     pub data_dir: Option<PathBuf>,
+    /// The absolute path of its token, with which its nodes call the controller.
+    pub token: Option<PathBuf>,
+    /// In place of the floor, if it runs its own program.
+    pub policy: Option<Policy>,
 }
 
 impl Terms {
+    /// A device with data keeps records.
+    #[must_use]
+    pub fn journal(&self) -> Option<Journal> {
+        self.data_dir.as_ref().map(|_| Journal::at_home())
+    }
+
     /// The folder that overrides whichever the controller names. A restricted device without data has none to read.
     fn site(&self) -> Option<&Path> {
         self.data_dir.as_deref().or(self.own_program.then_some(Path::new("/dev/null")))
@@ -44,40 +56,64 @@ impl Terms {
 
 /// Stays at the controller's disposal under this name until `interrupt`; what breaks is dialled again.
 pub async fn serve(address: &str, identity: &Identity, name: &str, interrupt: Arc<AtomicBool>) {
-    serve_on(&Terms::default(), address, identity, name, interrupt).await;
+    if let Err(error) = serve_on(&Terms::default(), address, identity, name, interrupt).await {
+        tracing::error!("{error}");
+    }
 }
 
 /// As [`serve`], on these terms.
+///
+/// # Errors
+/// A device with data cannot keep its records.
 pub async fn serve_on(
     terms: &Terms,
     address: &str,
     identity: &Identity,
     name: &str,
     interrupt: Arc<AtomicBool>,
-) {
+) -> io::Result<()> {
+    let consent = terms.journal().map(|journal| consent(&journal)).transpose()?;
+    let device = terms.token.clone().map(|token| Device {
+        name: name.to_owned(),
+        controller: address.to_owned(),
+        token,
+        policy: terms.own_program.then(|| terms.policy.clone().unwrap_or_else(Policy::floor)),
+        consent: consent.as_ref().map(|file| file.path().to_owned()),
+    });
+    let device = device.map(|device| serde_json::to_string(&device)).transpose()?;
+    let process = crate::deploy::controller::random_hex(8).map_err(io::Error::other)?;
     let mut pause = REDIAL.0;
     let mut told = std::collections::HashSet::new();
     while !interrupt.load(Ordering::SeqCst) {
-        match wait_for_script(terms, address, identity, name, &interrupt).await {
-            Ok(Some((script, connection))) => {
+        match wait_for_request(terms, address, identity, (name, &process), &interrupt).await {
+            Ok(Some((Frame::Connect(to), connection))) => {
                 pause = REDIAL.0;
-                let terms = terms.clone();
+                tokio::spawn(tunnel::deliver(connection, to.port));
+            }
+            Ok(Some((Frame::Run(script), connection))) => {
+                pause = REDIAL.0;
+                let (terms, device) = (terms.clone(), device.clone());
                 tokio::spawn(async move {
                     // A command that follows a run ends by hanging up.
-                    if let Err(error) = run(&terms, script, connection).await
+                    if let Err(error) = run(&terms, device, script, connection).await
                         && error.kind() != io::ErrorKind::UnexpectedEof
                     {
                         tracing::warn!("a script of the controller was cut off: {error}");
                     }
                 });
             }
-            Ok(None) => return,
+            Ok(_) => break,
             Err(error) => {
                 // A wrong token or address never mends itself; that nobody is there yet does.
                 let is_usual =
                     [io::ErrorKind::ConnectionRefused, io::ErrorKind::TimedOut, GONE].contains(&error.kind());
                 let is_refused = !is_usual && told.insert(error.kind());
                 match is_refused {
+                    true if ![io::ErrorKind::PermissionDenied, io::ErrorKind::InvalidData]
+                        .contains(&error.kind()) =>
+                    {
+                        tracing::warn!("cannot reach {address}: {error}")
+                    }
                     true => tracing::warn!("{address} rejected this device: {error}"),
                     false => tracing::info!("no controller at {address}: {error}"),
                 }
@@ -86,23 +122,32 @@ pub async fn serve_on(
             }
         }
     }
+    Ok(())
+}
+
+/// The site's nodes send and run only while this file is held.
+fn consent(journal: &Journal) -> io::Result<tempfile::NamedTempFile> {
+    journal.create()?;
+    let file = tempfile::NamedTempFile::with_prefix_in(".online", journal.dir())?;
+    file.as_file().lock()?;
+    Ok(file)
 }
 
 /// Calls the controller and waits for a script; `None` when interrupted.
-async fn wait_for_script(
+async fn wait_for_request(
     terms: &Terms,
     address: &str,
     identity: &Identity,
-    name: &str,
+    (name, process): (&str, &str),
     interrupt: &AtomicBool,
-) -> io::Result<Option<(String, Box<dyn Connection>)>> {
+) -> io::Result<Option<(Frame, Box<dyn Connection>)>> {
     let mut connection = door::call(address, identity).await?;
     let hello = if terms.own_program { Frame::Restricted } else { Frame::Hello };
-    say(&mut connection, &hello(name.to_owned())).await?;
+    say(&mut connection, &hello(format!("{name} {process}"))).await?;
     tracing::info!("registered with {address} as `{name}`");
     loop {
         match next(&mut connection, interrupt).await.map_err(|error| io::Error::new(GONE, error))? {
-            Some(Frame::Run(script)) => return Ok(Some((script, connection))),
+            Some(request @ (Frame::Run(_) | Frame::Connect(_))) => return Ok(Some((request, connection))),
             Some(Frame::Alive) => {}
             Some(Frame::Failed(why)) => return Err(io::Error::new(io::ErrorKind::PermissionDenied, why)),
             Some(_) => return Err(io::ErrorKind::InvalidData.into()),
@@ -127,14 +172,22 @@ async fn next(connection: &mut Box<dyn Connection>, interrupt: &AtomicBool) -> i
 }
 
 /// Runs a script with its streams on the connection; ends it when the connection ends.
-async fn run(terms: &Terms, mut script: String, mut connection: Box<dyn Connection>) -> io::Result<()> {
+async fn run(
+    terms: &Terms,
+    device: Option<String>,
+    mut script: String,
+    mut connection: Box<dyn Connection>,
+) -> io::Result<()> {
+    let mut replies = Replies::to(&script, terms.journal());
     if terms.own_program {
         match restricted::handle(terms, &script, &mut connection).await {
             Ok(Some(own)) => script = own,
             Ok(None) => return conclude(connection, &Frame::Exit(Some(0))).await,
             Err(error) => {
                 tracing::warn!("refused a request: {error}");
-                return conclude(connection, &Frame::Failed(format!("the device refused: {error}"))).await;
+                let refusal = Frame::Failed(format!("the device refused: {error}"));
+                replies.record(&refusal)?;
+                return conclude(connection, &refusal).await;
             }
         }
     }
@@ -148,6 +201,7 @@ async fn run(terms: &Terms, mut script: String, mut connection: Box<dyn Connecti
         .arg("-c")
         .arg(script)
         .envs(terms.site().into_iter().flat_map(|dir| [("HCDDL_DATA", dir), ("HCDDL_SITE", dir)]))
+        .envs(device.map(|device| (site::VARIABLE, device)))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -155,7 +209,7 @@ async fn run(terms: &Terms, mut script: String, mut connection: Box<dyn Connecti
         .kill_on_drop(true)
         .spawn();
     match started {
-        Ok(child) => bridge(child, reader, writer).await,
+        Ok(child) => bridge(child, reader, writer, replies).await,
         Err(error) => say(&mut writer, &Frame::Failed(format!("`sh`: {error}"))).await,
     }
 }
@@ -171,6 +225,7 @@ async fn bridge(
     mut child: Child,
     mut reader: ReadHalf<Box<dyn Connection>>,
     mut writer: WriteHalf<Box<dyn Connection>>,
+    mut replies: Replies,
 ) -> io::Result<()> {
     let mut stdin = child.stdin.take();
     let (stdout, stderr) = (child.stdout.take().expect("piped"), child.stderr.take().expect("piped"));
@@ -179,6 +234,7 @@ async fn bridge(
     let error = tokio::spawn(forward(stderr, frames.clone(), Frame::Error));
     let write = async {
         while let Some(frame) = queue.recv().await {
+            replies.record(&frame)?;
             say(&mut writer, &frame).await?;
         }
         writer.shutdown().await
@@ -211,7 +267,7 @@ async fn bridge(
     tokio::select! {
         // The controller is gone: the script ends with the connection.
         broken = read => Err(broken),
-        done = async { tokio::join!(write, end) } => done.0.and(done.1),
+        done = async { tokio::try_join!(write, end) } => done.map(drop),
     }
 }
 

@@ -1,5 +1,6 @@
 //! What travels between desk and device: a kind, a length, that many bytes.
 
+use super::tunnel::Destination;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -9,7 +10,7 @@ const BYTES_MAX: u32 = 1 << 20;
 /// One frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// From the device: its name.
+    /// From the device: its name, and after a space the random number of its process.
     Hello(String),
     /// From a device that takes requests instead of scripts: its name.
     Restricted(String),
@@ -27,29 +28,39 @@ pub(super) enum Frame {
     Failed(String),
     /// Both ways: I am still there.
     Alive,
+    /// Both ways: the rest of this connection is a stream to a node.
+    Connect(Destination),
 }
 
 /// Writes a frame.
 pub(super) async fn say(to: &mut (impl AsyncWrite + Unpin), frame: &Frame) -> io::Result<()> {
-    let code;
-    let (kind, bytes): (u8, &[u8]) = match frame {
-        Frame::Hello(name) => (1, name.as_bytes()),
-        Frame::Run(script) => (2, script.as_bytes()),
-        Frame::Input(bytes) => (3, bytes),
-        Frame::Output(bytes) => (4, bytes),
-        Frame::Error(bytes) => (5, bytes),
-        Frame::Exit(exit) => {
-            code = exit.map_or(String::new(), |code| code.to_string());
-            (6, code.as_bytes())
-        }
-        Frame::Failed(why) => (7, why.as_bytes()),
-        Frame::Alive => (8, &[]),
-        Frame::Restricted(name) => (9, name.as_bytes()),
-    };
-    to.write_u8(kind).await?;
-    to.write_u32_le(bytes.len() as u32).await?;
-    to.write_all(bytes).await?;
+    to.write_all(&frame.to_bytes()).await?;
     to.flush().await
+}
+
+impl Frame {
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let code;
+        let (kind, bytes): (u8, &[u8]) = match self {
+            Frame::Hello(name) => (1, name.as_bytes()),
+            Frame::Run(script) => (2, script.as_bytes()),
+            Frame::Input(bytes) => (3, bytes),
+            Frame::Output(bytes) => (4, bytes),
+            Frame::Error(bytes) => (5, bytes),
+            Frame::Exit(exit) => {
+                code = exit.map_or(String::new(), |code| code.to_string());
+                (6, code.as_bytes())
+            }
+            Frame::Failed(why) => (7, why.as_bytes()),
+            Frame::Alive => (8, &[]),
+            Frame::Restricted(name) => (9, name.as_bytes()),
+            Frame::Connect(to) => {
+                code = serde_json::to_string(to).expect("plain data");
+                (10, code.as_bytes())
+            }
+        };
+        [&[kind][..], &(bytes.len() as u32).to_le_bytes(), bytes].concat()
+    }
 }
 
 /// Reads a frame.
@@ -77,6 +88,7 @@ pub(super) async fn hear(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Fram
         7 => Frame::Failed(text(bytes)?),
         8 => Frame::Alive,
         9 => Frame::Restricted(text(bytes)?),
+        10 => Frame::Connect(serde_json::from_slice(&bytes).map_err(|_| invalid())?),
         _ => return Err(invalid()),
     })
 }

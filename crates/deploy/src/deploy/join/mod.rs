@@ -12,8 +12,12 @@ mod frame;
 #[cfg(feature = "testing")]
 pub mod fuzzing;
 mod relay;
+mod replies;
 mod restricted;
+mod script;
 mod token;
+pub(super) mod tunnel;
+mod twins;
 
 pub use desk::{Desk, Joined};
 pub use device::serve;
@@ -21,9 +25,10 @@ pub(crate) use restricted::Request;
 pub use token::{Token, write_tokens};
 #[doc(hidden)]
 pub use {
-    access::{issue_token, revoke_token},
+    access::{issue_token, revoke_token, valid_token},
     device::{Terms, serve_on},
     relay::Relay,
+    tunnel::CONTROLLER,
 };
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::net::{UnixListener, UnixStream};
 
 /// A device's name, its address and whether it is restricted.
@@ -45,7 +46,12 @@ pub(super) async fn send(socket: &Path, name: &str, script: &str) -> io::Result<
 
 pub(super) async fn serve(listener: UnixListener, devices: Arc<Devices>) {
     while let Ok((stream, _)) = listener.accept().await {
-        tokio::spawn(answer(stream, Arc::clone(&devices)));
+        let devices = Arc::clone(&devices);
+        devices.relayed[0].fetch_add(1, Ordering::SeqCst);
+        tokio::spawn(async move {
+            let _ = answer(stream, Arc::clone(&devices)).await;
+            devices.relayed[1].fetch_add(1, Ordering::SeqCst);
+        });
     }
 }
 
@@ -59,7 +65,7 @@ async fn answer(mut stream: UnixStream, devices: Arc<Devices>) -> io::Result<()>
         return say(&mut stream, &Frame::Output(serde_json::to_vec(&listed)?)).await;
     };
     let Frame::Run(script) = hear(&mut stream).await? else { return Ok(()) };
-    let (mut from_device, mut to_device) = match devices.send(&name, &script).await {
+    let (mut from_device, mut to_device) = match devices.send(&name, &Frame::Run(script)).await {
         Ok(device) => tokio::io::split(device),
         Err(why) => return say(&mut stream, &Frame::Failed(why)).await,
     };

@@ -10,6 +10,7 @@ use hcddl_protocol::node::work::{Train, Work};
 use hcddl_protocol::node::{Commit, Metric, Reason};
 use hcddl_runtime::record::order::{Entry, What};
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
+use std::io;
 
 impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
     type Runner = W::Runner;
@@ -40,8 +41,14 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         if matches!(&work, Work::Train(train) if !self.books.allows(train.steps, &self.core.account)) {
             return self.spent();
         }
-        if let Err(error) = super::privacy::record(&self.place, &self.core, &work) {
-            return self.fail(format!("{error:#}"));
+        let is_full = |error: &anyhow::Error| {
+            error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::StorageFull)
+        };
+        match super::privacy::record(&self.place, &self.core, &work) {
+            Ok(true) => {}
+            Ok(false) => return self.spent(),
+            Err(error) if is_full(&error) => return self.unrecorded = Some(error),
+            Err(error) => return self.fail(format!("{error:#}")),
         }
         let modelled = match &mut self.pace {
             Some(pace) => {
@@ -71,8 +78,10 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         let ordinal = self.ordinals.entry(to).or_insert(0);
         let stamp = Stamp { life: self.place.life, ordinal: *ordinal };
         *ordinal += 1;
-        self.books.sent(now, to, stamp.ordinal, &message);
-        self.world.send(to, stamp, message);
+        if !self.excluded.contains(&to) {
+            self.books.sent(now, to, stamp.ordinal, &message);
+            self.world.send(to, stamp, message);
+        }
     }
 
     fn set_timer(&mut self, now: Time, _: NodeId, after: Span, token: Token) {

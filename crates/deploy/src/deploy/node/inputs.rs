@@ -17,6 +17,11 @@ use std::path::Path;
 /// but under systemd or Compose only the program is replaced.
 pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan), UserError> {
     let mut written = load::load(&run.join("scenario.yml"), &[])?;
+    // Runs of 0.2.0 pushed no initial model.
+    let pushed = run.join("data").join(crate::deploy::bundle::INITIAL_MODEL);
+    if pushed.symlink_metadata().is_ok() {
+        written.file.training.init_from = Some(pushed);
+    }
     let (plan, _) = Provenance::of_run(run)?.defaults(run, 0)?.resolve(&mut written, registry)?;
     Ok((written, plan))
 }

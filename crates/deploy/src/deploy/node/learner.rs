@@ -20,15 +20,13 @@ pub(super) fn learner(
     plan: &Plan,
     registry: &Registry,
 ) -> anyhow::Result<Arc<dyn Learner>> {
-    let mut on_host = plan.clone();
-    // Runs of 0.2.0 pushed no initial model.
-    let pushed = Some(place.run.join("data").join(bundle::INITIAL_MODEL)).filter(|path| path.is_file());
-    on_host.learning.init_from = pushed.or(on_host.learning.init_from);
+    super::admission::check(place, deployment, plan, registry)?;
     // Servers must know how many samples their children have, though this process holds no more than its own.
     let shards: Vec<Option<u32>> = plan.nodes.iter().map(|node| node.shard).collect();
-    if let Some(learner) = written.without_data(&on_host, registry, &shards)? {
+    if let Some(learner) = written.without_data(plan, registry, &shards)? {
         return Ok(learner);
     }
+    let mut on_host = plan.clone();
     use_pushed(&mut on_host.learning.model, &place.run.join("data"), bundle::runs_model(plan, place.me));
     let plan = &on_host;
     let engine = if plan.reads_local_data() {

@@ -4,6 +4,7 @@
 //! conductor does there: it hands the node one event at a time and carries its effects out, for real. Every event is
 //! written to the order log before, so that the run can be executed again.
 
+mod admission;
 mod books;
 #[doc(hidden)]
 pub mod checkpoint;
@@ -17,10 +18,13 @@ mod limits;
 #[doc(hidden)]
 pub mod machine;
 mod metrics;
+mod neighbours;
+mod owner;
 mod privacy;
 mod process;
 #[doc(hidden)]
 pub mod rehearsal;
+mod routes;
 #[doc(hidden)]
 pub mod stage;
 mod timers;
@@ -33,6 +37,8 @@ use super::result::NodeResult;
 use crate::transport::identity::Identity;
 use crate::transport::links::{Links, LinksConfig, Neighbour};
 use crate::transport::wire::Limits;
+#[doc(hidden)]
+pub use admission::admit;
 use anyhow::Context;
 #[doc(hidden)]
 pub use checkpoint::read_bytes as read_checkpoint;
@@ -64,6 +70,12 @@ pub struct Place {
     pub life: u32,
 }
 
+impl Place {
+    fn run_name(&self) -> &str {
+        self.run.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+    }
+}
+
 /// Time that a client gets to prove who it is.
 #[doc(hidden)]
 pub const HANDSHAKE: Duration = Duration::from_secs(5);
@@ -91,6 +103,8 @@ pub fn run(dir: &Path, name: &str, registry: &Registry, interrupt: Arc<AtomicBoo
     let place = Place { run: dir.to_owned(), own, me, life };
     let ended = start(&place, &deployment, registry, interrupt);
     if let Err(error) = &ended {
+        super::site::Journal::of_process()
+            .inspect(|journal| journal.say(&format!("{name} has stopped: {error:#}")));
         let reason = Some(Reason::Failed(format!("{error:#}")));
         write_progress(
             &place,
@@ -128,6 +142,7 @@ fn start(
     let learner = learner(place, deployment, &written, &plan, registry)?;
     inputs::check_data(place, &plan, learner.as_ref())?;
     let frozen = inputs::check_frozen(place, &written, learner.as_ref())?;
+    admission::announce(place, &plan).context("cannot keep the site's records")?;
     machine::Machine::measure(deployment.settings.threads).write(&place.own)?;
     // Actors, links and timers; gradients have threads of their own.
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
@@ -137,7 +152,9 @@ fn start(
         let codecs = hcddl_plan::factory::codecs(&plan, registry, learner.as_ref())?;
         let pieces = codecs.iter().any(|codec| codec.pieces(learner.params_len()).is_some());
         let config = LinksConfig { pieces, ..links_config(place, deployment, &plan, limits)? };
-        let links = Links::start_with_frozen(config, frozen, inputs).await?;
+        let (listens, router) = (config.listen, routes::router(place, deployment, pieces)?);
+        let links = Links::start_with_frozen(config, frozen, Some(router), inputs).await?;
+        let _announced = routes::announce(&deployment.nodes[place.me.index()], listens)?;
         let exporter = match metrics_address(place.me, deployment, &plan)? {
             Some(address) => {
                 let started = metrics::Exporter::start(address).await;
@@ -155,7 +172,7 @@ fn start(
             tracing::info!("beginning although not all neighbours are connected");
         }
         let (links, threads) = ((links, received), settings.threads);
-        let process = Process::new(place, links, threads, interrupt, exporter, &deployment.run)?;
+        let process = Process::new(place, links, threads, interrupt, exporter, deployment)?;
         let saved = checkpoint::load(place)?;
         let (plan, learner) = (&plan, &learner);
         process::run(StageParts { place: place.clone(), plan, registry, learner, settings, saved }, process)
@@ -180,8 +197,7 @@ fn metrics_address(
     let placed = &deployment.nodes[me.index()];
     let before = (0..me.index()).filter(|i| tells(*i) && deployment.nodes[*i].host == placed.host).count();
     let port = u16::try_from(usize::from(first) + before).context("`deploy.metrics_port` is too high")?;
-    let ip =
-        placed.bind.parse().with_context(|| format!("expected an IP address, found `{}`", placed.bind))?;
+    let ip = routes::bind_address(placed)?;
     Ok(Some(std::net::SocketAddr::new(ip, port)))
 }
 
@@ -242,7 +258,8 @@ fn links_config(
     neighbours.extend(peers.into_iter().map(|peer| if peer < me { to_dial(peer) } else { dials_us(peer) }));
     let listens = neighbours.iter().any(|neighbour| neighbour.dial.is_none());
     let placed = &deployment.nodes[me.index()];
-    let listen = listens.then(|| crate::deploy::deployment::socket(&placed.bind, placed.port).parse());
+    let listen =
+        listens.then(|| routes::bind_address(placed)).transpose()?.map(|ip| (ip, placed.port).into());
     let tls = place.run.join("tls");
     let read = |name: String| {
         fs::read_to_string(tls.join(&name))
@@ -261,9 +278,7 @@ fn links_config(
         run: deployment.run.clone(),
         me,
         names: plan.nodes.iter().map(|node| node.name.to_string()).collect(),
-        listen: listen
-            .transpose()
-            .with_context(|| format!("expected an IP address, found `{}`", placed.bind))?,
+        listen,
         neighbours,
         identity,
         secret: read("secret".into())?.trim().to_owned(),

@@ -3,7 +3,11 @@
 use super::{Place, read_count};
 use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
+use crate::deploy::site::Journal;
+use crate::deploy::site::budget::Charge;
+use hcddl_learn::data::table::Refusal;
 use hcddl_plan::measure::privacy::Usage;
+use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Work;
 use hcddl_protocol::node::evaluation::Evaluate;
 use hcddl_runtime::record::order::{self, What};
@@ -52,25 +56,38 @@ fn reconstruct<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Resu
     Ok(())
 }
 
-/// Makes the cost of a job durable. The job must not begin if this fails.
-pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) -> anyhow::Result<()> {
-    match work {
-        Work::Train(train) if core.plan.learning.rule.privacy.is_some() => write(place, core, train.steps),
+/// Makes the cost of a job durable. The job must not begin if this fails, or if the site's budget makes it return false.
+pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) -> anyhow::Result<bool> {
+    let written = match work {
+        Work::Train(train) if core.plan.learning.rule.privacy.is_some() => {
+            let usage = Usage::of(core.tools.learner.as_ref(), place.me, train.steps, 0);
+            if let Some(why) = (Charge { run: place.run_name(), plan: core.plan, usage }).refusal(true)? {
+                let text = format!("the site's rule `budget` ends the run: {why}");
+                tracing::warn!("{text}");
+                Journal::of_process().inspect(|journal| journal.say(&text));
+                return Ok(false);
+            }
+            write(place, core, train.steps)
+        }
         Work::Fold(fold) if fold.rule.privacy().is_some() => write(place, core, 0),
         _ if core.plan.privacy().site_scores.multiplier().is_some()
             && Evaluate::of(work).and_then(|job| job.model).is_some_and(|model| !model.is_empty()) =>
         {
-            record_evaluation(place)
+            record_evaluation(place, core.plan)
         }
         _ => Ok(()),
-    }
+    };
+    written.map(|()| true)
 }
 
 /// Makes the cost of an evaluation durable. The file keeps its steps, which include those of a job that is still running.
-pub(super) fn record_evaluation(place: &Place) -> anyhow::Result<()> {
+pub(super) fn record_evaluation(place: &Place, plan: &Plan) -> anyhow::Result<()> {
     let Some(NodeLedger::DpSgd { usage, seeded }) = NodeLedger::read(&place.own)? else {
         anyhow::bail!("the privacy ledger `{}` is missing", place.own.join(node_file::LEDGER).display());
     };
+    let one = Usage { steps: 0, evaluations: 1, ..usage };
+    let why = Charge { run: place.run_name(), plan, usage: one }.refusal(true)?;
+    Refusal::unless(why.is_none(), "budget", &why.unwrap_or_default())?;
     NodeLedger::DpSgd { usage: Usage { evaluations: usage.evaluations + 1, ..usage }, seeded }
         .write(&place.own)
 }

@@ -3,10 +3,11 @@
 use super::Place;
 use super::checkpoint::{self, Saved};
 use super::metrics::Exporter;
+use super::owner::Owner;
 use super::stage::{Stage, StageParts};
 use super::world::{Asked, Done, Happening, World};
-use crate::deploy::deployment::NodeProgress;
-use crate::deploy::node_file;
+use crate::deploy::deployment::{Deployment, NodeProgress};
+use crate::deploy::{node_file, site};
 use crate::transport::links::{Input, Links, Stamp, Traffic};
 use hcddl_domain::{Message, NodeId, Span, Time};
 use hcddl_protocol::node::evaluation::Evaluate;
@@ -37,6 +38,10 @@ pub(super) struct Process {
     exporter: Option<Exporter>,
     /// Name of the run.
     run: String,
+    owner: Option<Owner>,
+    /// Why a message was not sent. It ends the process.
+    unrecorded: Option<anyhow::Error>,
+    excluded: PathBuf,
 }
 
 /// What has been sent gets this long to leave the process.
@@ -53,7 +58,7 @@ impl Process {
         threads: u16,
         interrupt: Arc<AtomicBool>,
         exporter: Option<Exporter>,
-        run: &str,
+        deployment: &Deployment,
     ) -> anyhow::Result<Self> {
         let (results, done) = unbounded_channel();
         Ok(Self {
@@ -69,7 +74,10 @@ impl Process {
             started: Instant::now(),
             interrupt,
             exporter,
-            run: run.to_owned(),
+            run: deployment.run.clone(),
+            owner: Owner::of(place, deployment),
+            unrecorded: None,
+            excluded: place.run.join(crate::deploy::EXCLUDED),
         })
     }
 
@@ -103,7 +111,8 @@ pub(super) async fn run(parts: StageParts<'_>, process: Process) -> anyhow::Resu
         ended = ended.and(stage.on(happening).await);
     }
     let good = stage.leave();
-    stage.world.links.close(FLUSH).await;
+    stage.world.owner.iter().zip(&stage.over).for_each(|(owner, over)| owner.ended(&over.reason));
+    stage.world.links.close(if site::has_left() { Duration::ZERO } else { FLUSH }).await;
     ended.map(|()| good)
 }
 
@@ -119,11 +128,19 @@ impl World for Process {
     }
 
     fn is_interrupted(&self) -> bool {
-        self.interrupt.load(Ordering::Relaxed)
+        self.interrupt.load(Ordering::Relaxed) || site::has_left()
     }
 
     fn send(&mut self, to: NodeId, stamp: Stamp, message: Message) {
-        self.links.send(to, stamp, message);
+        match self.owner.as_ref().map_or(Ok(true), |owner| owner.record(to, &message)) {
+            Ok(true) => self.links.send(to, stamp, message),
+            Ok(false) => {}
+            Err(error) => self.unrecorded = Some(error),
+        }
+    }
+
+    fn excluded(&self) -> Vec<String> {
+        std::fs::read_to_string(&self.excluded).unwrap_or_default().lines().map(str::to_owned).collect()
     }
 
     fn notice(&mut self, to: NodeId, bytes: Vec<u8>) {
@@ -166,6 +183,7 @@ impl World for Process {
     }
 
     fn saved(&mut self, wait: bool) -> anyhow::Result<()> {
+        self.unrecorded.take().map_or(Ok(()), Err)?;
         if self.is_saving() && !wait {
             return Ok(());
         }
@@ -177,6 +195,7 @@ impl World for Process {
     }
 
     fn show(&self, name: &str, progress: &NodeProgress) {
+        self.owner.iter().for_each(|owner| owner.show(name, progress));
         if let Some(exporter) = &self.exporter {
             exporter.show(&self.run, name, progress);
         }

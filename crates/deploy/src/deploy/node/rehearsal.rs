@@ -3,10 +3,13 @@
 //! The host loads its nodes, listens on their ports and reports. When the controller names the hosts that are listening, it
 //! dials its neighbours on them and reports again. It answers callers until its input ends.
 
+use super::routes;
 use super::{HANDSHAKE, Place, inputs, learner, limits, links_config, metrics_address};
 use crate::deploy::Deployment;
 use crate::deploy::agent::sample;
+use crate::deploy::deployment::socket;
 use crate::transport::dial;
+use crate::transport::route::{HEAD_START, Route, Tunnel};
 use anyhow::Context;
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
@@ -57,7 +60,8 @@ pub type Estimate<'a> = &'a dyn Fn(&Plan, &dyn Learner, NodeId) -> anyhow::Resul
 pub struct Rehearsal {
     deployment: Deployment,
     /// The nodes to dial: their addresses, and whether UDP is needed too.
-    edges: BTreeMap<NodeId, (String, bool)>,
+    edges: BTreeMap<NodeId, (Route, bool)>,
+    announced: Vec<std::fs::File>,
     /// Kept, so that the peak of this process covers the data of all nodes.
     learners: Vec<Arc<dyn Learner>>,
     runtime: tokio::runtime::Runtime,
@@ -75,7 +79,8 @@ impl Rehearsal {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let nodes: Vec<_> =
             (0..).map(NodeId).zip(deployment.nodes.clone()).filter(|(_, node)| node.host == host).collect();
-        let mut rehearsal = Self { deployment, edges: BTreeMap::new(), learners: Vec::new(), runtime };
+        let mut rehearsal =
+            Self { deployment, edges: BTreeMap::new(), announced: Vec::new(), learners: Vec::new(), runtime };
         let (available, program) = (sample::available_memory(), sample::memory_of(std::process::id()));
         let (mut report, mut memory, mut disk) = (Report::default(), 0, 0);
         for (me, node) in nodes {
@@ -112,12 +117,18 @@ impl Rehearsal {
             let listening = self.runtime.block_on(answer(address, self.greeting(place.me), uses_udp));
             listening.with_context(|| format!("cannot listen on {address} (`deploy.port`)"))?;
         }
+        self.announced.extend(routes::announce(&self.deployment.nodes[place.me.index()], links.listen)?);
+        let router = routes::router(place, &self.deployment, uses_udp)?;
         if let Some(address) = metrics_address(place.me, &self.deployment, &plan)? {
             std::net::TcpListener::bind(address)
                 .with_context(|| format!("cannot listen on {address} (`deploy.metrics_port`)"))?;
         }
-        self.edges
-            .extend(links.neighbours.into_iter().filter_map(|to| Some((to.node, (to.dial?, uses_udp)))));
+        self.edges.extend(
+            links
+                .neighbours
+                .into_iter()
+                .filter_map(|to| to.dial.map(|_| (to.node, (router(to.node), uses_udp)))),
+        );
         let working = estimate(&plan, learner.as_ref(), place.me)?;
         self.learners.push(learner);
         // A checkpoint is written beside the previous one. Workers keep none.
@@ -127,13 +138,13 @@ impl Rehearsal {
     /// Connects along every edge that leads to one of these hosts.
     pub fn dial(&self, hosts: &[&str]) -> Report {
         let mut calls = Vec::new();
-        for (node, (address, uses_udp)) in &self.edges {
+        for (node, (route, uses_udp)) in &self.edges {
             let to = &self.deployment.nodes[node.index()];
             if hosts.contains(&to.host.as_str()) {
                 calls.push((
                     to,
-                    address,
-                    self.runtime.spawn(call(address.clone(), self.greeting(*node), *uses_udp)),
+                    socket(&to.address, to.port),
+                    self.runtime.spawn(reach(route.clone(), self.greeting(*node), *uses_udp)),
                 ));
             }
         }
@@ -179,17 +190,31 @@ async fn answer(address: SocketAddr, greeting: Arc<[u8]>, uses_udp: bool) -> io:
     Ok(())
 }
 
+async fn reach(route: Route, greeting: Arc<[u8]>, uses_udp: bool) -> io::Result<()> {
+    let through = async |tunnel: Tunnel| {
+        timeout(HANDSHAKE, async { expect(tunnel.open().await?, &greeting).await }).await?
+    };
+    match route {
+        Route::Direct(address) => call(address, greeting.clone(), uses_udp).await,
+        Route::Tunnel(tunnel) => through(tunnel).await,
+        Route::Either(address, tunnel) => {
+            dial::prefer(call(address, greeting.clone(), uses_udp), HEAD_START, through(tunnel)).await
+        }
+    }
+}
+
+async fn expect(mut stream: impl AsyncReadExt + Unpin, greeting: &[u8]) -> io::Result<()> {
+    let mut heard = vec![0; greeting.len()];
+    stream.read_exact(&mut heard).await?;
+    if heard == greeting { Ok(()) } else { Err(io::Error::other("another program answers there")) }
+}
+
 async fn call(address: String, greeting: Arc<[u8]>, uses_udp: bool) -> io::Result<()> {
     let silent = |protocol: &str| io::Error::other(format!("no answer over {protocol} within {HANDSHAKE:?}"));
     let over_tcp = async {
         let mut stream = dial::connect(&address, TcpStream::connect).await?;
-        let mut heard = vec![0; greeting.len()];
-        stream.read_exact(&mut heard).await?;
-        if heard == *greeting {
-            stream.peer_addr()
-        } else {
-            Err(io::Error::other("another program answers there"))
-        }
+        expect(&mut stream, &greeting).await?;
+        stream.peer_addr()
     };
     let peer = timeout(HANDSHAKE, over_tcp).await.map_err(|_| silent("TCP"))??;
     if uses_udp {

@@ -12,7 +12,6 @@ use super::world::{Done, Happening, World};
 use super::{Place, limits};
 use crate::deploy::agent::restart::ORPHANED;
 use crate::deploy::deployment::NodeState;
-use crate::transport::links::Input;
 use crate::transport::wire::Limits;
 use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::planted::Planted;
@@ -60,13 +59,16 @@ pub struct Stage<'a, W: World> {
     /// What becomes of messages and jobs beside what real links and devices do.
     pub(super) rules: Chain<'a>,
     /// What injections delay.
-    late: Late<'a>,
+    pub(super) late: Late<'a>,
     pub(super) books: Books<'a>,
     /// Messages sent to each neighbour in this life.
     pub(super) ordinals: BTreeMap<NodeId, u64>,
     pub(super) lost: BTreeSet<NodeId>,
+    pub(super) excluded: BTreeSet<NodeId>,
+    /// Why a job could not be recorded. It ends the process, which is restarted.
+    pub(super) unrecorded: Option<anyhow::Error>,
     /// Since when the parent is lost.
-    orphan_since: Option<Time>,
+    pub(super) orphan_since: Option<Time>,
     pub(super) finished_peers: BTreeSet<NodeId>,
     /// Events that follow from effects, before anything from outside.
     pub(super) next: VecDeque<(What, Event)>,
@@ -152,6 +154,8 @@ impl<'a, W: World> Stage<'a, W> {
             books,
             ordinals: BTreeMap::new(),
             lost: BTreeSet::new(),
+            excluded: BTreeSet::new(),
+            unrecorded: None,
             orphan_since: None,
             finished_peers: BTreeSet::new(),
             next: VecDeque::new(),
@@ -168,6 +172,7 @@ impl<'a, W: World> Stage<'a, W> {
             next_word: offset,
         };
         stage.queue_first_events();
+        stage.exclude_revoked();
         Ok(stage)
     }
 
@@ -232,80 +237,6 @@ impl<'a, W: World> Stage<'a, W> {
         let held = self.held.keys().next().map(|(at, _)| *at);
         let due = self.timers.next().into_iter().chain(held).chain(self.late.next()).min();
         due.map_or(self.next_look, |due| due.min(self.next_look))
-    }
-
-    /// What the links bring.
-    async fn heard(&mut self, input: Input) -> anyhow::Result<()> {
-        match input {
-            Input::Received { from, stamp, message, credit } => {
-                self.books.progress.bytes_received += message.bytes();
-                let now = self.now();
-                if self.rules.injects()
-                    && let Some(at) = self.late.until(now, from, stamp.ordinal, &message, &mut self.rules)
-                {
-                    self.late.keep(at, from, Input::Received { from, stamp, message, credit });
-                    return Ok(());
-                }
-                self.deliver(Input::Received { from, stamp, message, credit }).await
-            }
-            Input::Up(node) | Input::Down(node) | Input::Reconnected(node) => {
-                for input in self.late.take_of(node) {
-                    self.deliver(input).await?;
-                }
-                self.changed(input).await
-            }
-            Input::Notice { from, bytes } => {
-                match Notice::decode(&bytes) {
-                    Some(notice) => self.noticed(from, notice),
-                    None => tracing::warn!("{} sent an invalid notice", self.name(from)),
-                }
-                Ok(())
-            }
-        }
-    }
-
-    /// Tells the node of a message whose moment has come.
-    async fn deliver(&mut self, input: Input) -> anyhow::Result<()> {
-        let Input::Received { from, stamp, message, credit } = input else { return Ok(()) };
-        let what = What::Received { from, life: stamp.life, ordinal: stamp.ordinal };
-        self.core.account.came(self.me, message.bytes());
-        let handled = self.dispatch(what, Event::Received { from, message }).await;
-        drop(credit);
-        handled
-    }
-
-    /// A neighbour is there, lost, or connected again.
-    async fn changed(&mut self, input: Input) -> anyhow::Result<()> {
-        match input {
-            Input::Up(node) => {
-                self.core.account.presence.set_away(node, false);
-                self.lost.remove(&node);
-                self.understood.remove(&node);
-                self.orphan_since = self.orphan_since.filter(|_| self.parent() != Some(node));
-                tracing::warn!("{} is reachable again", self.name(node));
-                self.dispatch(What::Up(node), Event::Up(node)).await?;
-                self.say_again(node);
-                Ok(())
-            }
-            Input::Down(node) => {
-                self.core.account.presence.set_away(node, true);
-                self.lost.insert(node);
-                if self.parent() == Some(node) {
-                    self.orphan_since = Some(self.now());
-                }
-                tracing::warn!("{} is lost", self.name(node));
-                self.dispatch(What::Down(node), Event::Down(node)).await?;
-                self.peers_finished(BTreeSet::new());
-                Ok(())
-            }
-            Input::Reconnected(node) => {
-                tracing::info!("connected to {} again", self.name(node));
-                self.dispatch(What::Reconnected(node), Event::Reconnected(node)).await?;
-                self.say_again(node);
-                Ok(())
-            }
-            Input::Received { .. } | Input::Notice { .. } => Ok(()),
-        }
     }
 
     async fn job_result(&mut self, result: Done) -> anyhow::Result<()> {
@@ -375,6 +306,8 @@ impl<'a, W: World> Stage<'a, W> {
     }
 
     fn look_around(&mut self) -> anyhow::Result<()> {
+        self.unrecorded.take().map_or(Ok(()), Err)?;
+        self.exclude_revoked();
         if self.now() >= self.next_ping {
             self.next_ping = self.now() + PING_EVERY;
             let ping = Notice::Ping(self.now()).encode();

@@ -28,6 +28,9 @@ pub trait World {
     fn send(&mut self, to: NodeId, stamp: Stamp, message: Message);
     /// Says something to the process of a neighbour, beside the nodes' conversation.
     fn notice(&mut self, to: NodeId, bytes: Vec<u8>);
+
+    /// The names of the nodes whose devices have been revoked.
+    fn excluded(&self) -> Vec<String>;
     /// Bytes so far.
     fn traffic(&self) -> Traffic;
     /// Whether a model or an update is still leaving.

@@ -110,6 +110,10 @@ impl Remote {
         Self { name: host.name.clone(), way: Way::Joined(device) }
     }
 
+    pub(crate) fn here(host: &Host) -> Self {
+        Self { name: host.name.clone(), way: Way::Local }
+    }
+
     /// Whether commands run on this machine.
     #[must_use]
     pub fn is_local(&self) -> bool {
@@ -123,7 +127,9 @@ impl Remote {
     }
 
     /// Whether it is a joined device that runs only its own program, and no scripts.
-    pub(crate) fn is_restricted(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_restricted(&self) -> bool {
         matches!(&self.way, Way::Joined(device) if device.is_restricted())
     }
 

@@ -1,12 +1,15 @@
 //! A host's side of the survey. Everything that this file returns leaves the device.
 
 use super::{DataDir, Replica, Request, Task, UNVERIFIED, refusal};
+use crate::deploy::site::{Journal, Policy};
 use anyhow::Context as _;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::DataContext;
 use hcddl_learn::data::documents::TEXT_MODEL;
-use hcddl_learn::sites::{Description, Site, SiteReader, assign, at_site, name_of};
+use hcddl_learn::data::readers::listed;
+use hcddl_learn::data::table::Refusal;
+use hcddl_learn::sites::{Description, Site, SiteReader, SiteSchema, assign, at_site, name_of};
 use hcddl_learn::split::data_set;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
@@ -45,7 +48,12 @@ fn below_home(dir: &str) -> PathBuf {
 /// The reply to a request, as one line of JSON. It may change the working directory, so it needs a process of its own.
 #[must_use]
 pub fn answer(request: &Request, registry: &Registry) -> String {
-    let reply = json!(execute(request, registry).map_err(|error| error.to_string()));
+    let reply = execute(request, registry).map_err(|error| error.to_string());
+    if let Some(journal) = Journal::of_process() {
+        journal.say(&format!("asked to {}", describe(request)));
+        reply.as_ref().err().into_iter().for_each(|error| journal.say(error));
+    }
+    let reply = json!(reply);
     // In ASCII, because the program's output replaces invisible characters, which a category may contain.
     let mut line = "\n".to_owned();
     for unit in reply.to_string().encode_utf16() {
@@ -57,7 +65,33 @@ pub fn answer(request: &Request, registry: &Registry) -> String {
     line + "\n"
 }
 
+fn describe(request: &Request) -> String {
+    match &request.task {
+        Task::Describe(_, SiteSchema::Table(agreed)) => {
+            let schema = &agreed.schema;
+            let inputs: Vec<&String> = schema.features.iter().map(|feature| &feature.name).collect();
+            let outputs: Vec<&String> =
+                schema.label.iter().chain(schema.targets.iter().map(|target| &target.name)).collect();
+            format!("predict {} from {}", listed(&outputs, 20), listed(&inputs, 100))
+        }
+        Task::Summarise(_) => format!("summarise the data as `{}`", request.data.name),
+        Task::Describe(..) | Task::Fingerprint(_) => format!("load the data as `{}`", request.data.name),
+    }
+}
+
 fn execute(request: &Request, registry: &Registry) -> Result<Value, OptionError> {
+    match (Policy::of_process(), &request.task) {
+        (None, _) => {}
+        (Some(policy), Task::Fingerprint(_)) => {
+            policy.check_unconfined(&request.data).map_err(Refusal::into_option_error)?
+        }
+        (Some(policy), task) => policy
+            .check_noise(
+                request.is_private && matches!(task, Task::Describe(..)),
+                "the run needs `training.privacy` with secret noise",
+            )
+            .map_err(Refusal::into_option_error)?,
+    }
     match &request.task {
         Task::Summarise(data_dir) => each_site(request, data_dir, registry, |reader, name, site| {
             Ok(json!((name, reader.summarise(site))))
@@ -94,7 +128,9 @@ fn each_site(
     registry: &Registry,
     report: impl Fn(&SiteReader<'_>, &str, &Site) -> Result<Value, OptionError>,
 ) -> Result<Value, OptionError> {
-    let reader = SiteReader::new(&request.data, request.seed, request.shard_limit, registry)?.redacting();
+    let reader = SiteReader::new(&request.data, request.seed, request.shard_limit, registry)?
+        .redacting()
+        .within(Policy::of_process().map(Policy::limits));
     let one = |folder: PathBuf| {
         let name = name_of(&folder);
         reader

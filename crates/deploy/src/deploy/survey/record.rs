@@ -1,6 +1,7 @@
 //! `sites.json`: what the sites of a run agreed on, and where their folders are.
 
 use super::DataDir;
+use crate::deploy::site::Policy;
 use crate::deploy::versioned::{self, VersionedError};
 use anyhow::Context as _;
 use hcddl_domain::NodeId;
@@ -76,7 +77,8 @@ impl SitesRecord {
         let (data_dir, index) = found.with_context(missing)?;
         let folder = data_dir.folders()?.into_iter().nth(index).with_context(missing)?;
         let reader = SiteReader::new(&learning.dataset()?, plan.seeds.data, learning.shard_limit, registry)?
-            .redacting();
+            .redacting()
+            .within(Policy::of_process().map(Policy::limits));
         let own = reader.load(&reader.open(&folder)?, &self.federation.schema)?;
         Ok(self.federation.sources(shard, own)?)
     }

@@ -20,7 +20,7 @@ type Files = BTreeMap<String, Vec<u8>>;
 /// Checks an archive and packs its content anew, so that `tar` never sees the controller's bytes.
 pub(super) fn rebuild(terms: &Terms, run: &str, received: &[u8]) -> Result<Vec<u8>, Refusal> {
     let mut archive = Archive::default();
-    let mut files = read(received, &mut archive)?;
+    let (mut files, has_initial_model) = read(received, &mut archive)?;
     let deployment: Deployment = json(&files, Deployment::FILE)?;
     let AgentStatus { host, attached, node_program, .. } = json(&files, status::FILE)?;
     if node_program.is_some() {
@@ -33,7 +33,7 @@ pub(super) fn rebuild(terms: &Terms, run: &str, received: &[u8]) -> Result<Vec<u
         return Err(Refusal::Autostart);
     }
     deployment.nodes.iter().try_for_each(|node| checked(&node.name).map(drop))?;
-    check_data(terms, &deployment, &files)?;
+    check_data(terms, &deployment, &files, has_initial_model)?;
     files.remove(status::FILE);
     files.iter().for_each(|(path, bytes)| archive.file(path, bytes));
     let status = AgentStatus { run: run.to_owned(), host, attached, ..AgentStatus::default() };
@@ -41,9 +41,9 @@ pub(super) fn rebuild(terms: &Terms, run: &str, received: &[u8]) -> Result<Vec<u
     Ok(archive.finish())
 }
 
-/// Returns the plain files, and adds the links to samples to `archive`.
-fn read(received: &[u8], archive: &mut Archive) -> Result<Files, Refusal> {
-    let mut files = Files::new();
+/// Returns the plain files and whether an initial model comes with them. Adds the links to samples to `archive`.
+fn read(received: &[u8], archive: &mut Archive) -> Result<(Files, bool), Refusal> {
+    let (mut files, mut has_initial_model) = (Files::new(), false);
     for entry in tar::Archive::new(received).entries()? {
         let mut entry = entry?;
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
@@ -51,7 +51,8 @@ fn read(received: &[u8], archive: &mut Archive) -> Result<Files, Refusal> {
         let is_known =
             Path::new(&path).extension().is_none_or(|found| EXTENSIONS.iter().any(|known| found == *known));
         match (entry.header().entry_type(), &parts[..]) {
-            (tar::EntryType::Symlink, ["data", _]) if is_known => {
+            (tar::EntryType::Symlink, ["data", name]) if is_known => {
+                has_initial_model |= *name == crate::deploy::bundle::INITIAL_MODEL;
                 let target =
                     String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned();
                 checked(target.strip_prefix("../../../data/").ok_or_else(|| Refusal::Name(target.clone()))?)?;
@@ -65,7 +66,7 @@ fn read(received: &[u8], archive: &mut Archive) -> Result<Files, Refusal> {
             _ => return Err(Refusal::Name(path)),
         }
     }
-    Ok(files)
+    Ok((files, has_initial_model))
 }
 
 fn json<T: DeserializeOwned>(files: &Files, name: &'static str) -> Result<T, Refusal> {
@@ -73,7 +74,12 @@ fn json<T: DeserializeOwned>(files: &Files, name: &'static str) -> Result<T, Ref
 }
 
 /// The run may read the device's data folder, and must do so if there is one.
-fn check_data(terms: &Terms, deployment: &Deployment, files: &Files) -> Result<(), Refusal> {
+fn check_data(
+    terms: &Terms,
+    deployment: &Deployment,
+    files: &Files,
+    has_initial_model: bool,
+) -> Result<(), Refusal> {
     let own = terms.data_dir.as_deref();
     match (own, deployment.settings.data_on_device.as_deref()) {
         (Some(_), None) if deployment.settings.data_local => {}
@@ -89,6 +95,9 @@ fn check_data(terms: &Terms, deployment: &Deployment, files: &Files) -> Result<(
     // These name files of the controller, which nodes do not open.
     scenario.remove("data_dir");
     scenario.remove("sites");
+    if let Some(Value::Object(training)) = scenario.get_mut("training").filter(|_| has_initial_model) {
+        training.remove("init_from");
+    }
     if let Some(Value::Object(model)) =
         scenario.get_mut("model").filter(|model| model["name"] == "pretrained")
     {

@@ -11,7 +11,8 @@ impl Books<'_> {
     /// Enters an evaluation of this site in its privacy ledger, if it is noisy. Returns whether it may begin.
     pub fn record_evaluation(&self) -> bool {
         let warn = |error: &anyhow::Error| tracing::warn!("this site does not evaluate: {error:#}");
-        !self.probe.evaluator.is_noisy() || privacy::record_evaluation(&self.place).inspect_err(warn).is_ok()
+        !self.probe.evaluator.is_noisy()
+            || privacy::record_evaluation(&self.place, self.plan).inspect_err(warn).is_ok()
     }
 
     pub(super) fn write_peer_reports(&mut self) -> anyhow::Result<()> {

@@ -1,0 +1,97 @@
+//! What a site keeps: what it was asked to do, what left it, and each run's scenario, scores and model.
+
+use super::{Device, home};
+use hcddl_domain::text::in_cell;
+use hcddl_runtime::record::utc;
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+const SENT: &str = "sent.csv";
+
+/// The folder of these records. Several processes append whole lines to its logs.
+#[derive(Clone, Debug)]
+pub struct Journal(PathBuf);
+
+impl Journal {
+    /// That of this user.
+    #[must_use]
+    pub fn at_home() -> Self {
+        Self(home().join("site"))
+    }
+
+    /// The same, if this process works for a site.
+    pub(in crate::deploy) fn of_process() -> Option<Self> {
+        Device::of_process()?.consent.as_ref().map(|_| Self::at_home())
+    }
+
+    pub(in crate::deploy) fn create(&self) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+        if self.0.join(SENT).exists() {
+            Ok(())
+        } else {
+            append(&self.0.join(SENT), "time,run,kind,bytes,receiver")
+        }
+    }
+
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.0
+    }
+
+    /// What the site prints.
+    #[must_use]
+    pub fn log(&self) -> PathBuf {
+        self.0.join("log.txt")
+    }
+
+    /// A full disk must not hide the refusal or the progress from the controller too, so this never fails.
+    pub(in crate::deploy) fn say(&self, text: &str) {
+        let _ = append(&self.log(), &format!("{} {}", utc::stamp(SystemTime::now()), in_cell(text, 2000)));
+    }
+
+    /// Call it before sending, and send nothing if it fails.
+    pub(in crate::deploy) fn sent(
+        &self,
+        run: &str,
+        kind: &str,
+        bytes: u64,
+        receiver: &str,
+    ) -> io::Result<()> {
+        // The controller chooses these names, and a spreadsheet may open them.
+        let plain = |name: &str| {
+            name.trim_start_matches('-').replace(|c: char| !c.is_alphanumeric() && !"._-".contains(c), "_")
+        };
+        let [run, kind, receiver] = [run, kind, receiver].map(plain);
+        append(
+            &self.0.join(SENT),
+            &format!("{},{run},{kind},{bytes},{receiver}", utc::stamp(SystemTime::now())),
+        )
+    }
+
+    /// Opens the folder of a run that is installed in `dir`.
+    pub(in crate::deploy) fn keep_scenario(&self, dir: &Path) -> io::Result<()> {
+        let own = self.0.join("runs").join(dir.file_name().unwrap_or_default());
+        fs::create_dir_all(&own)?;
+        hcddl_files::atomic::replace(&own.join("scenario.yml"), &fs::read(dir.join("scenario.yml"))?)
+    }
+
+    /// A script that stores its input in the folder of a run which the site took part in. Both names are quoted for the shell.
+    pub(in crate::deploy) fn keep_script(run: &str, name: &str, bytes: u64) -> String {
+        format!(
+            "cd \"$HOME\"/.hcddl/site/runs/{run} 2>/dev/null && [ ! -e {name} ] || exec cat >/dev/null; \
+             head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && mv .part {name} && \
+             echo \"$(date -u +%Y%m%dT%H%M%SZ) received $PWD/\"{name} >>../../log.txt"
+        )
+    }
+}
+
+fn append(path: &Path, line: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().create(true).append(true).open(path)?;
+    file.lock()?;
+    let len = file.metadata()?.len();
+    // A full disk leaves no half line.
+    file.write_all(format!("{line}\n").as_bytes()).inspect_err(|_| _ = file.set_len(len))
+}

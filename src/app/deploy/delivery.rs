@@ -1,0 +1,54 @@
+//! Gives each registered site the final model and its own scores.
+
+use crate::app::Context;
+use hcddl_deploy::deploy::controller::action::Action;
+use hcddl_deploy::deploy::controller::{Fleet, Record};
+use hcddl_deploy::deploy::survey::SitesRecord;
+use hcddl_plan::measure::outcome::Summary;
+use hcddl_runtime::record::rundir::file;
+use serde_json::json;
+use std::path::Path;
+use std::sync::Arc;
+
+pub(super) async fn to_sites(
+    cx: &Context<'_>,
+    fleet: &Fleet,
+    record: &Record,
+    dir: &Path,
+    summary: &Summary,
+) {
+    if !summary.reason.is_complete() || !dir.join(SitesRecord::FILE).exists() {
+        return;
+    }
+    let Ok(model) = std::fs::read(dir.join(file::MODEL)).map(Arc::new) else { return };
+    let roster = hcddl_deploy::deploy::controller::roster::Roster::read(dir).unwrap_or_default();
+    let delivered = fleet.each(|index, remote| {
+        let (host, run, model) = (record.hosts[index].clone(), record.run.clone(), Arc::clone(&model));
+        let details = summary.evaluation.as_ref();
+        let own: Vec<_> = details
+            .iter()
+            .flat_map(|all| &all.sites)
+            .filter(|site| host.nodes.contains(&site.node))
+            .collect();
+        let scores = hcddl_files::json(&json!({
+            "version": details.map(|all| all.version), "classes": details.map(|all| &all.classes),
+            "are_own_models": details.map(|all| all.are_own_models), "sites": own,
+        }));
+        let is_entitled = remote.is_joined() && !roster.is_revoked(&host.host);
+        async move {
+            let files = [
+                (Action::KeepModel { bytes: model.len() as u64 }, &model[..]),
+                (Action::KeepScores { bytes: scores.len() as u64 }, scores.as_bytes()),
+            ];
+            for (action, bytes) in files.into_iter().filter(|_| is_entitled) {
+                remote.must("keep the results", &action.command(&remote, &host, &run), bytes).await?;
+            }
+            Ok(())
+        }
+    });
+    for (delivered, remote) in delivered.await.iter().zip(&fleet.remotes) {
+        if let (Err(error), Ok(_)) = (delivered, remote) {
+            cx.warn(&format!("{error}; copy `{}` there yourself", dir.join(file::MODEL).display()));
+        }
+    }
+}
