@@ -47,7 +47,10 @@ impl Drop for Room {
 pub struct Lab {
     number: u32,
     dir: PathBuf,
+    /// The controller's files, which no host sees.
     pub work: tempfile::TempDir,
+    /// What counts as installed on every host.
+    pub shared: tempfile::TempDir,
     _room: Room,
 }
 
@@ -85,20 +88,26 @@ impl Lab {
         }
         let number = LABS.fetch_add(1, Ordering::Relaxed);
         let dir = std::env::temp_dir().join(format!("hcddl-lab-{}-{number}", std::process::id()));
-        let lab = Self { number, dir, work: tempfile::tempdir().unwrap(), _room: Room::take(hosts) };
+        let lab = Self {
+            number,
+            dir,
+            work: tempfile::tempdir().unwrap(),
+            shared: tempfile::tempdir().unwrap(),
+            _room: Room::take(hosts),
+        };
         let scenario = "name: lab\ntopology: {name: tree, fanout: [1, 1]}\nmodel: softmax\ntraining: {rounds: 6}\n\
                         tiers: {global: {policy: fedavg}, local: {policy: fedasync}}\ndeploy: {lease: 2s}\n";
         fs::write(lab.work.path().join("scenario.yml"), scenario).unwrap();
         fs::copy(script().with_file_name("node.sh"), lab.node()).unwrap();
         lab.rounds(6);
         // The hosts' user reads the stand-in.
-        lab.shell("chmod", &["-R", "a+rX", lab.work.path().to_str().unwrap()]);
+        lab.shell("chmod", &["-R", "a+rX", lab.shared.path().to_str().unwrap()]);
         lab.lab(&["up", &hosts.to_string()]);
         lab
     }
 
     pub fn node(&self) -> PathBuf {
-        self.work.path().join("node.sh")
+        self.shared.path().join("node.sh")
     }
 
     /// The first three numbers of its addresses.
@@ -107,7 +116,7 @@ impl Lab {
     }
 
     pub fn rounds(&self, rounds: u32) {
-        fs::write(self.work.path().join("rounds"), rounds.to_string()).unwrap();
+        fs::write(self.shared.path().join("rounds"), rounds.to_string()).unwrap();
     }
 
     pub fn shell(&self, program: &str, arguments: &[&str]) -> String {
@@ -120,7 +129,11 @@ impl Lab {
     pub fn script(&self) -> Command {
         let mut command = Command::new(script());
         let prefix = format!("hl{}x{}", std::process::id(), self.number);
-        command.env("LAB_DIR", &self.dir).env("LAB_PREFIX", prefix).env("LAB_NET", self.net());
+        command
+            .env("LAB_DIR", &self.dir)
+            .env("LAB_PREFIX", prefix)
+            .env("LAB_NET", self.net())
+            .env("LAB_PRIVATE", self.work.path());
         command
     }
 
@@ -156,7 +169,7 @@ impl Lab {
 
     /// Installs the program for all hosts, which saves pushing it.
     pub fn install(&self) {
-        let path = self.work.path().join("hcddl");
+        let path = self.shared.path().join("hcddl");
         fs::copy(&*PROGRAM, &path).unwrap();
         self.add_to_inventory(&format!("[all:vars]\nhcddl_program={}\n", path.display()));
     }

@@ -15,7 +15,11 @@
 #   make hK KIND        chatty (prints at login), tcsh, noexec (its home), shared (h1's home),
 #                       firewalled (admits SSH only), link-local (loses IPv4, and is fe80::K)
 #   link hA hB          a second network between two hosts, on which hK is 10.79.0.K
+#   nat hK WAY          move hK behind a router that takes its address. `out` lets it reach port 443; `proxy` only through
+#                       proxy.py; `forward` also forwards port 443 to its port 7600
+#   router hK CMD..     run CMD on that router       power hK       as `boot`, without waiting for SSH
 #
+# LAB_PRIVATE: a directory of the controller that no host sees.
 # LAB_DIR: where its files are; LAB_PREFIX: of the names of its namespaces; LAB_NET: its network, three numbers.
 # Labs with different directories are independent. Any host can be a jump host: its sshd has the default limits.
 set -euo pipefail
@@ -92,6 +96,7 @@ for file in passwd group shadow; do mount --bind $root/etc/\$file /etc/\$file; d
 mount -t tmpfs -o mode=755 tmpfs /home
 mkdir /home/$user
 mount --bind $root/home /home/$user
+${LAB_PRIVATE:+mount -t tmpfs tmpfs $LAB_PRIVATE}
 hostname $name
 cd /
 trap 'exit 0' TERM
@@ -182,7 +187,8 @@ down() {
         undelay "$name" 2>/dev/null || true
         crash "$name"
     done
-    for ns in $(ip netns list | awk '{print $1}' | grep -E "^$prefix-(switch|ctl|h[0-9]+)$" || true); do
+    for ns in $(ip netns list | awk '{print $1}' | grep -E "^$prefix-(switch|ctl|h[0-9]+|h[0-9]+-router)$" || true); do
+        [[ $ns != *-router ]] || ip netns pids "$ns" | xargs -r kill
         ip netns del "$ns"
     done
     rm -rf "$dir"
@@ -280,14 +286,54 @@ link() {
     done
 }
 
+# Every such host has the same private address, as in different organisations.
+nat() {
+    local host router allowed='iif lan tcp dport 443 accept' forwarded=
+    host=$(namespace "$1")
+    router=$host-router
+    ip netns add "$router"
+    ip -n "$host" link set eth0 netns "$router"
+    join_net "$router" "$1"
+    ip link add lan netns "$router" type veth peer name eth0 netns "$host"
+    ip -n "$router" addr add 192.168.1.1/24 dev lan
+    ip -n "$host" addr add 192.168.1.2/24 dev eth0
+    ip -n "$router" link set lan up
+    ip -n "$host" link set eth0 up
+    ip -n "$host" route add default via 192.168.1.1
+    ip netns exec "$router" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
+    case $2 in
+        out) ;;
+        forward) forwarded='iif eth0 tcp dport 443 dnat to 192.168.1.2:7600' ;;
+        proxy)
+            allowed=
+            setsid ip netns exec "$router" python3 "$here/proxy.py" "$dir/names" </dev/null >>"$dir/proxy.log" 2>&1 & ;;
+        *) fail "no way out is called $2" ;;
+    esac
+    ip netns exec "$router" nft -f - <<END
+table ip router {
+    chain in { type nat hook prerouting priority -100; $forwarded
+    }
+    chain out { type nat hook postrouting priority 100; oif eth0 masquerade; }
+    chain through {
+        type filter hook forward priority 0; policy drop
+        ct state established,related accept
+        ct status dnat accept
+        $allowed
+    }
+}
+END
+}
+
 command=${1:-help}
 shift || true
 case $command in
-    up | down | partition | heal | rate | delay | crash | link) "$command" "$@" ;;
+    up | down | partition | heal | rate | delay | crash | link | nat) "$command" "$@" ;;
     make) make_kind "$@" ;;
     ctl) exec ip netns exec "$controller" "$@" ;;
+    router) exec ip netns exec "$(namespace "$1")-router" "${@:2}" ;;
     exec) name=$1; shift; exec nsenter -t "$(init_of "$name")" -a "$@" ;;
     isolate) ip -n "$switch" link set "p-$1" down ;;
+    power) boot "$1" ;;
     boot) boot "$1"; wait_for_ssh "$1" ;;
-    *) sed -n '2,20p' "$0" ;;
+    *) sed -n '2,24p' "$0" ;;
 esac

@@ -1,6 +1,7 @@
 //! Deployments on several hosts: network namespaces of this machine, each with an sshd (`lab.sh`). They run with `--ignored` and
 //! need root, sshd, `ip netns` and `nft`. Most of the time everybody waits, so labs stand side by side.
 
+mod federation;
 mod hosts;
 mod matrix;
 mod nodes;

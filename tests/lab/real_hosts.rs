@@ -136,7 +136,8 @@ fn devices_find_their_controller_by_mdns() {
     let devices = ["h1", "h2"].map(|host| {
         let mut command = lab.script();
         command.args(["exec", host]).arg(&*PROGRAM).args(["node", "--join", "hub.local:7600", "--token"]);
-        command.arg(lab.work.path().join("tokens/device.token")).env("HOME", "/home/pi").spawn().unwrap()
+        lab.put(host, "token", std::fs::read(lab.work.path().join("tokens/device.token")).unwrap());
+        command.arg("/home/pi/token").env("HOME", "/home/pi").spawn().unwrap()
     });
     let join = ["--join", "0.0.0.0:7600", "--token", "tokens/controller.token", "--patience", "2min"];
     lab.hcddl(&[&["deploy", "s.yml", "--out", "run"], &join[..]].concat());

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 impl Lab {
-    fn put(&self, host: &str, path: &str, bytes: impl AsRef<[u8]>) {
+    pub fn put(&self, host: &str, path: &str, bytes: impl AsRef<[u8]>) {
         write(&self.path_on(host, "/home/pi").unwrap().join(path), bytes);
     }
 
@@ -22,7 +22,7 @@ impl Lab {
 }
 
 /// Runs a command that must succeed or not, and returns what it said.
-fn outcome(command: &mut Command, succeeds: bool) -> String {
+pub fn outcome(command: &mut Command, succeeds: bool) -> String {
     let output = command.output().unwrap();
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.success(), succeeds, "{said}");

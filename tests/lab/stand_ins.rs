@@ -101,7 +101,7 @@ fn a_run_ends_with_its_controller_when_the_lease_is_over() {
 #[ignore = "needs root: network namespaces, sshd and nft"]
 fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
     let lab = Lab::up(3);
-    let fake = lab.work.path().join("uname");
+    let fake = lab.shared.path().join("uname");
     fs::write(&fake, "#!/bin/sh\n[ \"$1\" = -m ] && echo armv7l || echo Linux\n").unwrap();
     lab.shell("chmod", &["755", fake.to_str().unwrap()]);
     lab.lab(&["exec", "h2", "mount", "--bind", fake.to_str().unwrap(), "/usr/bin/uname"]);
