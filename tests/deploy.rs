@@ -19,6 +19,7 @@ use std::time::Duration;
 
 mod controller;
 mod evaluation;
+mod federation;
 mod frozen;
 mod hostile;
 mod joined;
@@ -29,7 +30,7 @@ mod privacy;
 mod programs;
 mod resumed;
 mod rows;
-mod site;
+pub mod site;
 mod strangers;
 mod unattended;
 

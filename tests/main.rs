@@ -30,6 +30,7 @@ mod layers;
 mod memory;
 mod mistakes;
 mod not_finite;
+mod pauses;
 mod personal;
 mod pieces;
 mod prediction;

@@ -41,6 +41,20 @@ fn runs_end_and_nothing_of_them_is_wrong_whatever_breaks() {
 }
 
 #[test]
+fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
+    let dir = place();
+    let seeds = std::env::var("STORM_FEDERATIONS").map_or(60, |count| count.parse().unwrap());
+    for weather in (0..seeds).map(Weather::of_federation) {
+        let ran = run(&weather, &dir.path().join("run"));
+        let _ = std::fs::remove_dir_all(dir.path().join("run"));
+        if let Err(why) = ran {
+            let (least, why) = shrink(&weather, &why, dir.path());
+            panic!("seed {}: {why}\n{}{:?}", weather.seed, least.scenario, least.faults);
+        }
+    }
+}
+
+#[test]
 fn a_seed_says_everything_that_happens() {
     let dir = place();
     for seed in 0..40 {

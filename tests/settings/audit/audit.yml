@@ -79,3 +79,6 @@ features:
     of:
       profiled devices: {sets: ['devices.workers={name: pc, threads: <1|2>, speed: 0.01, ram: <100MB|1GB>, noise_time: 1us}']}
       correlated latency: {sets: ['injections=[{where: all, add: "pareto(1ms, 1.5)", correlation: 0.9}]']}
+  - chance: 0.3
+    of:
+      minimum of workers: {sets: ['deploy.min_workers=<5|6>', deploy.max_pause=2min]}

@@ -6,6 +6,7 @@
 
 mod data;
 mod deployed;
+mod federation;
 mod outputs;
 mod resume;
 mod scores;
@@ -35,6 +36,7 @@ const INVARIANTS: &[(&str, Invariant)] = &[
     ("a deployment finishes and is read back", deployed::check),
     ("predictions give a deployment's headline", scores::deployed_headline),
     ("a synchronous deployment sends what was simulated", traffic::check),
+    ("a site sends only what it allows and records", federation::check),
     ("one record moves no sum beyond its bound", sensitivity::of_records),
     ("one client moves no sum beyond its bound", sensitivity::of_clients),
 ];
