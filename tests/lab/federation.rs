@@ -1,6 +1,7 @@
 //! Hospitals behind NAT routers and a proxy, and a controller behind one forwarded port.
 
 use super::hosts::Lab;
+use crate::common::{end_of, eventually};
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -128,4 +129,49 @@ fn the_initial_model_travels_over_ssh() {
         "--set=training.freeze=[linear1.bias]",
     ]);
     assert!(lab.summary("second", "loss").as_f64() < lab.summary("first", "loss").as_f64());
+}
+
+#[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
+fn a_server_is_found_again_at_a_new_address() {
+    let lab = Lab::up(3);
+    lab.install();
+    // SSH's own configuration stands in for DNS.
+    let (config, net) = (lab.work.path().join("ssh_config"), lab.net());
+    let publish = |last| {
+        fs::write(
+            &config,
+            format!("Host hub\nHostName {net}.{last}\nHostKeyAlias {net}.11\nServerAliveInterval 1\n"),
+        )
+        .unwrap()
+    };
+    publish(11);
+    lab.add_to_inventory(&format!(
+        "[pool]\nh1 ansible_host=hub ansible_ssh_extra_args='-F {}'\n",
+        config.display()
+    ));
+    let sets = [
+        "--set=training.rounds=150",
+        "--set=devices.workers=fixed(2ms)",
+        "--set=deploy={paced: true, detection: 3s, heartbeat: 300ms}",
+    ];
+    let mut controller =
+        lab.command(&["scenario.yml", "-i", &lab.inventory(), "--out", "run"]).args(sets).spawn().unwrap();
+    assert!(eventually(|| lab
+        .at("h1", "ls .hcddl/runs/*/nodes/global/checkpoint.bin")
+        .output()
+        .unwrap()
+        .status
+        .success()));
+    lab.lab(&["crash", "h1"]);
+    lab.lab(&["power", "h1"]);
+    lab.must("h1", &format!("ip addr flush eth0; ip addr add {net}.51/24 dev eth0"));
+    publish(51);
+    assert!(end_of(&mut controller).unwrap().success());
+    assert_eq!(lab.summary("run", "commits"), 150);
+    assert!(
+        fs::read_to_string(lab.work.path().join("run/deployment.json"))
+            .unwrap()
+            .contains(&format!("{net}.51"))
+    );
 }
