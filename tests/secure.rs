@@ -63,11 +63,12 @@ fn lost_messages_are_sent_again() {
 fn with_too_few_left_a_run_ends_with_the_reason() {
     let case = quadratic(
         "topology: flat(4)\ntraining: {rounds: 1000}\ntiers: {global: {policy: fedavg, secure: {threshold: 1.0}}}\n\
-         faults: {detection: 10ms, events: [{at: 1s, crash: worker1}]}\ndevices: {workers: fixed(100ms), servers: instant}\n",
+         faults: {detection: 10ms, events: [{at: 1s, crash: worker1}, {at: 2s, crash: worker2}]}\n\
+         devices: {workers: fixed(100ms), servers: instant}\n",
     );
     let reason = case.run_with(&direct()).summary.reason;
     assert!(
-        matches!(&reason, Reason::Failed(why) if why.contains("secure aggregation")),
+        matches!(&reason, Reason::Stalled(why) if why.contains("secure aggregation")),
         "{reason}: {}",
         case.line
     );

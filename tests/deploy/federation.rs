@@ -94,6 +94,23 @@ fn sites_keep_the_model_and_a_second_run_starts_from_it() {
 }
 
 #[test]
+fn a_site_that_could_not_store_the_model_gets_it_later() {
+    let clinics = Clinics::new("{}");
+    let (_sites, site) = (clinics.join_both(), &clinics.site);
+    let mut controller =
+        site.spawn("controller", &clinics.line("run", "--devices 2 --out run --set training.rounds=150"));
+    clinics.trains("east");
+    let kept = site.run_dir("east/.hcddl/site").unwrap();
+    fs::create_dir(kept.join(".part")).unwrap();
+    controller.says("run directory");
+    controller.says("sends it the model later");
+    drop(controller);
+    fs::remove_dir(kept.join(".part")).unwrap();
+    site.expect(0, "deploy fetch run");
+    assert!(kept.join("model.safetensors").is_file());
+}
+
+#[test]
 fn a_refusal_names_its_rule_on_both_sides() {
     let seeded = format!("{PRIVATE} --set deploy.noise=seeded");
     let exact = format!("{PRIVATE} --set evaluation.noise_multiplier=0");

@@ -10,6 +10,9 @@ use serde_json::json;
 use std::path::Path;
 use std::sync::Arc;
 
+/// In the run directory, while a site lacks the model.
+pub(super) const PENDING: &str = ".undelivered";
+
 pub(super) async fn to_sites(
     cx: &Context<'_>,
     fleet: &Fleet,
@@ -46,9 +49,14 @@ pub(super) async fn to_sites(
             Ok(())
         }
     });
-    for (delivered, remote) in delivered.await.iter().zip(&fleet.remotes) {
-        if let (Err(error), Ok(_)) = (delivered, remote) {
-            cx.warn(&format!("{error}; copy `{}` there yourself", dir.join(file::MODEL).display()));
+    let (delivered, _) = (delivered.await, std::fs::remove_file(dir.join(PENDING)));
+    for (delivered, host) in delivered.iter().zip(&record.hosts) {
+        if let Err(error) = delivered
+            && roster.endpoint.is_some()
+            && !roster.is_revoked(&host.host)
+        {
+            cx.warn(&format!("{error}; `hcddl deploy fetch {}` sends it the model later", dir.display()));
+            let _ = std::fs::write(dir.join(PENDING), "");
         }
     }
 }

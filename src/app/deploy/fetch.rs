@@ -23,6 +23,9 @@ pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Dep
         ending = known::ending(!known::fetch_all(cx, &fleet, &record, &dir).await.contains(&false));
         connected = Some((fleet, reach));
         status = is_running.then_some(Status { record, hosts });
+    } else if dir.join(super::delivery::PENDING).exists() {
+        let (_, _, fleet, reach) = known::open(cx, options).await?;
+        connected = Some((fleet, reach));
     }
     let results = results::gather_so_far(&dir, status.is_some(), cx)?;
     if let Some((fleet, _reach)) = connected {

@@ -41,6 +41,7 @@ pub struct Factory<'a> {
     learner: &'a dyn Learner,
     init: Params,
     delivery: Delivery,
+    is_deployed: bool,
     secret: Secret,
     noise: NoiseSource,
     /// Who holds which part of the model, if several servers do.
@@ -103,6 +104,7 @@ impl<'a> Factory<'a> {
             learner,
             init,
             delivery,
+            is_deployed: false,
             secret,
             noise: NoiseSource::default(),
             cut,
@@ -115,7 +117,7 @@ impl<'a> Factory<'a> {
     /// The same for nodes that talk over streams.
     #[must_use]
     pub fn over_streams(self) -> Self {
-        Self { delivery: Delivery::OverStreams, ..self }
+        Self { delivery: Delivery::OverStreams, is_deployed: true, ..self }
     }
 
     /// The same with a secret that only this process knows.

@@ -1,6 +1,6 @@
 //! How many workers each server needs.
 
-use super::{Delivery, Factory};
+use super::Factory;
 use crate::plan::{Role, TierPlan};
 use hcddl_domain::NodeId;
 use hcddl_protocol::node::secure::LEAST;
@@ -34,8 +34,7 @@ impl Factory<'_> {
             (LEAST..children).find(|living| policy.updates(*living) >= LEAST).unwrap_or(children) as u64
         });
         // A simulation knows by itself when no worker will return.
-        let for_deployment =
-            (matches!(self.delivery, Delivery::OverStreams) && node.parent.is_none()).then_some(1);
+        let for_deployment = (self.is_deployed && node.parent.is_none()).then_some(1);
         let servers =
             node.children.iter().filter(|child| self.plan.nodes[child.index()].role != Role::Worker);
         Some(Quorum {

@@ -19,7 +19,9 @@ fn differ_in_unit(a: Moments, b: Moments) -> bool {
     let (a, b) = if a.std() > b.std() { (a, b) } else { (b, a) };
     let (gap, spreads) = ((a.mean - b.mean).abs() / a.std(), a.std() / b.std());
     let is_proportional = (0.7..1.4).contains(&(a.mean / b.mean / spreads));
-    gap > 4.0 || spreads > 50.0 || is_proportional && (spreads > 8.0 || spreads > 1.8 && gap > 1.5)
+    gap > 4.0
+        || spreads > 50.0 && b.mean.abs() < a.std()
+        || is_proportional && (spreads > 8.0 || spreads > 1.8 && gap > 1.5)
 }
 
 fn may_be_one_class(a: &str, b: &str) -> bool {

@@ -81,3 +81,14 @@ async fn pass_on(
     }
     to.shutdown().await
 }
+
+#[cfg(test)]
+mod tests {
+    #[tokio::test]
+    async fn no_stream_reaches_another_service() {
+        let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        service.set_nonblocking(true).unwrap();
+        assert!(super::deliver(tokio::io::duplex(1).0, service.local_addr().unwrap().port()).await.is_err());
+        assert!(service.accept().is_err());
+    }
+}

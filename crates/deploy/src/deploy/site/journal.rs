@@ -75,6 +75,9 @@ impl Journal {
     pub(in crate::deploy) fn keep_scenario(&self, dir: &Path) -> io::Result<()> {
         let own = self.0.join("runs").join(dir.file_name().unwrap_or_default());
         fs::create_dir_all(&own)?;
+        // The nodes of one host start together.
+        let lock = fs::File::open(&own)?;
+        lock.lock()?;
         hcddl_files::atomic::replace(&own.join("scenario.yml"), &fs::read(dir.join("scenario.yml"))?)
     }
 
