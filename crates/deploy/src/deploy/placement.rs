@@ -67,7 +67,8 @@ pub fn place(plan: &Plan, pool: &[Host]) -> Result<Vec<Seat>, PlacementError> {
     let mut taken: BTreeMap<&str, u32> = BTreeMap::new();
     let mut seats = Vec::with_capacity(hosts.len());
     for host in hosts {
-        let before = taken.entry(pool[host].destination()).or_default();
+        let here = pool[host].reached_at.as_deref().filter(|address| *address == "127.0.0.1");
+        let before = taken.entry(here.unwrap_or(pool[host].destination())).or_default();
         let port = u16::try_from(u32::from(plan.deploy.port) + *before).map_err(|_| {
             let message =
                 format!("`{}` leaves too few ports for the nodes of `{}`", plan.deploy.port, pool[host].name);
