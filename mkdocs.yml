@@ -35,6 +35,7 @@ nav:
       - how-to/use-your-data.md
       - how-to/partition-data.md
       - how-to/train-across-sites.md
+      - how-to/federate-organisations.md
       - how-to/evaluate-a-model.md
       - how-to/fine-tune-a-pretrained-model.md
       - how-to/fine-tune-a-model.md

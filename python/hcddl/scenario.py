@@ -680,8 +680,9 @@ class Deploy(TypedDict, total=False):
     restarts: int
     """How often in a row a crashed node or a rebooted host is restarted; 0 disables restarts."""
     min_workers: Union[int, None]
-    """The fewest reachable workers or peers with which a run starts or resumes. If unset, one is enough, but
-    a run in which some never took part exits with 1."""
+    """The fewest reachable workers or peers with which a run starts or resumes. With fewer workers, servers
+    pause, also in a simulation. If unset, one is enough, but a run in which some never took part exits with
+    1."""
     autostart: Union[str, None]
     """Install a `systemd` user service or a `cron` entry that rejoins the run after a reboot. The run then
     continues without a controller."""
@@ -696,6 +697,9 @@ class Deploy(TypedDict, total=False):
     noise: str
     """The source of differential-privacy noise and sampling. `secret` protects the data. `seeded` makes the
     run replayable, and its epsilon is then no guarantee."""
+    max_pause: Union[Union[str, float], None]
+    """How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be
+    resumed. Default: `1h`."""
 
 
 class Expect(TypedDict, total=False):
