@@ -3,7 +3,7 @@
 use crate::deploy::inventory::Host;
 use crate::deploy::join::Joined;
 use crate::deploy::remote::{Remote, RemoteError};
-use std::fs::DirBuilder;
+use std::fs::{DirBuilder, File, TryLockError};
 use std::future::Future;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -39,7 +39,11 @@ where
 /// A directory for SSH's sockets and configurations, for this user alone; removed in the end. Its path is short, since
 /// the path of a socket has room for about 100 bytes.
 #[derive(Debug)]
-pub struct ControlDir(PathBuf);
+pub struct ControlDir {
+    path: PathBuf,
+    /// Keeps away `systemd-tmpfiles`, and controllers in other containers, to which this process is invisible.
+    _lock: File,
+}
 
 impl ControlDir {
     /// Makes one.
@@ -52,7 +56,13 @@ impl ControlDir {
             let path = socket_root().join(format!("hcddl-{}-{attempt}", std::process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                made => return made.map(|()| Self(path)),
+                made => {
+                    made?;
+                    let lock = File::open(&path)?;
+                    // Not every file system has locks.
+                    let _ = lock.lock();
+                    return Ok(Self { path, _lock: lock });
+                }
             }
         }
         Err(io::Error::other("no free name for a temporary directory"))
@@ -61,13 +71,13 @@ impl ControlDir {
     /// Where it is.
     #[must_use]
     pub fn path(&self) -> &Path {
-        &self.0
+        &self.path
     }
 }
 
 impl Drop for ControlDir {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        let _ = std::fs::remove_dir_all(&self.path);
     }
 }
 
@@ -88,6 +98,9 @@ fn remove_left() {
         if let Some((pid, _)) = numbers
             && Path::new("/proc/self").exists()
             && !Path::new(&format!("/proc/{pid}")).exists()
+            && entry.file_type().is_ok_and(|kind| kind.is_dir())
+            && File::open(entry.path())
+                .is_ok_and(|dir| !matches!(dir.try_lock(), Err(TryLockError::WouldBlock)))
         {
             let _ = std::fs::remove_dir_all(entry.path());
         }
@@ -164,5 +177,20 @@ impl Fleet {
     pub async fn close(self) {
         let closing = self.remotes.into_iter().flatten().map(Remote::close);
         each(closing.collect(), self.forks).await;
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_directory_of_a_controller_in_another_container_stays() {
+        let control = ControlDir::create().unwrap();
+        let foreign = socket_root().join(format!("hcddl-{}-{}", u32::MAX, std::process::id()));
+        std::fs::rename(control.path(), &foreign).unwrap();
+        remove_left();
+        assert!(foreign.exists());
+        std::fs::remove_dir(foreign).unwrap();
     }
 }
