@@ -11,7 +11,7 @@ fn hosts_get_the_package_and_the_modules_and_reach_the_simulated_weights() {
     let output = Command::new(root.join("tests/lab/python.sh"))
         .args([crate::python::interpreter(root), crate::python::module()])
         .envs(lab.script().get_envs().filter_map(|(name, value)| Some((name, value?))))
-        .current_dir(lab.work.path())
+        .current_dir(lab.shared.path())
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));

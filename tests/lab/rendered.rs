@@ -68,6 +68,7 @@ fn units_run_as_the_ssh_user_who_fetches_the_results() {
     lab.install();
     render(&lab, "systemd", "site", "1");
     let site = lab.work.path().join("site");
+    lab.shell("cp", &["-r", site.join("bundles").to_str().unwrap(), lab.shared.path().to_str().unwrap()]);
     let nodes = [("h1", "global"), ("h2", "worker1")].map(|(host, node)| {
         let unit = fs::read_to_string(site.join(format!("systemd/{host}/hcddl-{node}.service"))).unwrap();
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
@@ -76,7 +77,7 @@ fn units_run_as_the_ssh_user_who_fetches_the_results() {
         let script = format!(
             "mount -t tmpfs tmpfs /opt && mkdir -p /opt/hcddl/runs && cp -r {}/bundles/{host} {} && chown -R pi /opt/hcddl \
              && exec setpriv --reuid {user} {start}",
-            site.display(),
+            lab.shared.path().display(),
             start.split(' ').nth(2).unwrap()
         );
         lab.script().args(["exec", host, "sh", "-c", &script]).spawn().unwrap()

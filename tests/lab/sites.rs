@@ -142,7 +142,7 @@ fn a_marker_in_one_row_never_leaves_its_site() {
         let arguments = [more, &["s.yml", "-i", &inventory, "--set=deploy.tls=false"]].concat();
         outcome(lab.command(&arguments).env("PATH", &path), succeeds)
     };
-    let frames = work.join("frames");
+    let frames = lab.shared.path().join("frames");
     let mut capture = lab
         .script()
         .args(["exec", "h2", "python3", "-c", CAPTURE])
@@ -170,8 +170,8 @@ fn a_marker_in_one_row_never_leaves_its_site() {
     let [single, scaled] = [MASS, (MASS - mean) / std].map(|value| (value as f32).to_le_bytes());
     for marker in [&b"zqmarker"[..], b"41.73829", &MASS.to_le_bytes(), &MASS.to_be_bytes(), &single, &scaled]
     {
-        for place in ["ssh", "frames", "run"] {
-            assert!(!contains(&work.join(place), marker), "{marker:?} in {place}");
+        for place in [&work.join("ssh"), &frames, &work.join("run")] {
+            assert!(!contains(place, marker), "{marker:?} in {}", place.display());
         }
     }
 }
