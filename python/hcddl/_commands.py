@@ -117,6 +117,7 @@ def simulate(
     on_round: Callable[[dict[str, float]], Any] | None = None,
     tensorboard: bool = False,
     trackers: Tracker | Sequence[Tracker] = (),
+    check: bool = False,
 ) -> Run:
     """Simulates a scenario in virtual time.
 
@@ -143,9 +144,10 @@ def simulate(
             returns true, the run stops with that model, as an interrupted run that can be resumed.
         tensorboard: Write TensorBoard events to `tensorboard/` in the run directory during the run.
         trackers: `hcddl.trackers.MLflow` and `WandB` objects, which receive every evaluation during the run.
+        check: Raise `HcddlError` if the run fails or stalls.
 
     Returns:
-        The run. Check `run.summary.reason`: a run may also end because training could not continue.
+        The run. If it failed or stalled, a warning gives the cause.
 
     Raises:
         ScenarioError: The scenario is invalid; the error gives the file, line and key.
@@ -205,7 +207,18 @@ def simulate(
             # As long as the run is there it can be executed again.
             keep(arrays)
             weakref.finalize(run, release, arrays)
-        return run
+    report_failure(run, check)
+    return run
+
+
+def report_failure(run: Run, check: bool) -> None:
+    """A run that could not go on still has scores, which must not pass for those of a trained model."""
+    if isinstance(reason := run.summary.reason, dict):
+        ((kind, cause),) = reason.items()
+        message = f"the run {kind.lower()} after {run.summary.commits} commits: {cause}"
+        if check:
+            raise HcddlError(message)
+        warnings.warn(message, HcddlWarning, stacklevel=3)
 
 
 async def simulate_async(scenario: Source, **options: Any) -> Run:

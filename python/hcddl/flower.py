@@ -95,7 +95,7 @@ def _led_by_strategy(
 ) -> Run | None:
     """Returns `None` if the scenario or an option needs one of hcddl's policies."""
     own = {key: options.pop(key) for key in ("seed", "threads", "out", "timeline", "metric_names") if key in options}
-    if any(value for key, value in options.items() if key != "progress"):
+    if any(value for key, value in options.items() if key not in ("progress", "check")):
         return None
     if kept := Kept() if own.get("out") is None else None:
         own["out"] = Path(kept.name) / "run"
@@ -107,7 +107,9 @@ def _led_by_strategy(
         return None
     rounds.run(simulation)
     simulation.issue_warnings(stacklevel=3)
-    return Run(simulation.directory, kept)
+    run = Run(simulation.directory, kept)
+    _commands.report_failure(run, options.get("check", False))
+    return run
 
 
 def _led_by_policy(
