@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -13,6 +12,7 @@ from ._jobs import Workers, seed_of, seeded
 from ._learner import Client, current_client, run_as
 from ._state import Vector
 from ._torch_data import Data, Settings, checked, class_labels, hold_out, is_per_client, subsets
+from ._torch_frozen import FrozenWeights
 from ._torch_private import check_module
 from ._torch_replica import Replica, build, use_threads
 from ._torch_step import Trial
@@ -83,12 +83,13 @@ class _TorchLearner:
         with seeded(seed):
             use_threads(self.task.threads)
             trainer = self._trainer = self._new_trainer()
+            trainer.frozen = FrozenWeights(trainer.replica)
             self._try_step(trainer)
             if self._settings.is_private:
                 check_module(trainer.replica, bool(trainer.payloads))
             self._first = trainer.first()
             self._try_evaluation(trainer)
-            self._data_fingerprint = f"{trainer.data.sizes} {_frozen_checksum(trainer.replica)}"
+            self._data_fingerprint = f"{trainer.data.sizes} {trainer.frozen.checksum}"
         replica = trainer.replica
         self.tensors = [(name, list(replica.tensors[name].shape), name in replica.buffers) for name in replica.names]
         self.tensors += [(PAYLOAD + name, list(tensor.shape), True) for name, tensor in trainer.payloads.items()]
@@ -173,16 +174,6 @@ class _TorchLearner:
         if state:
             client.state["encoded"] = state
         return values, loss, samples
-
-
-def _frozen_checksum(replica: Replica) -> int:
-    """No checkpoint holds the frozen weights, so a resumed run must notice other ones."""
-    checksum = 0
-    for name, param in replica.parameters.items():
-        if not param.requires_grad:
-            values = replica.initial(name).detach().cpu().contiguous().reshape(-1)
-            checksum = zlib.crc32(values.view(torch.uint8).numpy().data, checksum)
-    return checksum
 
 
 class GradientLearner(_TorchLearner):

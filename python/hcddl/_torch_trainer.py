@@ -15,6 +15,7 @@ from . import _torch_private as private
 from ._learner import Client, run_as
 from ._state import Vector, from_bytes, to_bytes
 from ._torch_data import Batches, Data
+from ._torch_frozen import FrozenWeights
 from ._torch_replica import Replica, cast, flatten, use_threads
 
 
@@ -41,6 +42,9 @@ def _numbers(metrics: Any, place: str) -> dict[str, float]:
 
 
 class Trainer:
+    # Set once pretrained weights are loaded.
+    frozen: FrozenWeights
+
     def __init__(self, task: Task, replica: Replica, data: Data, lr: float) -> None:
         self._task, self.replica, self.data, self._lr = task, replica, data, lr
         self.evaluates_with_grad = False
@@ -80,6 +84,7 @@ class Trainer:
         batches = self.data.training(job[0], first, count)
         with self.replica.active(training=True):
             loss = run_as(client, self.run, batches)
+            self.frozen.check(takes_own_steps=bool(self._task.fit))
             tensors = self.replica.parameter_values() if self._task.fit else self.replica.gradients()
             values = flatten([*tensors, *self.replica.buffer_values(), *self._sent_payloads(client)])
             return values, loss, sum(batches.sizes), to_bytes(client.state)
@@ -92,6 +97,7 @@ class Trainer:
         batches = run_as(client, list, self.data.singly(job[0], indices))
         with replica.active(training=True):
             total, loss = run_as(client, self._clip, batches, clip)
+            self.frozen.check(takes_own_steps=False)
         if client.state:
             raise ValueError("`training.privacy`: `client().state` lets one sample affect others; keep no state")
         return total.numpy(), loss / max(1, len(indices))
