@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -39,6 +40,14 @@ def _numbers(metrics: Any, place: str) -> dict[str, float]:
         return {str(name): float(value) for name, value in metrics.items()}
     except (AttributeError, TypeError, ValueError, RuntimeError):
         raise TypeError(f"`{place}` must return a dictionary of single numbers, found {metrics!r}") from None
+
+
+def _compares_outputs(loss: Callable[..., Any] | None) -> bool:
+    """Whether it is one of PyTorch's losses, which take outputs and targets instead of the model and a batch."""
+    if isinstance(loss, functools.partial):
+        return _compares_outputs(loss.func)
+    is_functional = getattr(loss, "__module__", None) == nn.functional.__name__
+    return loss is None or is_functional or isinstance(loss, nn.modules.loss._Loss)
 
 
 class Trainer:
@@ -105,7 +114,7 @@ class Trainer:
     def _clip(self, batches: list[Any], clip: float) -> tuple[Tensor, float]:
         replica, loss = self.replica, self._loss
         # A function of the user's may hold parameters, to which `torch.func` would give no gradient.
-        if (loss is None or isinstance(loss, nn.modules.loss._Loss)) and not self._task.autocast:
+        if _compares_outputs(loss) and not self._task.autocast:
             with contextlib.suppress(RuntimeError, TypeError):
                 rows = private.vectorised(replica, loss or nn.functional.cross_entropy, batches)
                 return private.clipped_sum(rows, replica.size, clip)
@@ -132,7 +141,7 @@ class Trainer:
 
     def _forward(self, batch: Any, with_accuracy: bool) -> dict[str, Any]:
         module, loss = self.replica.module, self._loss
-        if loss is not None and not isinstance(loss, nn.modules.loss._Loss):
+        if loss is not None and not _compares_outputs(loss):
             return {"loss": loss(module, batch)}
         if not isinstance(batch, (list, tuple)) or len(batch) != 2:
             found = f"the keys {list(batch)}" if isinstance(batch, Mapping) else f"a {type(batch).__name__}"
@@ -144,7 +153,8 @@ class Trainer:
             raise TypeError("the default loss needs class labels, but the targets are floats; pass `loss=`")
         values = {"loss": (loss or nn.functional.cross_entropy)(outputs, targets)}
         if with_accuracy and not targets.is_floating_point() and outputs.dim() == targets.dim() + 1:
-            counts = targets != getattr(loss, "ignore_index", -100)
+            options = loss.keywords if isinstance(loss, functools.partial) else {}
+            counts = targets != options.get("ignore_index", getattr(loss, "ignore_index", -100))
             values["hits"] = (outputs.argmax(1) == targets)[counts]
         return values
 

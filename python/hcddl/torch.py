@@ -51,7 +51,8 @@ def learner(
         data: One dataset for the scenario's `partition`, a list with one per client, or a function of the client id.
         test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
         validation: One validation dataset, for `val_loss`, `val_accuracy` and `hcddl.tune`.
-        loss: `loss(model, batch)`, or a loss of `torch.nn` for batches of (inputs, targets). Default: cross-entropy.
+        loss: `loss(model, batch)`, or a loss of `torch.nn` or `torch.nn.functional` for batches of (inputs, targets).
+            Default: cross-entropy.
         metrics: `metrics(model, batch)` returns means by name, which are averaged over the test data.
         evaluate: `evaluate(model, batches)` returns `loss` and other metrics of the whole test data, such as AUROC.
         fit: `fit(model, batches)` trains for one job and may return the loss. It replaces `training.optimizer` and
