@@ -87,7 +87,8 @@ class AppRun(Simulation):
                 stack.callback(gc.unfreeze)
             submit = stack.enter_context(processes(functools.partial(execute_as_supernode, client), self.threads))
             module = getattr(server._main or server._server_fn, "__module__", "")
-            self.serve(server, module.partition(".")[0], self._contexts, submit)
+            packages = self._app.imported_packages() if isinstance(self._app, Project) else set()
+            self.serve(server, packages | {module.partition(".")[0]}, self._contexts, submit)
 
 
 def run_app(

@@ -123,25 +123,25 @@ def _virtual_time(grid: VirtualGrid) -> dict[int, Any]:
     return {id(time): module} | {id(getattr(time, name)): function for name, function in functions.items()}
 
 
-def _clocks(grid: VirtualGrid, package: str) -> Iterator[Any]:
+def _clocks(grid: VirtualGrid, packages: set[str]) -> Iterator[Any]:
     # Libraries keep the real clock: they wait for real things, such as downloads.
     replacements = _virtual_time(grid)
     for name, module in list(sys.modules.items()):
-        if name.partition(".")[0] == package:
+        if name.partition(".")[0] in packages:
             found = {key: replacements[id(value)] for key, value in vars(module).items() if id(value) in replacements}
             yield from (patch.object(module, key, value) for key, value in found.items())
 
 
 @contextlib.contextmanager
-def installed(grid: VirtualGrid, package: str) -> Iterator[None]:
-    """Applies all patches. `package` holds the ServerApp's own code."""
+def installed(grid: VirtualGrid, packages: set[str]) -> Iterator[None]:
+    """Applies all patches. `packages` hold the ServerApp's own code."""
     patches = [
         identity(grid.run.run_id),
         patch("flwr.serverapp.strategy.strategy_utils.sleep", lambda _: grid.wait_for_node()),
         _followed(Result, grid),
         _followed(History, grid),
         *_legacy(grid),
-        *_clocks(grid, package),
+        *_clocks(grid, packages),
     ]
     with contextlib.ExitStack() as stack:
         for one in patches:

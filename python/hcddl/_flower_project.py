@@ -106,6 +106,15 @@ class Project:
             unload()
             sys.modules.update(before)
 
+    def imported_packages(self) -> set[str]:
+        """The top-level modules and packages that were imported from the app's directory."""
+        found = set()
+        for name, module in list(sys.modules.items()):
+            package, file = name.partition(".")[0], getattr(module, "__dict__", {}).get("__file__")
+            if str(file).startswith((f"{self.directory}/{package}.py", f"{self.directory}/{package}/")):
+                found.add(package)
+        return found - {"flwr", "hcddl"}
+
     def _owns(self, module: str, packages: set[str]) -> bool:
         file = getattr(sys.modules[module], "__dict__", {}).get("__file__")
         return module.partition(".")[0] in packages or file == f"{self.directory}/{module}.py"

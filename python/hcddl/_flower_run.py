@@ -74,7 +74,7 @@ class Simulation:
         self.directory = self.table = ""
 
     def serve(
-        self, main: Callable[[VirtualGrid, Context], None], package: str, clients: list[Context], submit: Submit
+        self, main: Callable[[VirtualGrid, Context], None], packages: set[str], clients: list[Context], submit: Submit
     ) -> None:
         """Runs `main`. The run directory is completed however it ends."""
         cluster = self.cluster
@@ -85,7 +85,7 @@ class Simulation:
         rounds.read_model = lambda: context.state.array_records.get(MAIN_PARAMS_RECORD)
         cluster.start()
         try:
-            with one_at_a_time, _flower_hooks.installed(grid, package), server_seeded(*cluster.plan["seeds"][1:]):
+            with one_at_a_time, _flower_hooks.installed(grid, packages), server_seeded(*cluster.plan["seeds"][1:]):
                 grid.sleep(0)
                 main(grid, context)
         except RunEnded:

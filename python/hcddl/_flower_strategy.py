@@ -35,7 +35,7 @@ class StrategyRounds:
         try:
             with one_at_a_time:
                 self.clients.begin(len(cluster.workers), cluster.plan["seeds"][0], simulation.threads)
-                simulation.serve(self._main, "", self.clients.contexts, self._submit)
+                simulation.serve(self._main, set(), self.clients.contexts, self._submit)
         finally:
             self._pool.shutdown(cancel_futures=True)
 
