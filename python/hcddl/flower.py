@@ -123,10 +123,18 @@ def _led_by_policy(
         _hcddl.register("folds", name, lambda: learner, "a strategy of Flower", [])
         needed["tiers.global.fold"] = name
     try:
-        return _commands.simulate(scenario, learner=name, set={**needed, **(changes or {})}, **options)
+        run = _commands.simulate(scenario, learner=name, set={**needed, **(changes or {})}, **options)
     finally:
         _hcddl.forget("learners", name)
         _hcddl.forget("folds", name)
+    is_chosen = isinstance(learner, StrategyClients) or "training.update" in (changes or {})
+    plan = (run.dir / "plan.yml").read_text(encoding="utf-8")
+    if not is_chosen and re.search(r"policy:\s+(name: )?fedasync\b", plan):
+        learner._clients.warnings.add(
+            "`fedasync` adds the stale differences of Flower clients, whereas the published rule mixes their models; "
+            'pass `set={"training.update": "model"}` for that rule'
+        )
+    return run
 
 
 def _resume(learner: FlowerClients, options: dict[str, Any]) -> Run:
