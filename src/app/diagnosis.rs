@@ -88,7 +88,9 @@ fn gain(
     diagnosis: &Diagnosis,
 ) -> Option<f64> {
     let commits = (summary.commits.saturating_mul(EVENTS_MAX) / summary.events.max(1)).min(summary.commits);
-    if commits == 0 || diagnosis.kind == Kind::Wait || plan.schedule.is_some() {
+    // A run without training cannot know the work that the user's code decides.
+    let is_counted = learner.capabilities().counted_work.is_some();
+    if is_counted || commits == 0 || diagnosis.kind == Kind::Wait || plan.schedule.is_some() {
         return None;
     }
     // Users' Python code must see only the run that they asked for, so its components give no gain.

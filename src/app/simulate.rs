@@ -11,6 +11,7 @@ use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::outcome::{Clock, Observer, RunnerKind, SimOptions, Summary};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::scenario::load::Base;
+use hcddl_protocol::node::Reason;
 use hcddl_report::export::npz;
 use hcddl_report::progress::Both;
 use hcddl_report::read::csv::Csv;
@@ -224,7 +225,12 @@ fn run(
         Start::New(_) => RunDir::create(out, &session.plan.name)?,
     };
     let dir = dir.synced_on_request();
-    if is_resumed && dir.join(file::SUMMARY).is_file() && !dir.join(checkpoint::FILE).is_file() {
+    let has_only_ended =
+        is_resumed && dir.join(file::SUMMARY).is_file() && !dir.join(checkpoint::FILE).is_file();
+    if has_only_ended && cx.registry.host.is_some() && has_failed(&dir) {
+        // The user's code raised an exception before the first checkpoint, so the run goes on from its beginning.
+        std::fs::remove_file(dir.join(file::SUMMARY))?;
+    } else if has_only_ended {
         let file = dir.path().display().to_string();
         return Err(UserError::in_file(
             &file,
@@ -233,7 +239,8 @@ fn run(
         )
         .into());
     }
-    let resume: Option<Checkpoint> = is_resumed.then(|| checkpoint::read(dir.path())).transpose()?;
+    let resume: Option<Checkpoint> =
+        (is_resumed && !has_only_ended).then(|| checkpoint::read(dir.path())).transpose()?;
     let (mut recorder, mut repeat) = open(options, session, learner.as_ref(), &dir, resume.as_ref())?;
     let _tensorboard = super::tensorboard::follow(cx, dir.path(), options.tensorboard);
     let engine = options.engine(&session.plan, dir.path());
@@ -267,6 +274,13 @@ fn run(
     let run = SimulatedRun { dir: dir.path().to_owned(), summary: result.summary };
     cx.emit(Event::SimulationEnded(&run));
     Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.summary.reason), runs: vec![run] })
+}
+
+fn has_failed(dir: &RunDir) -> bool {
+    let summary = std::fs::read(dir.join(file::SUMMARY))
+        .ok()
+        .and_then(|bytes| serde_json::from_slice::<Summary>(&bytes).ok());
+    summary.is_some_and(|summary| matches!(summary.reason, Reason::Failed(_)))
 }
 
 /// Opens every output, so that a full disk or a missing permission shows before the first event.

@@ -16,6 +16,8 @@ use std::sync::atomic::Ordering;
 pub struct StudyOptions {
     /// The study file.
     pub file: PathBuf,
+    /// The study as YAML. `file` is then not read: it names the study, and paths start from its folder.
+    pub text: Option<String>,
     /// The output directory; an unfinished study in it is continued. Default: `runs/<name>`.
     pub out: Option<PathBuf>,
     /// The number of parallel runs; 0 for one per core, or for as many as the cluster allows.
@@ -40,6 +42,7 @@ impl StudyOptions {
     pub fn new(file: impl Into<PathBuf>) -> Self {
         Self {
             file: file.into(),
+            text: None,
             out: None,
             threads: 0,
             engine: Engine::Local,
@@ -134,7 +137,11 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
     let dir = options.data_dir.as_ref().map(std::path::absolute).transpose()?;
     let dir = dir.map(|dir| format!("data_dir={}", serde_json::Value::from(dir.display().to_string())));
     let sets: Vec<String> = options.sets.iter().cloned().chain(dir).collect();
-    let mut study = Study::new(hcddl_sim::study::file::read(&options.file, &sets)?, engine, cx.registry)?;
+    let written = match &options.text {
+        Some(text) => hcddl_sim::study::file::parse(&options.file, text.clone(), &sets)?,
+        None => hcddl_sim::study::file::read(&options.file, &sets)?,
+    };
+    let mut study = Study::new(written, engine, cx.registry)?;
     let out = options.out.clone().unwrap_or_else(|| default_dir(&study.name, options.shard));
     study.continue_in(&out)?;
     study.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
@@ -147,6 +154,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     let base = base(&study, cx).unwrap_or_else(|| study.written.base_text.clone());
     let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
     let mut dir = StudyDir::open(&out, StudyJson::of(&study, options.shard), &copies)?;
+    study.check_code(&dir)?.iter().for_each(|warning| cx.warn(warning));
     study.record(&dir)?;
     let _live = study.show_live(&out);
     let pending = dir.pending();

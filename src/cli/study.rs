@@ -108,6 +108,7 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
 
 fn options(args: &RunArgs) -> Result<app::StudyOptions, Usage> {
     Ok(app::StudyOptions {
+        text: None,
         file: args.file.clone().ok_or_else(|| Usage("name a study file".to_owned()))?,
         max_runs: if args.yes { u64::MAX } else { args.max_runs },
         out: args.out.clone(),

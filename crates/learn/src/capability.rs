@@ -49,6 +49,28 @@ pub struct Capabilities<'a> {
     pub frozen: Option<&'a FrozenWeights>,
     /// Fine-tunes a pretrained model.
     pub pretrained: Option<&'a dyn PretrainedBase>,
+    /// Takes its steps itself, so an algorithm can neither change nor observe them.
+    pub has_own_loop: bool,
+    /// Knows the cost of a job only once it has run.
+    #[doc(hidden)]
+    pub counted_work: Option<&'a dyn CountedWork>,
+}
+
+/// What a job has really done.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Counted {
+    /// The kernel calls of its mean step.
+    pub operations: crate::Operations,
+    pub steps: f64,
+    pub sleep: hcddl_domain::Span,
+}
+
+/// Jobs whose work is decided by the user's code.
+#[doc(hidden)]
+pub trait CountedWork {
+    /// The work of this thread's jobs since the last call.
+    fn take(&self) -> Counted;
 }
 
 /// The memory-mapped weights of a pretrained model, which all nodes of a process share.

@@ -28,6 +28,8 @@ pub enum Task {
     Regression(usize),
     /// The next token of a text.
     NextToken,
+    /// Something of which only the loss and perhaps an accuracy are known.
+    Other,
 }
 
 /// Which statistics to collect besides loss and accuracy.
@@ -266,7 +268,7 @@ impl Task {
         match self {
             Self::Classification(classes) => (classes.min(CLASSES_MAX), 0),
             Self::Regression(targets) => (0, targets),
-            Self::NextToken => (0, 0),
+            Self::NextToken | Self::Other => (0, 0),
         }
     }
 

@@ -96,6 +96,16 @@ pub trait Host: Send + Sync {
     fn learner_reads_data(&self, _name: &str) -> bool {
         false
     }
+    /// What a learner of its own declares before it is built.
+    #[doc(hidden)]
+    fn learner_declares(&self, _name: &str, _what: Declared) -> bool {
+        false
+    }
+    /// A digest of the code of its components that a scenario, given as JSON, names; `None` if it names none.
+    #[doc(hidden)]
+    fn code_fingerprint(&self, _scenario: &str) -> Option<String> {
+        None
+    }
     /// Whether it may interrupt a simulation when it observes an evaluation. The run then waits for each one, so that it
     /// ends with the evaluated model.
     fn stops_on_evaluations(&self) -> bool {
@@ -106,6 +116,16 @@ pub trait Host: Send + Sync {
     fn export(&self, _words: &[String], _dir: &std::path::Path) -> Result<Option<Exported>, String> {
         Ok(None)
     }
+}
+
+/// A property of a learner on which the meaning of a scenario depends.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum Declared {
+    /// It reads each node's data from a subfolder of `sites`.
+    ReadsSites,
+    /// It sends the change of its model where a policy would take a gradient.
+    SendsDeltas,
 }
 
 /// What another machine needs to load the components of [`Host::export`].
@@ -124,6 +144,13 @@ impl Registry {
     #[must_use]
     pub fn learner_reads_data(&self, learner: Option<&Choice>) -> bool {
         self.host.as_ref().zip(learner).is_some_and(|(host, learner)| host.learner_reads_data(&learner.name))
+    }
+
+    pub(crate) fn learner_declares(&self, learner: Option<&Choice>, what: Declared) -> bool {
+        self.host
+            .as_ref()
+            .zip(learner)
+            .is_some_and(|(host, learner)| host.learner_declares(&learner.name, what))
     }
 
     /// What broke in a thing of the host's.

@@ -7,7 +7,7 @@ use hcddl_learn::Learner;
 use hcddl_plan::release;
 use hcddl_plan::scenario::defaults;
 use hcddl_plan::scenario::load::Base;
-use hcddl_runtime::record::provenance::{self, Inputs, Provenance, fingerprints};
+use hcddl_runtime::record::provenance::{self, Inputs, Provenance, fingerprints_with_code};
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::{RecordError, RunDir};
 use std::path::Path;
@@ -86,7 +86,7 @@ impl Session<'_> {
 
     fn json(&self, begun: Provenance, learner: Option<&dyn Learner>) -> String {
         let inputs = Inputs {
-            fingerprints: fingerprints(&self.written, learner),
+            fingerprints: fingerprints_with_code(&self.written, learner, self.cx.registry),
             defaults: defaults::resolved(&self.written, &self.plan, self.cx.registry),
         };
         hcddl_files::json(&begun.running(vec![inputs]))
@@ -97,7 +97,11 @@ impl Session<'_> {
     /// # Errors
     /// When they have changed.
     pub fn check_inputs(&self, learner: Option<&dyn Learner>) -> Result<(), UserError> {
-        self.provenance.check(&self.written.source.file, 0, &fingerprints(&self.written, learner))
+        let (file, today) =
+            (&self.written.source.file, fingerprints_with_code(&self.written, learner, self.cx.registry));
+        self.provenance.check(file, 0, &today)?;
+        self.provenance.check_code(file, 0, &today, false)?.iter().for_each(|warning| self.cx.warn(warning));
+        Ok(())
     }
 
     /// Names both versions and the corrections between them, if another version made the run.

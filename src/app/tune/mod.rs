@@ -73,6 +73,7 @@ fn run(cx: &Context<'_>, options: &TuneOptions) -> anyhow::Result<TuneResult> {
     let space = Space::new(&task, options)?;
     let (store, mut state) = Store::open(&task, &space, options)?;
     task.rules = state.rules;
+    stage::check_code(cx, &task, &store, &state)?;
     cx.step("tuning directory", &store.dir.display().to_string());
     space.notes.iter().for_each(|note| cx.step("not searched", note));
     if !state.stages.is_empty() {

@@ -6,6 +6,7 @@ use super::task::Task;
 use super::{Budget, rules};
 use crate::app::{self, CancelToken, Context, Ending, ErrorKind, Event, StudyOptions, Usage};
 use hcddl_domain::error::UserError;
+use hcddl_runtime::record::provenance::{Provenance, code_fingerprint};
 use hcddl_runtime::run::probe::FINAL_EVALUATION;
 use hcddl_sim::study::dir::{StudyDir, read_json};
 use hcddl_sim::study::outcome::Finished;
@@ -60,6 +61,22 @@ pub fn run(cx: &Context<'_>, search: &Search<'_>, store: &Store, state: &mut Sta
         .into());
     }
     (state.stages[number].runs, state.stages[number].is_done) = (runs, true);
+    Ok(())
+}
+
+/// Compares the user's code with that of the latest stage.
+pub fn check_code(cx: &Context<'_>, task: &Task<'_>, store: &Store, state: &State) -> Result<(), UserError> {
+    let latest =
+        state.stages.iter().rposition(|stage| stage.is_done && stage.candidates.first() == Some(&BASELINE));
+    let dir = latest.map(|number| store.dir.join(format!("studies/{number:03}")));
+    if let Some(recorded) = dir.map(|dir| Provenance::read(&dir)).transpose()?.flatten() {
+        let today = code_fingerprint(&task.written, task.registry).into_iter().collect();
+        let is_finished = state.stages.iter().all(|stage| stage.is_done);
+        recorded
+            .check_code(&store.dir.display().to_string(), 0, &today, is_finished)?
+            .iter()
+            .for_each(|warning| cx.warn(warning));
+    }
     Ok(())
 }
 

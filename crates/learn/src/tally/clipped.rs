@@ -70,7 +70,7 @@ impl ClippedSums {
             match self.task {
                 Task::Classification(classes) => math::ln(classes as f64) + 3.0,
                 Task::Regression(_) => DEVIATIONS_MAX * DEVIATIONS_MAX,
-                Task::NextToken => 12.0,
+                Task::NextToken | Task::Other => 12.0,
             },
         )
     }

@@ -92,7 +92,8 @@ fn of_mean(value: f64, shares: &[(f64, f64)]) -> [f64; 2] {
 }
 
 impl Tally {
-    pub(crate) fn add_error(&mut self, error: f64, block: Option<u8>) {
+    #[doc(hidden)]
+    pub fn add_error(&mut self, error: f64, block: Option<u8>) {
         let errors = self.errors.get_or_insert_default();
         errors.merge(&Errors { count: 1.0, sum: error, squares: error * error, ..Errors::default() });
         if let Some(own) = block.map(|block| errors.open.entry(block).or_default()) {

@@ -1,5 +1,7 @@
 //! The learner of a scenario, its errors with file and line.
 
+mod abilities;
+
 use super::Written;
 use crate::measure::evaluation::misfit;
 use crate::plan::privacy::SiteScores;
@@ -66,22 +68,6 @@ impl Written {
         ))
     }
 
-    /// Refuses a policy that names tensors which the model lacks.
-    fn check_policies(
-        &self,
-        plan: &Plan,
-        registry: &Registry,
-        learner: &dyn Learner,
-    ) -> Result<(), UserError> {
-        for tier in &plan.tiers {
-            let located = |error| self.source.option_error(&format!("tiers.{}.policy", tier.name), error);
-            if let Some(method) = registry.method_of_tier(tier).map_err(located)? {
-                method.fitted(&learner.tensors()).map_err(located)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Refuses metrics and baselines that the learner cannot provide.
     fn check_evaluation(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
         for (i, name) in plan.evaluation.metrics.iter().enumerate() {
@@ -104,6 +90,11 @@ impl Written {
         if plan.privacy().site_scores == SiteScores::Undeclared {
             let message =
                 "client-level privacy cannot hide the scores that each site reports of its own test samples";
+            let next = "set it to 0 to send exact scores outside the epsilon, or send none with `evaluation.metrics: []`";
+            return Err(self.source.error("evaluation.noise_multiplier", message, "", next));
+        }
+        if plan.learning.learner.is_some() && plan.privacy().site_scores.multiplier().is_some() {
+            let message = "the sites of a `learner` cannot add noise to their scores";
             let next = "set it to 0 to send exact scores outside the epsilon, or send none with `evaluation.metrics: []`";
             return Err(self.source.error("evaluation.noise_multiplier", message, "", next));
         }

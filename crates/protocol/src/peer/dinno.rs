@@ -54,6 +54,10 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn PeerAlgorithm>, Opti
 }
 
 impl PeerAlgorithm for Dinno {
+    fn changes_steps(&self) -> bool {
+        true
+    }
+
     fn mixes(&self) -> bool {
         false
     }

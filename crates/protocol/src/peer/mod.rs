@@ -66,6 +66,10 @@ pub trait PeerAlgorithm: Send + Sync {
     fn own_steps(&self) -> Option<u64> {
         None
     }
+    /// Whether it adds terms to the loss of each local step.
+    fn changes_steps(&self) -> bool {
+        false
+    }
     /// Whether it can exchange the gradients of some layers while those of others are computed (`training.overlap`).
     fn overlaps(&self) -> bool {
         false

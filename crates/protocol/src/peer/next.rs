@@ -57,6 +57,10 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn PeerAlgorithm>, Opti
 }
 
 impl PeerAlgorithm for Next {
+    fn changes_steps(&self) -> bool {
+        true
+    }
+
     fn node(&self, setup: PeerSetup, state: Option<PeerState>) -> Box<dyn Node> {
         rounds::peer(Arc::new(*self), setup, state)
     }

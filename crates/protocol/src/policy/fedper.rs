@@ -65,6 +65,13 @@ fn is_called(tensor: &str, name: &str) -> bool {
 /// The last layer or tensor that is not all of the model; nothing where there is a single tensor.
 fn usual(tensors: &[(String, Vec<usize>)]) -> Vec<String> {
     let Some((last, _)) = tensors.last() else { return Vec::new() };
+    // A plain list of arrays names no layers. A vector after a matrix is its bias.
+    if let [_, .., (weight, matrix), (_, bias)] = tensors
+        && last.trim_start_matches("array").parse::<usize>().is_ok()
+        && (matrix.len() > 1 && bias.len() == 1)
+    {
+        return vec![weight.clone(), last.clone()];
+    }
     let is_part = |name: &&str| tensors.iter().any(|(tensor, _)| !is_called(tensor, name));
     [layer(last), last].into_iter().find(is_part).map(str::to_owned).into_iter().collect()
 }
@@ -109,6 +116,27 @@ impl LocalMethod for FedPer {
             start = end;
         }
         Ok(Some(Arc::new(Self { names, own })))
+    }
+
+    fn fitted_to_roles(
+        &self,
+        tensors: &[(String, Vec<usize>)],
+        statistics: &[Range<usize>],
+    ) -> Result<Option<Arc<dyn LocalMethod>>, OptionError> {
+        let mut end = 0;
+        let (running, trained): (Vec<_>, Vec<_>) = tensors.iter().cloned().partition(|(_, shape)| {
+            let start = end;
+            end += shape.iter().product::<usize>();
+            statistics.iter().any(|range| range.contains(&start))
+        });
+        let mut names = if self.names.is_empty() { usual(&trained) } else { self.names.clone() };
+        // The layers of a PyTorch module are not named after their type.
+        let norms: Vec<_> =
+            running.iter().filter_map(|(name, _)| name.strip_suffix(".running_mean")).collect();
+        if let Some(place) = names.iter().position(|name| name == "batch_norm" && !norms.is_empty()) {
+            names.splice(place..=place, norms.into_iter().map(str::to_owned));
+        }
+        Self { names, own: Vec::new() }.fitted(tensors)
     }
 
     fn before(&self, given: &Given<'_>) -> Steps {

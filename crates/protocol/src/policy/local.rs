@@ -104,6 +104,15 @@ pub trait LocalMethod: Send + Sync + std::fmt::Debug {
         let _ = tensors;
         Ok(None)
     }
+    /// As [`LocalMethod::fitted`], knowing where the model's running statistics lie.
+    #[doc(hidden)]
+    fn fitted_to_roles(
+        &self,
+        tensors: &[(String, Vec<usize>)],
+        _statistics: &[Range<usize>],
+    ) -> Result<Option<Arc<dyn LocalMethod>>, OptionError> {
+        self.fitted(tensors)
+    }
     /// The variant to use where the server filters or clips what it receives, if it needs one.
     ///
     /// A server that tracks the mean of its clients' state by adding up their changes needs exact means. The errors of a median or
@@ -179,6 +188,21 @@ pub struct Round<'a> {
     pub beside: &'a [Vec<f32>],
     /// Updates that were folded, as a share of all children.
     pub share: f32,
+}
+
+/// Whether a method changes or observes single steps on a model of `len` values. It is asked as for a client's second
+/// job, so a user's method needs no declaration.
+#[doc(hidden)]
+#[must_use]
+pub fn needs_single_steps(method: &dyn LocalMethod, len: usize) -> bool {
+    if method.measures_steps() || method.extra(1) != Extra::default() {
+        return true;
+    }
+    let (model, vectors) = (vec![0.0; len], method.vectors());
+    let (beside, kept) = (vec![&model[..]; vectors.down], vec![&model[..]; vectors.kept]);
+    let given = Given { model: &model, beside: &beside, kept: &kept, version: 1, gradient: None };
+    let mut all = std::iter::once(method.before(&given)).chain(method.aside(&given));
+    all.any(|steps| steps.terms.is_some() || steps.lr_scale.is_some())
 }
 
 /// A training job with what its method does around it. `train` makes steps; the model has `len` values, and its running

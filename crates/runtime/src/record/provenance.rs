@@ -4,6 +4,7 @@ use super::rundir::file;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
+use hcddl_plan::registry::Registry;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, Values};
@@ -60,6 +61,33 @@ pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerp
         ("schedule", of_file(written.file.schedule.as_deref())),
     ];
     all.into_iter().filter_map(|(key, digest)| Some((key.to_owned(), digest?.to_string()))).collect()
+}
+
+/// The fingerprint of the user's code, which may change while work is unfinished: it may have had to be mended.
+const CODE: &str = "code";
+
+/// As [`fingerprints`], with the code and the tensors of the host's components.
+#[doc(hidden)]
+#[must_use]
+pub fn fingerprints_with_code(
+    written: &Written,
+    learner: Option<&dyn Learner>,
+    registry: &Registry,
+) -> Fingerprints {
+    let mut all = fingerprints(written, learner);
+    all.extend(code_fingerprint(written, registry));
+    if let Some(learner) = learner.filter(|_| all.contains_key(CODE)) {
+        all.insert("model".to_owned(), of_bytes(format!("{:?}", learner.tensors()).as_bytes()).to_string());
+    }
+    all
+}
+
+/// The entry for the code of the host's components that a scenario names.
+#[doc(hidden)]
+#[must_use]
+pub fn code_fingerprint(written: &Written, registry: &Registry) -> Option<(String, String)> {
+    let host = registry.host.as_ref()?;
+    Some((CODE.to_owned(), host.code_fingerprint(&serde_json::to_string(&written.file).ok()?)?))
 }
 
 impl Provenance {
@@ -165,7 +193,7 @@ impl Provenance {
     /// When one differs.
     pub fn check(&self, file: &str, index: usize, today: &Fingerprints) -> Result<(), UserError> {
         for (key, was) in self.scenarios.get(index).into_iter().flat_map(|inputs| &inputs.fingerprints) {
-            if let Some(is) = today.get(key).filter(|is| *is != was) {
+            if let Some(is) = today.get(key).filter(|is| *is != was && key != CODE) {
                 let was = was.escape_debug();
                 let message = format!(
                     "the contents have changed since the run began: fingerprint {is}, recorded {was}"
@@ -192,8 +220,38 @@ impl Provenance {
         }
         if self.scenarios.is_empty() {
             self.scenarios = scenarios;
+        } else {
+            for (recorded, mut today) in self.scenarios.iter_mut().zip(scenarios) {
+                recorded.fingerprints.extend(today.fingerprints.remove_entry(CODE));
+            }
         }
         self
+    }
+
+    /// Compares the user's code with the recorded one, and returns a warning if unfinished work goes on with other code.
+    ///
+    /// # Errors
+    /// When the work is finished, so that its results would pass for those of the new code.
+    #[doc(hidden)]
+    pub fn check_code(
+        &self,
+        dir: &str,
+        index: usize,
+        today: &Fingerprints,
+        is_finished: bool,
+    ) -> Result<Option<String>, UserError> {
+        let recorded = self.scenarios.get(index).and_then(|inputs| inputs.fingerprints.get(CODE));
+        if recorded.zip(today.get(CODE)).is_none_or(|(was, is)| was == is) {
+            return Ok(None);
+        }
+        let message =
+            "your Python code, or the weights or data that it holds, changed since these results were made";
+        match is_finished {
+            true => {
+                Err(UserError::in_file(dir, message, "use another directory; `hcddl.load` opens this one"))
+            }
+            false => Ok(Some(format!("{dir}: {message}; they are kept, and the rest uses the new code"))),
+        }
     }
 
     /// Of a new run that this program derives from this one, with the same revision of defaults.

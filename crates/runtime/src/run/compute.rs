@@ -1,10 +1,12 @@
 //! Modelled compute time: what a job costs, and how jobs of one host share its cores and its memory. How long a job takes
 //! on an idle host, the chain of rules decides ([`super::rules`]).
 
+mod counted;
 mod evaluation;
 mod first_epoch;
 mod noise;
 
+pub use counted::counted_cost;
 pub use evaluation::evaluation_cost;
 pub use noise::noise_seconds;
 
@@ -40,6 +42,9 @@ pub struct ComputeState {
     shared: BTreeMap<u64, u64>,
     next_flow: u64,
     fabric: FabricState,
+    /// The shortest counted job of each node.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    shortest: BTreeMap<NodeId, Span>,
 }
 
 /// See the module.
@@ -324,8 +329,7 @@ impl<'a> Compute<'a> {
     /// Whether memory decides how long a job takes.
     pub fn waits_for_memory(&self, node: NodeId, work: &Work) -> bool {
         let device = self.device(node);
-        let is_measured = device.step_time.is_some() || device.sample_time.is_some();
-        if is_measured && matches!(work, Work::Train(_)) {
+        if self.has_step_time(node) && matches!(work, Work::Train(_)) {
             return false;
         }
         match (work, self.predicted(node)) {

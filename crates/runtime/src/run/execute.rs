@@ -36,6 +36,7 @@ pub struct Tools {
     pub statistics: Arc<[Range<usize>]>,
     /// Values of each tensor of the model.
     tensors: Arc<[usize]>,
+    names: Arc<fold::Names>,
     pub seeds: Seeds,
     pub timing_only: bool,
     /// Samples in a batch of each node, in a timing-only run.
@@ -73,7 +74,12 @@ impl Tools {
         Ok(Self {
             parts: parts.into(),
             tensors: tensors.iter().map(|(_, shape)| shape.iter().product()).collect(),
-            methods: methods(plan, registry, &tensors)?,
+            methods: methods(plan, registry, &tensors, &statistics)?,
+            names: Arc::new(fold::Names {
+                tensors,
+                clients: registry.host.iter().flat_map(|_| &plan.nodes).map(|node| node.shard).collect(),
+                hides_losses: plan.is_private(),
+            }),
             lies: plan.attacks.as_slice().into(),
             batches: timed.map(|node| batch.min(learner.shard_len(NodeId(node))) as u32).collect(),
             evaluator: Evaluator::new(plan, &learner),
@@ -185,7 +191,11 @@ impl Tools {
             Work::Fold(mut job) => {
                 job.rule = fold::fitted(job.rule, &self.tensors);
                 job.by = node;
-                Outcome::Folded(Box::new(fold::run(*job, self.statistics_at(node))))
+                Outcome::Folded(Box::new(Arc::clone(&job.rule).run_job(
+                    *job,
+                    self.statistics_at(node),
+                    &self.names,
+                )))
             }
             Work::Half(step) => self.half(node, &step),
             Work::Slice(step) => self.slice(node, &step),
@@ -360,10 +370,13 @@ fn methods(
     plan: &Plan,
     registry: &Registry,
     tensors: &[(String, Vec<usize>)],
+    statistics: &[Range<usize>],
 ) -> Result<Methods, OptionError> {
+    // A run of 0.2.0 goes on with the personal layers that it began with.
+    let statistics = if plan.extension().has_former_costs { &[] } else { statistics };
     let fitted = |tier: &TierPlan| {
         let Some(method) = registry.method_of_tier(tier)? else { return Ok(None) };
-        let fitted = method.fitted(tensors);
+        let fitted = method.fitted_to_roles(tensors, statistics);
         let fitted = fitted.map_err(|error| error.below(&format!("tiers.{}.policy", tier.name)))?;
         Ok(Some(fitted.unwrap_or(method)))
     };

@@ -3,6 +3,7 @@
 
 use super::bonds::Bonds;
 use super::conductor::Conductor;
+use super::counted::Open;
 use super::heap::Heap;
 use super::jobs::{Job, Promise};
 use super::network::NetworkState;
@@ -65,6 +66,8 @@ struct SavedJob {
     label: String,
     outcome: Outcome,
     shared: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    open: Option<hcddl_learn::capability::Counted>,
 }
 
 impl<R: Runner> Conductor<'_, R> {
@@ -133,6 +136,7 @@ impl<R: Runner> Conductor<'_, R> {
                 label: job.label.to_string(),
                 outcome,
                 shared: job.shared,
+                open: job.open.as_deref().map(Open::work),
             });
         }
         saved
@@ -208,6 +212,7 @@ impl<R: Runner> Conductor<'_, R> {
                 label: saved.label.into(),
                 result: Promise::Ready(saved.outcome),
                 shared: saved.shared,
+                open: saved.open.map(Open::of),
             };
             (saved.key, job)
         });

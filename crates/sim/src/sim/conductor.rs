@@ -311,16 +311,27 @@ impl<R: Runner> Conductor<'_, R> {
         self.hand(to, Event::Received { from, message }, words)
     }
 
-    fn job_done(&mut self, node: NodeId, job: JobId, key: u64) -> Rest {
-        let Some(entry) = self.jobs.remove(key) else { return Rest::Nothing };
-        self.show_job(&entry);
-        let outcome = match entry.result {
+    #[inline]
+    pub(super) fn outcome_of(&mut self, result: Promise) -> Outcome {
+        match result {
             Promise::Ready(outcome) => outcome,
             Promise::Running(handle) => {
                 self.since_look += REAL_JOB;
                 self.blocked_by(|conductor| conductor.pool.wait(handle))
             }
-        };
+        }
+    }
+
+    fn job_done(&mut self, node: NodeId, job: JobId, key: u64) -> Rest {
+        if self.jobs.get(key).is_some_and(|entry| entry.open.is_some())
+            && let Some(rest) = self.close(key).filter(|rest| rest.0 > 0)
+        {
+            self.schedule_end(key, rest);
+            return Rest::Nothing;
+        }
+        let Some(entry) = self.jobs.remove(key) else { return Rest::Nothing };
+        self.show_job(&entry);
+        let outcome = self.outcome_of(entry.result);
         if let Err(why) = self.core.job_ended(self.now, node, job, &outcome) {
             self.finished = Some(Reason::Failed(why));
             return Rest::Nothing;

@@ -51,6 +51,9 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             }
             return self.end_training(Reason::Privacy);
         }
+        if self.is_counted(&work) {
+            return self.start_counted(node, job, work);
+        }
         let label = work.label().into();
         let took = self.compute.duration(now, node, job, &work, &mut self.rules);
         let duration = took.duration.unwrap_or_default();
@@ -60,7 +63,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let shared = !real && !took.recorded && self.compute.is_crowded(node);
         let memory = shared && self.compute.waits_for_memory(node, &work);
         let result = self.begin(node, work, key, real);
-        self.jobs.insert(Job { node, job, started: now, duration, label, result, shared });
+        self.jobs.insert(Job { node, job, started: now, duration, label, result, shared, open: None });
         if shared {
             self.compute.start_shared(now, node, duration, key, memory);
         } else if !real {
@@ -70,6 +73,9 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
 
     fn cancel_job(&mut self, now: Time, node: NodeId, job: JobId, keep_partial: Option<Box<Train>>) {
         let Some(key) = self.jobs.named(node, job) else { return };
+        if keep_partial.is_some() {
+            self.close(key);
+        }
         let Some(entry) = self.jobs.remove(key) else { return };
         if entry.shared {
             self.compute.cancel_shared(now, key);
@@ -95,7 +101,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let duration = now.since(entry.started);
         let label = entry.label;
         let started = entry.started;
-        let job_entry = Job { node, job, started, duration, label, result, shared: false };
+        let job_entry = Job { node, job, started, duration, label, result, shared: false, open: None };
         self.jobs.insert(job_entry);
         self.core.account.job_started(now, node);
         self.heap.push(now, Pending::JobDone { node, job, key });

@@ -15,6 +15,8 @@ pub(super) struct Job {
     pub label: Cow<'static, str>,
     pub result: Promise,
     pub shared: bool,
+    /// Set while `duration` is only a lower bound.
+    pub open: Option<Box<super::counted::Open>>,
 }
 
 /// Where a job's result comes from.

@@ -9,6 +9,7 @@ mod behind;
 mod bonds;
 pub mod checkpoint;
 mod conductor;
+mod counted;
 #[doc(hidden)]
 pub mod driven;
 mod effects;

@@ -16,7 +16,7 @@ use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::defaults::{self, Defaults};
 use hcddl_plan::scenario::embedded::Hasher;
 use hcddl_plan::scenario::{self, Written};
-use hcddl_runtime::record::provenance::{Inputs, Provenance, fingerprints};
+use hcddl_runtime::record::provenance::{Inputs, Provenance, code_fingerprint, fingerprints_with_code};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -181,11 +181,14 @@ impl<'a> Study<'a> {
                     // A file that fits only in part must not pass unnoticed.
                     warnings.extend(learner.notes());
                 }
-                prints.push(fingerprints(&written, Some(learner.as_ref())));
+                prints.push(fingerprints_with_code(&written, Some(learner.as_ref()), self.registry));
             }
             classes.push(class);
             let defaults = defaults::resolved(&written, &plan, self.registry);
-            inputs.push(Inputs { fingerprints: prints[class as usize].clone(), defaults });
+            let mut fingerprints = prints[class as usize].clone();
+            // Levels that share a learner may name other components.
+            fingerprints.extend(code_fingerprint(&written, self.registry));
+            inputs.push(Inputs { fingerprints, defaults });
             plans.push(duplicates::fingerprint(plan, self.registry));
         }
         warnings.extend(duplicates::warnings(&self.axes, &plans));

@@ -126,7 +126,12 @@ const OWN: [&str; 4] = ["seeds", "target_accuracy", "keep", "question"];
 /// # Errors
 /// [`UserError`] when a file cannot be read or is not understood.
 pub fn read(path: &Path, sets: &[String]) -> Result<StudyWritten, UserError> {
-    let text = load::read(path)?;
+    parse(path, load::read(path)?, sets)
+}
+
+/// As [`read`], for the text of a file at `path`.
+#[doc(hidden)]
+pub fn parse(path: &Path, text: String, sets: &[String]) -> Result<StudyWritten, UserError> {
     let (mut source, mut value) = Source::read(&path.display().to_string(), &text)?;
     if value.get("scenario").is_none() && value.get("topology").is_some() {
         let next_step = format!("write a study with `scenario: {}` and `axes`", path.display());

@@ -16,6 +16,11 @@ struct Correction {
 const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::THIRD,
+        affects: |plan| plan.learning.learner.as_ref().is_some_and(|learner| learner.name != "quadratic"),
+        text: "a PyTorch `fit` with a loader of its own is not charged a whole job for each batch",
+    },
+    Correction {
+        until: Revision::THIRD,
         affects: |plan| {
             plan.injections.iter().any(|injection| match &injection.change {
                 Change::Add(amount) | Change::Replace(amount) => {

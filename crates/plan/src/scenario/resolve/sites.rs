@@ -2,12 +2,16 @@
 
 use super::Resolver;
 use crate::plan::Plan;
+use crate::registry::Declared;
 use hcddl_domain::error::UserError;
 use hcddl_learn::sites::{SiteReader, Sites, missing_schema};
 use hcddl_protocol::node::split::Split;
 
 pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites>, UserError> {
     let learning = &plan.learning;
+    if cx.registry.learner_declares(learning.learner.as_ref(), Declared::ReadsSites) {
+        return of_learner(cx, plan).map(Some);
+    }
     if learning.learner.is_some() || learning.environment.is_some() {
         let why = "the nodes of this scenario read no `dataset`";
         cx.without_effect("sites", why);
@@ -29,8 +33,26 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites
                     is U-shaped, also with `deploy.data: local`";
         cx.warnings.push(text.to_owned());
     }
+    Ok(Some(sites(cx, plan)))
+}
+
+fn sites(cx: &Resolver<'_>, plan: &Plan) -> Sites {
     let trainers = plan.nodes.iter().filter(|node| node.shard.is_some());
-    Ok(Some(Sites::new(cx.file.sites.clone(), trainers.map(|node| node.name.to_string()).collect())))
+    Sites::new(cx.file.sites.clone(), trainers.map(|node| node.name.to_string()).collect())
+}
+
+fn of_learner(cx: &Resolver<'_>, plan: &Plan) -> Result<Sites, UserError> {
+    let settings = &plan.deploy.settings;
+    if settings.data_local || settings.data_on_device.is_some() {
+        let message = "every process of a Python learner opens the folders of all sites";
+        let next = "to keep data on its hosts, use `dataset: table` or `folders` with `hcddl.torch.model`";
+        return Err(cx.source.error("deploy.data", message, "", next));
+    }
+    if cx.file.sites.is_none() {
+        let message = "the learner reads sites, and the scenario names none";
+        return Err(cx.source.error("sites", message, "", "name a folder with one subfolder per site"));
+    }
+    Ok(sites(cx, plan))
 }
 
 fn check_combinations(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {

@@ -196,10 +196,12 @@ impl Server {
             true => senders.iter().map(place).collect(),
             false => Vec::new(),
         };
+        let rule =
+            self.config.rule.for_commit(state.version.0, &mut contributions.iter().map(|one| one.loss));
         let job = state.jobs.fresh();
         state.folding = Some(Folding { job, contributions, steps, origin });
         let fold = Fold {
-            rule: Arc::clone(&self.config.rule),
+            rule: rule.unwrap_or_else(|| Arc::clone(&self.config.rule)),
             inputs,
             base: state.model.clone(),
             apply: self.config.apply.clone(),

@@ -38,7 +38,7 @@ mod zeno;
 
 use crate::policy::local::LocalMethod;
 use hcddl_domain::noise::NoiseSource;
-use hcddl_domain::work::{FoldInput, OptState, UpdateKind};
+use hcddl_domain::work::{FoldInput, Folded, OptState, UpdateKind};
 use hcddl_domain::{Build, NodeId, Params, Pluggable, Row, Table};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -170,12 +170,33 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
     fn with_noise(&self, _source: NoiseSource, _expected: Option<usize>) -> Option<Arc<dyn FoldRule>> {
         None
     }
+    /// The rule for the commit that follows `version`, if it wants to know more of the updates than their values.
+    #[doc(hidden)]
+    fn for_commit(&self, _version: u64, _losses: &mut dyn Iterator<Item = f32>) -> Option<Arc<dyn FoldRule>> {
+        None
+    }
+    /// Does a job. A rule in another language overrides it, to keep its own kind of state around [`run`].
+    #[doc(hidden)]
+    fn run_job(&self, job: Fold, statistics: &[Range<usize>], _names: &Names) -> Folded {
+        run(job, statistics)
+    }
     /// What a state vector holds before the first fold, on this model. Of a rule that [keeps wholes](Self::keeps_wholes) it may
     /// have any length.
     fn first(&self, slot: usize, base: &[f32]) -> Vec<f32> {
         let _ = slot;
         vec![0.0; base.len()]
     }
+}
+
+/// What a user's rule may know of the run.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Names {
+    pub tensors: Vec<(String, Vec<usize>)>,
+    /// The client id of each node.
+    pub clients: Vec<Option<u32>>,
+    /// Losses carry no noise, so private training must not depend on them.
+    pub hides_losses: bool,
 }
 
 /// Whose work is combined.

@@ -128,7 +128,7 @@ impl Driven<'_> {
         });
         let (duration, label) = (took.duration.unwrap_or_default(), computation.label.into());
         let (key, shared) = (conductor.jobs.next_key(), conductor.compute.is_crowded(node));
-        conductor.jobs.insert(Job { node, job, started: now, duration, label, result, shared });
+        conductor.jobs.insert(Job { node, job, started: now, duration, label, result, shared, open: None });
         if shared {
             conductor.compute.start_shared(now, node, duration, key, false);
         } else {

@@ -68,6 +68,17 @@ impl Study<'_> {
         Ok(())
     }
 
+    /// See [`Provenance::check_code`].
+    #[doc(hidden)]
+    pub fn check_code(&self, dir: &StudyDir) -> Result<Option<String>, UserError> {
+        let (name, left) = (dir.path().display().to_string(), dir.pending().len());
+        let mut all = self.inputs.iter().enumerate().filter(|_| left < dir.json.numbers().len());
+        all.find_map(|(index, today)| {
+            self.provenance.check_code(&name, index, &today.fingerprints, left == 0).transpose()
+        })
+        .transpose()
+    }
+
     /// Writes the version, the defaults and the fingerprints of the data into the study's directory.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 
 use super::{Below, Keys, Resolver};
 use crate::plan::{Push, Secure, Traffic};
+use crate::registry::Declared;
 use crate::scenario::file::TierFile;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, Pick};
@@ -222,10 +223,14 @@ impl Written {
     /// What the children send: as set, else what local servers send, else what the policy needs.
     pub(super) fn update(&self, cx: &Resolver<'_>, below: &Below) -> Result<UpdateKind, UserError> {
         let from_servers = below.servers.values().next();
+        let learner = cx.file.learner.as_ref().and_then(|pick| pick.choice().ok());
+        let lacks_gradients = self.composition.update == UpdateKind::Gradient
+            && cx.registry.learner_declares(learner.as_ref(), Declared::SendsDeltas);
         let update = self
             .update
             .or(if below.workers { cx.file.training.update } else { None })
             .or(from_servers.map(|found| found.0))
+            .or(lacks_gradients.then_some(UpdateKind::Delta))
             .unwrap_or(self.composition.update);
         if let Some((send, path)) = below.servers.values().find(|found| found.0 != update) {
             let message =

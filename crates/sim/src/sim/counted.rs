@@ -1,0 +1,102 @@
+//! Training jobs whose work the user's code decides. Such a job is scheduled for a lower bound of its duration. When that
+//! has passed, the simulation waits for its result and schedules the rest.
+
+use super::conductor::Conductor;
+use super::heap::Pending;
+use super::jobs::{Job, Promise};
+use hcddl_domain::{JobId, NodeId, Span};
+use hcddl_learn::capability::Counted;
+use hcddl_protocol::node::work::{Outcome, Work};
+use hcddl_runtime::run::carrier::Runner;
+use std::sync::{Arc, OnceLock};
+
+/// Where a job leaves its count.
+pub(super) struct Open(Arc<OnceLock<Counted>>);
+
+impl Open {
+    pub fn of(work: Counted) -> Box<Self> {
+        Box::new(Self(Arc::new(work.into())))
+    }
+
+    /// Call it once the job's result is there.
+    pub fn work(&self) -> Counted {
+        self.0.get().cloned().unwrap_or_default()
+    }
+}
+
+impl<R: Runner> Conductor<'_, R> {
+    pub(super) fn is_counted(&self, work: &Work) -> bool {
+        !self.plan.timing_only
+            && matches!(work, Work::Train(_))
+            && self.core.tools.learner.capabilities().counted_work.is_some()
+            && !self.plan.extension().has_former_costs
+            && self.clock.started.is_none()
+            && self.gate.is_none()
+    }
+
+    pub(super) fn start_counted(&mut self, node: NodeId, job: JobId, work: Work) {
+        let duration = if self.compute.has_step_time(node) {
+            let took = self.compute.duration(self.now, node, job, &work, &mut self.rules);
+            self.core.account.set_clock(self.now, node, took.clock);
+            took.duration.unwrap_or_default()
+        } else {
+            self.compute.least_duration(node)
+        };
+        // What the user's code caches in its first call must not depend on which thread is faster.
+        let is_first = self.jobs.serial() == 0;
+        if is_first {
+            self.probe.collect(&mut self.pool, self.observer, true);
+        }
+        let (tools, count, label) =
+            (Arc::clone(&self.core.tools), Arc::new(OnceLock::new()), work.label().into());
+        let open = Some(Box::new(Open(Arc::clone(&count))));
+        let result = Promise::Running(self.pool.start(move || {
+            let take =
+                || tools.learner.capabilities().counted_work.map(|work| work.take()).unwrap_or_default();
+            // This thread may have trained for an evaluation.
+            take();
+            let outcome = tools.execute(node, work);
+            count.get_or_init(take);
+            outcome
+        }));
+        let result = if is_first { Promise::Ready(self.outcome_of(result)) } else { result };
+        let key = self.jobs.insert(Job {
+            node,
+            job,
+            started: self.now,
+            duration,
+            label,
+            result,
+            shared: false,
+            open,
+        });
+        self.schedule_end(key, duration);
+    }
+
+    /// Gives an open job its real duration, and returns by how much that has grown.
+    pub(super) fn close(&mut self, key: u64) -> Option<Span> {
+        let entry = self.jobs.get_mut(key)?;
+        let open = entry.open.take()?;
+        let result = std::mem::replace(&mut entry.result, Promise::Ready(Outcome::Failed(String::new())));
+        let (node, job, started, bound) = (entry.node, entry.job, entry.started, entry.duration);
+        let (outcome, work, mut computing) = (self.outcome_of(result), open.work(), bound);
+        if !self.compute.has_step_time(node) {
+            let took = self.compute.counted_duration(started, node, job, &work, &mut self.rules);
+            self.core.account.set_clock(self.now, node, took.clock);
+            computing = bound.max(took.duration.unwrap_or_default());
+        }
+        let entry = self.jobs.get_mut(key)?;
+        (entry.result, entry.duration) = (Promise::Ready(outcome), computing + work.sleep);
+        Some(Span(entry.duration.0 - bound.0))
+    }
+
+    pub(super) fn schedule_end(&mut self, key: u64, after: Span) {
+        let Some(entry) = self.jobs.get_mut(key) else { return };
+        entry.shared = after > Span::ZERO && self.compute.is_crowded(entry.node);
+        if entry.shared {
+            self.compute.start_shared(self.now, entry.node, after, key, false);
+        } else {
+            self.heap.push_after(self.now, after, Pending::JobDone { node: entry.node, job: entry.job, key });
+        }
+    }
+}
