@@ -12,6 +12,7 @@ import os as _os
 _os.environ.setdefault("RUST_MIN_STACK", str(16 << 20))
 
 from . import laws, test, trackers  # noqa: E402
+from ._aggregator import ClientUpdate
 from ._commands import (
     check,
     check_repeats,
@@ -19,10 +20,12 @@ from ._commands import (
     explore,
     load,
     replay,
+    resume,
     simulate,
     simulate_async,
     study,
 )
+from ._deploy import deploy
 from ._engines import Ray, Slurm
 from ._errors import HcddlError, HcddlWarning, ScenarioError
 from ._examples import examples, init
@@ -46,6 +49,7 @@ from ._extend import (
     policy,
     selector,
     server_optimizer,
+    server_rule,
 )
 from ._hcddl import Child, Event, RandomStream, Server, Update, Verdict
 from ._hcddl import version as _version
@@ -60,6 +64,7 @@ __version__ = _version()
 
 __all__ = [
     "Child",
+    "ClientUpdate",
     "Codec",
     "Event",
     "Exploration",
@@ -94,6 +99,7 @@ __all__ = [
     "command",
     "data",
     "dataset",
+    "deploy",
     "examples",
     "explore",
     "fold",
@@ -108,8 +114,10 @@ __all__ = [
     "peer_algorithm",
     "policy",
     "replay",
+    "resume",
     "selector",
     "server_optimizer",
+    "server_rule",
     "simulate",
     "simulate_async",
     "study",

@@ -18,7 +18,7 @@ import numpy as np
 
 from . import _hcddl, _view
 from ._engines import Ray, Slurm, encode
-from ._errors import HcddlError, HcddlWarning
+from ._errors import HcddlError, HcddlWarning, speaking_of_arguments, with_arguments
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
 from .trackers import Tracker, track
@@ -49,9 +49,10 @@ def command(*arguments: str, text: str | None = None) -> str:
 
 def _call(function: Callable[..., tuple[_T, list[str]]], *arguments: Any) -> _T:
     """Calls the library, and issues its warnings at the user's line."""
-    result, messages = function(*arguments, getattr(_here, "stop", None))
+    with speaking_of_arguments():
+        result, messages = function(*arguments, getattr(_here, "stop", None))
     for message in messages:
-        warnings.warn(message, HcddlWarning, stacklevel=3)
+        warnings.warn(with_arguments(message), HcddlWarning, stacklevel=3)
     return result
 
 
@@ -97,6 +98,16 @@ def _store_state_dicts(value: Any, out: Path, path: str = "") -> Any:
     return save_beside(out, value)
 
 
+_KEYS = {
+    "policies": "tiers.global.policy", "folds": "tiers.global.aggregator", "models": "model", "data": "data", "learners": "learner",
+}
+
+
+def _named(names: contextlib.ExitStack, **things: Any) -> dict[str, Any]:
+    """The scenario keys that select these components, which keep their names until `names` is closed."""
+    return {_KEYS[kind]: names.enter_context(named(kind, thing)) for kind, thing in things.items() if thing is not None}
+
+
 def simulate(
     scenario: Source,
     *,
@@ -109,6 +120,7 @@ def simulate(
     progress: bool = False,
     view: bool = False,
     policy: Any = None,
+    aggregator: Any = None,
     model: Any = None,
     data: Any = None,
     learner: Any = None,
@@ -135,6 +147,7 @@ def simulate(
         progress: Show a progress bar on a terminal.
         view: Print the address of a live viewer, which serves for as long as the returned object exists.
         policy: The root server's policy: a name as in a scenario, or a class (`hcddl.Policy`).
+        aggregator: The root server's aggregator: a name, a `hcddl.server_rule` or a `hcddl.aggregator`.
         model: The model: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
         dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
         data: Alias of `dataset`.
@@ -179,14 +192,9 @@ def simulate(
     source, changes = _source(_store_state_dicts(scenario, Path(out))), _store_state_dicts(changes, Path(out))
     server = _view.announce(out) if view else None
     with contextlib.ExitStack() as names:
-        for key, kind, thing in (
-            ("tiers.global.policy", "policies", policy),
-            ("model", "models", model),
-            ("data", "data", data),
-            ("learner", "learners", learner),
-        ):
-            if thing is not None:
-                changes[key] = names.enter_context(named(kind, thing))
+        changes |= _named(names, policies=policy, folds=aggregator, models=model, data=data, learners=learner)
+        if on_round is not None and not _hcddl.is_written(source, _changes(changes), "evaluation.every"):
+            changes["evaluation.every"] = 1
         # A directory that holds an earlier run is about to be refused, and must not be uploaded.
         if trackers and not Path(out, "plan.yml").exists():
             names.enter_context(track(out, trackers))
@@ -209,6 +217,32 @@ def simulate(
             weakref.finalize(run, release, arrays)
     report_failure(run, check)
     return run
+
+
+def resume(
+    run: str | os.PathLike | Run,
+    *,
+    threads: int = 0,
+    progress: bool = False,
+    on_round: Callable[[dict[str, float]], Any] | None = None,
+    trackers: Tracker | Sequence[Tracker] = (),
+    check: bool = False,
+) -> Run:
+    """Continues a simulation that was interrupted, or that an exception in your code ended, from its last checkpoint.
+
+    Its components must be registered under the same names. The other arguments are those of `simulate`.
+
+    Args:
+        run: The run or its directory.
+    """
+    out, kept = (run.dir, run._kept) if isinstance(run, Run) else (run, None)
+    options = {"out": out, "threads": _unsigned("threads", threads), "progress": bool(progress), "on_round": on_round}
+    unchanged = {"sets": [], "seed": None, "timing_only": False, "timeline": True, "tensorboard": False}
+    with track(out, trackers) if trackers else contextlib.nullcontext():
+        _call(_hcddl.simulate, None, options | unchanged)
+    resumed = Run(out, kept)
+    report_failure(resumed, check)
+    return resumed
 
 
 def report_failure(run: Run, check: bool) -> None:
@@ -253,7 +287,7 @@ async def simulate_async(scenario: Source, **options: Any) -> Run:
 
 
 def study(
-    file: str | os.PathLike,
+    file: Source,
     *,
     on: str | Ray | Slurm | None = None,
     set: Mapping[str, Any] | None = None,
@@ -262,11 +296,16 @@ def study(
     timing_only: bool = False,
     view: bool = False,
     progress: bool = False,
+    model: Any = None,
+    dataset: Any = None,
+    learner: Any = None,
+    max_runs: int = 10_000,
+    check: bool = False,
 ) -> Study:
     """Runs a study: a sweep of one scenario over settings and seeds, on all cores or on a cluster.
 
     Args:
-        file: The study's file.
+        file: The study: a path, YAML text or a dictionary. Paths in a text or dictionary start from the working directory.
         on: Where the runs are executed: "local" (the default), "ray", "slurm", or a `Ray` or `Slurm` with options.
         set: Overrides of scenario keys, or of `seeds`, `target_accuracy` and `keep` of the study.
         threads: Number of parallel runs; 0 for one per core, or for as many as the cluster allows.
@@ -274,6 +313,11 @@ def study(
         timing_only: Compute no gradients.
         view: Print the address of a live viewer, which serves for as long as the returned object exists.
         progress: Show a progress bar on a terminal.
+        model: As for `simulate`.
+        dataset: Likewise.
+        learner: Likewise.
+        max_runs: A study with more runs is refused.
+        check: Raise `HcddlError` if a run fails or stalls.
 
     Returns:
         The study. Failed runs appear in `runs` with that status and trigger a warning.
@@ -285,18 +329,24 @@ def study(
     options = {
         "out": out,
         "engine": encode(on, is_temporary=kept is not None),
-        "sets": _changes(set),
+        "max_runs": _unsigned("max_runs", max_runs),
         "threads": _unsigned("threads", threads),
         "timing_only": bool(timing_only),
         "progress": bool(progress),
     }
     server = _view.announce(out) if view else None
-    has_failed = _call(_hcddl.study, file, options)
+    path, text = (file, None) if isinstance(file, str) and os.path.isfile(file) else _source(file)
+    with contextlib.ExitStack() as names:
+        sets = _changes({**(set or {}), **_named(names, models=model, data=dataset, learners=learner)})
+        _call(_hcddl.study, (path if text is None else "study", text), {**options, "sets": sets})
     done = Study(out, kept)
     _view.close_with(done, server)
-    if has_failed:
-        failed = [row["run"] for row in done.runs.to_pylist() if row["status"] == "failed"]
-        warnings.warn(f"{len(failed)} of {done.runs.num_rows} runs failed: {failed[:10]}", HcddlWarning, stacklevel=2)
+    if failed := [row for row in done.runs.select(["run", "status", "reason"]).to_pylist() if row["status"] != "finished"]:
+        numbers = [row["run"] for row in failed[:10]]
+        message = f"{len(failed)} of {done.runs.num_rows} runs failed: {numbers}; the first: {failed[0]['reason']}"
+        if check:
+            raise HcddlError(message)
+        warnings.warn(message, HcddlWarning, stacklevel=2)
     return done
 
 

@@ -13,7 +13,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from . import _device_files as files
-from . import _device_modules, _device_scripts, _hcddl
+from . import _device_modules, _device_scripts, _hcddl, _shipping
 from ._errors import HcddlError
 
 
@@ -48,7 +48,6 @@ def installation() -> dict[str, str | None]:
 
 def local_launcher(modules: list[str]) -> str:
     """Writes a command that starts hcddl in this interpreter, and returns its path."""
-    _device_modules.require_importable(modules)
     script = _device_scripts.local(
         cache=str(Path.home() / ".hcddl" / _device_scripts.CACHE),
         python=sys.executable,
@@ -64,9 +63,8 @@ def local_launcher(modules: list[str]) -> str:
 def setup(modules: list[str], options: dict[str, Any], host: dict[str, Any], scratch: str) -> dict[str, Any]:
     """The archives to push to a host, and the script that installs them."""
     if host["program"]:
-        # Its own installation may provide what cannot be shipped.
-        modules = [name for name in modules if name != "__main__"]
-    _device_modules.require_importable(modules)
+        # Its own installation provides the script's components, perhaps for another version of Python.
+        modules = [name for name in modules if not name.startswith(_shipping.PREFIX)]
     cache, architecture = f"{host['base']}/{_device_scripts.CACHE}", host["architecture"]
     pushed: list[tuple[str, str]] = []
 

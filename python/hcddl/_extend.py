@@ -272,12 +272,13 @@ def add(kind: str, name: str, thing: Any, make: Callable[..., Any], summary: str
     if _hcddl.is_built_in(kind, name):
         raise ValueError(f"{name!r} is one of the built-in {kind}: give yours another name, as with `name=\"my_{name}\"`")
     _chosen.add((kind, name))
-    note_origin(name)
     _add(kind, name, thing, make, summary, options)
+    note_origin(name)
 
 
 def _add(kind: str, name: str, thing: Any, make: Callable[..., Any], summary: str, options: list[str]) -> None:
     _hcddl.register(kind, name, make, summary, options)
+    note_origin(name, "__main__")
     number = _newest[kind, name] = next(_numbers)
     thing.__hcddl__ = (kind, name, number, (make, summary, options))
 
@@ -306,6 +307,8 @@ def _row(thing: Callable[..., Any], called: bool, **flags: bool) -> tuple[Callab
         takes = (inspect.Parameter.POSITIONAL_OR_KEYWORD, inspect.Parameter.KEYWORD_ONLY)
         options = [one.name for one in parameters if one.kind in takes]
         make = thing
+        for flag in filter(flags.get, flags):
+            setattr(thing, flag, True)
     return make, summary, options
 
 
@@ -336,7 +339,8 @@ def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = Fa
     """Registers an aggregator: a function from updates `[k, n]`, weights `[k]` and the server's model `[n]` to `[n]`.
 
     Args:
-        thing: The function; its keyword-only parameters are the options that scenarios may give.
+        thing: The function, whose keyword-only parameters are the options that scenarios may give, or a class, whose
+            attributes are kept in checkpoints.
         name: The name used in scenarios. Default: its own name in snake case.
         by_samples: Whether weights include each client's number of samples, as in `fedavg`. Otherwise
             they are only what the policy gives an update, usually 1.
@@ -346,6 +350,22 @@ def fold(thing: Any = None, /, *, name: str | None = None, by_samples: bool = Fa
     if thing is None:
         return functools.partial(fold, name=name, by_samples=by_samples, robust=robust)
     add("folds", name or _snake(thing.__name__), thing, *_row(thing, True, by_samples=by_samples, robust=robust))
+    return thing
+
+
+def server_rule(thing: Any = None, /, *, name: str | None = None) -> Any:
+    """Registers `rule(model, updates, state)`, which returns the server's next model, as an aggregator.
+
+    Models are dictionaries of NumPy arrays, and tensors that the result leaves out stay as they are. `updates` is a list
+    of `ClientUpdate`. `state` is a dictionary that is kept from commit to commit and in checkpoints.
+
+    Args:
+        thing: The function; its keyword-only parameters are the options that scenarios may give.
+        name: The name used in scenarios. Default: its own name in snake case.
+    """
+    if thing is None:
+        return functools.partial(server_rule, name=name)
+    add("folds", name or _snake(thing.__name__), thing, *_row(thing, True, _is_named=True))
     return thing
 
 
@@ -390,6 +410,7 @@ def _held(kind: str, thing: Any) -> str:
         arrays = Arrays(*thing)
         # Of what is in them: the same arrays are found again, in other processes too.
         name = f"arrays_{arrays.digest()}"
+        note_origin(name, "__main__")
         _hcddl.register("data", name, lambda: arrays, "arrays of NumPy", [])
         return name
     if not callable(thing):
@@ -397,7 +418,7 @@ def _held(kind: str, thing: Any) -> str:
     # Its own, not that of a class that it derives from.
     known = getattr(thing, "__dict__", {}).get("__hcddl__")
     if known is None or known[0] != kind:
-        _add(kind, _free(kind, _snake(thing.__name__)), thing, *_row(thing, False))
+        _add(kind, _free(kind, _snake(thing.__name__)), thing, *_row(thing, kind == "folds"))
     elif _newest[known[:2]] != known[2]:
         # Another one of that name has taken its place.
         _add(kind, _free(kind, known[1]), thing, *known[3])

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import itertools
 import math
-import pickle
 import threading
 import warnings
-import zlib
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -16,7 +14,8 @@ from typing import Any
 from ._errors import HcddlError, HcddlWarning
 from ._extend import _COLUMNS, Learner
 from ._jobs import SecretSeed
-from ._state import State, Vector, from_floats, to_floats
+from ._state import State, Vector, checksum, from_floats, to_floats
+from ._work import Work
 
 
 @dataclass
@@ -38,6 +37,19 @@ class Client:
     state: State = field(default_factory=dict)
     payloads: dict[str, Any] = field(default_factory=dict)
     lr: float = 0.0
+    _work: Work = field(default_factory=Work, repr=False)
+
+
+@dataclass
+class Scored:
+    """What the built-in metrics need to know of a learner; see `python/src/learner/scoring.rs`."""
+
+    kind: str
+    width: int
+    predictions_per_sample: int
+    held_out: list[tuple[int, int]]
+    evaluated: int
+    sites: list[str]
 
 
 _current: ContextVar[Client] = ContextVar("client")
@@ -66,15 +78,6 @@ def client_state() -> dict[Any, Any]:
     return current_client().state
 
 
-def _checksum(value: Any) -> int:
-    buffers: list[pickle.PickleBuffer] = []
-    try:
-        body = pickle.dumps(value, protocol=5, buffer_callback=buffers.append)
-    except Exception:  # noqa: BLE001 (a user's object may raise anything)
-        return id(value)
-    return zlib.crc32(body) + sum(zlib.crc32(buffer.raw()) for buffer in buffers)
-
-
 class _ResumeWatch:
     """Warns if a learner of a resumed run changes its attributes, whose earlier values no checkpoint holds."""
 
@@ -89,7 +92,7 @@ class _ResumeWatch:
         self._is_done = getattr(learner, "_is_pure", False)
 
     def _checksums(self) -> dict[str, int]:
-        return {name: _checksum(value) for name, value in dict(getattr(self._learner, "__dict__", {})).items()}
+        return {name: checksum(value) for name, value in dict(getattr(self._learner, "__dict__", {})).items()}
 
     def started(self, shard: int, step: int) -> None:
         with self._lock:
@@ -129,6 +132,9 @@ class _Job:
         client = self.client
         return run_as(client, self.learner.train, client.id, client.version, params, steps, self.seed(key))
 
+    def work(self) -> Work:
+        return self.client._work
+
     def finish(self) -> Vector | None:
         self.watch.finished()
         return to_floats(self.client.state)
@@ -148,9 +154,11 @@ class Adapter:
         self.has_validation = getattr(learner, "_has_validation", hasattr(learner, "evaluate_validation"))
         self.is_parallel = bool(getattr(learner, "_parallel", False))
         self.fingerprint = getattr(learner, "_data_fingerprint", None)
+        self.counts_work = bool(getattr(learner, "_counts_work", False))
+        self.scored: Scored | None = getattr(learner, "_scored", None)
         self.notes = list(getattr(learner, "_notes", []))
         # Identity tells the inherited default from a 0 that was written.
-        if learner.flops is Learner.flops:
+        if learner.flops is Learner.flops and not self.counts_work:
             self.notes.append(
                 f"the cost of the learner `{name}` is unknown, so its steps take almost no virtual time; set its "
                 "`flops` to the operations of one sample's forward pass, or to 0 if the devices have a `step_time`"
@@ -167,13 +175,16 @@ class Adapter:
         return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int)
 
     def evaluate(
-        self, params: Vector, shard: int | None, on_validation: bool = False
-    ) -> tuple[float, float, int, dict[str, float]]:
-        if on_validation and self.has_validation:
+        self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool
+    ) -> tuple[float, float, int, dict[str, float], tuple[Vector, Vector] | None]:
+        on_validation, outputs = on_validation and self.has_validation, None
+        if self.scored:
+            loss, accuracy, samples, *more, outputs = self._learner.score(params, shard, on_validation, with_outputs)
+        elif on_validation:
             loss, accuracy, samples, *more = self._learner.evaluate_validation(params)
         else:
             loss, accuracy, samples, *more = self._learner.evaluate(params, shard)
         metrics = dict(*more)
         if taken := sorted(metrics.keys() & {*_COLUMNS, "loss", "accuracy"}):
             raise ValueError(f"every evaluation already has a column {taken[0]!r}; give your metric another name")
-        return loss, accuracy, samples, metrics
+        return loss, accuracy, samples, metrics, outputs

@@ -231,13 +231,27 @@ class Run(_Directory):
             warnings.warn(f"`{self.dir}` has not finished ({state}): this is an earlier model", HcddlWarning, stacklevel=3)
         return _safetensors(self.dir / "model.safetensors")
 
-    def state_dict(self, module: Any = None) -> dict[str, Any]:
+    def _model_file(self, client: str | None) -> Path:
+        if client is None:
+            return self.dir / "model.safetensors"
+        files = {path.stem: path for path in self.dir.glob("own_models/*.safetensors")}
+        sites = {site["name"]: site["node"] for site in (self.summary.evaluation or {}).get("sites", [])}
+        if found := files.get(sites.get(client, client)):
+            return found
+        advice = f"it has those of {', '.join(sorted(files))}" if files else "set `evaluation.own_models: true`"
+        raise HcddlError(f"client: this run has no model of {client!r}; {advice}")
+
+    def _weights_of(self, client: str | None) -> dict[str, np.ndarray]:
+        return self.weights if client is None else _safetensors(self._model_file(client))
+
+    def state_dict(self, module: Any = None, *, client: str | None = None) -> dict[str, Any]:
         """The final PyTorch model, for `load_state_dict(..., strict=True)`. Tensors that the run did not store, such as a frozen
-        base, come from `module`, or by default from the registered module that it trained."""
+        base, come from `module`, or by default from the registered module that it trained. `client` names the node or site
+        whose personal model is wanted."""
         from ._torch_weights import state_dict
 
         origin = self._origin or trained_by(self.dir / "plan.yml")
-        return state_dict(self.weights, origin, self._stored_summary().seeds[1], module)
+        return state_dict(self._weights_of(client), origin, self._stored_summary().seeds[1], module)
 
     def predict(
         self,
@@ -248,20 +262,28 @@ class Run(_Directory):
         seed: int = 0,
         chat: bool = False,
         data_options: dict[str, Any] | None = None,
+        client: str | None = None,
     ) -> pa.Table:
         """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts.
 
         A pretrained language model continues each text or list of messages by up to `max_tokens`. A `temperature`
         above 0 samples with `seed`. With `chat`, each text is a user's message.
         `data_options` say how a table differs from the training file, as in `{"decimal": ","}`.
+        The module of a `hcddl.torch.learner` takes a tensor, a dataset or a loader. `client` is as for `state_dict`.
         """
         from ._commands import _call, _unsigned
 
+        origin = self._origin or trained_by(self.dir / "plan.yml")
+        if origin and hasattr(origin[0], "_task"):
+            from ._torch_predict import predict as with_module
+
+            return pa.table(with_module(self._weights_of(client), origin, self._stored_summary(), data))
+        model = self.dir if client is None else self._model_file(client)
         generate = (_unsigned("max_tokens", max_tokens), temperature, _unsigned("seed", seed), chat)
         with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:
             file = as_file(data, Path(folder), reads_documents(self.dir / "model.safetensors"))
             options = [f"{key}={str(value).lower()}" for key, value in (data_options or {}).items()]
-            return as_table(*_call(predict, self.dir, file, generate, options))
+            return as_table(*_call(predict, model, file, generate, options))
 
     def export(self, format: str, *, out: str | os.PathLike[str] | None = None) -> list[Path]:
         """Writes the run in a format of `hcddl export`, such as `peft` or `onnx`, and returns the files."""

@@ -1,113 +1,106 @@
-"""Takes the components that a user has registered to the nodes of a cluster.
+"""Takes registered components to other machines: the nodes of Ray and Slurm, and the hosts of a deployment.
 
-cloudpickle stores what a script or notebook defines by value, and what a module defines by name. So the user's own
-modules travel as files.
+They become a module that registers them when it is imported. cloudpickle stores what a script or notebook defines by
+value, and what a module defines by name. So the user's own modules travel beside it, as files.
 """
 
 from __future__ import annotations
 
+import hashlib
 import importlib
+import json
 import os
 import pickle
 import signal
 import sys
-import sysconfig
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from . import _hcddl
 from ._errors import HcddlError
+from ._own_code import is_installed, own_modules, source_files
 
-_FILE = "components.pickle"
+PREFIX = "hcddl_components_"
+_MANIFEST = "components.json"
 # These may hold whole datasets, and only a scenario can name them. A policy may name the other kinds itself.
 _LARGE = ("data", "models", "learners")
 
-# The arguments of `_hcddl.register`.
-Component = tuple[str, str, Callable[..., Any], str, list[str]]
+
+def write_module(words: list[str], folder: Path) -> str:
+    """Stores what scenarios with these words need, and returns the name of the module."""
+    pickles, imports = [], []
+    for component in _hcddl.components():
+        kind, name, *_ = component
+        try:
+            if name in words or kind not in _LARGE:
+                pickles.append(importlib.import_module("cloudpickle").dumps(component))
+        except Exception as error:
+            imports = os.environ.get("HCDDL_PYTHON", "").replace(",", " ").split()
+            if name in words and not imports:
+                remedy = "run `pip install cloudpickle`" if isinstance(error, ImportError) else "make it picklable"
+                raise HcddlError(
+                    f"`{name}` cannot be sent to the nodes: {error}; {remedy}, or register it in a module that "
+                    "HCDDL_PYTHON names"
+                ) from error
+    stored = pickle.dumps((sys.version_info[:2], imports, pickles))
+    module = PREFIX + hashlib.sha256(stored).hexdigest()[:16]
+    folder.mkdir(0o700, parents=True, exist_ok=True)
+    _replace(folder / f"{module}.pickle", stored)
+    _replace(folder / f"{module}.py", b"from hcddl._shipping import register\n\nregister(__file__)\n")
+    return module
 
 
-@dataclass
-class _Shipment:
-    costs: Path
-    """The file of `flops="measure"`: a node that measured again would get other virtual times."""
-    pickles: list[bytes] = field(default_factory=list)
-    imports: list[str] = field(default_factory=list)
-    """Modules that register what could not be pickled."""
-    search_path: list[Path] = field(default_factory=list)
+def _replace(path: Path, content: bytes) -> None:
+    partial = path.with_name(f".{path.name}")
+    partial.write_bytes(content)
+    partial.replace(path)
 
 
-def store(components: list[Component], words: list[str], bundle: Path) -> tuple[str, list[Path]]:
-    """Stores what scenarios with these words need. Returns the interpreter and the files that nodes must have."""
-    shipment = _Shipment(Path(os.environ.get("HCDDL_COSTS") or "hcddl-costs.json").absolute())
-    files = {shipment.costs} if shipment.costs.is_file() else set()
-    if any(name in words for _, name, *_ in components):
-        for component in components:
-            if component[1] in words or component[0] not in _LARGE:
-                _add(shipment, component, is_named=component[1] in words)
-        folders = [folder for entry in sys.path if not _is_installed(folder := Path(entry).absolute())]
-        for folder, sources in _own_modules():
-            folders.append(folder)
-            files.update(sources)
-        shipment.search_path = list(dict.fromkeys(folders))
-    partial = Path(bundle, f".{_FILE}")
-    with partial.open("wb") as file:
-        pickle.dump(shipment, file)
-    partial.replace(partial.with_name(_FILE))
-    return sys.executable, sorted(files)
+def register(module: str) -> None:
+    """Runs when such a module is imported."""
+    version, imports, pickles = pickle.loads(Path(module).with_suffix(".pickle").read_bytes())
+    if version != sys.version_info[:2]:
+        raise ImportError("a script's components need Python {}.{}; use it, or move them to a module".format(*version))
+    for name in imports:
+        importlib.import_module(name)
+    # Loading imports modules, whose own registrations must not replace the stored ones.
+    for component in [pickle.loads(stored) for stored in pickles]:
+        _hcddl.register(*component)
 
 
-def _add(shipment: _Shipment, component: Component, is_named: bool) -> None:
-    try:
-        shipment.pickles.append(importlib.import_module("cloudpickle").dumps(component))
-    except Exception as error:
-        shipment.imports = os.environ.get("HCDDL_PYTHON", "").replace(",", " ").split()
-        if is_named and not shipment.imports:
-            remedy = "run `pip install cloudpickle`" if isinstance(error, ImportError) else "make it picklable"
-            raise HcddlError(
-                f"`{component[1]}` cannot be sent to the nodes: {error}; {remedy}, or register it in a module that "
-                "HCDDL_PYTHON names"
-            ) from error
+def files_of(modules: list[str]) -> Iterator[tuple[Path, Path]]:
+    """What a machine needs to import these modules, each file with its import root."""
+    if any(name.startswith(PREFIX) for name in modules):
+        modules = modules + [module.__name__ for module in own_modules()]
+    for root, path in source_files(modules):
+        yield root, path
+        if path.name.startswith(PREFIX):
+            yield root, path.with_suffix(".pickle")
 
 
-def _is_installed(path: Path) -> bool:
-    return path.is_relative_to(sysconfig.get_path("stdlib")) or bool({"site-packages", "dist-packages"} & {*path.parts})
-
-
-def _own_modules() -> Iterator[tuple[Path, list[Path]]]:
-    """The import root and the source files of each imported module that is not installed."""
-    for module in list(sys.modules.values()):
-        # Lazy modules import something on every unknown attribute.
-        spec = getattr(module, "__dict__", {}).get("__spec__")
-        if not spec or not spec.has_location or spec.name.partition(".")[0] == "hcddl":
-            continue
-        file = Path(spec.origin).absolute()
-        is_package = file.stem == "__init__"
-        depth = spec.name.count(".") + is_package
-        if not _is_installed(file) and file.is_file() and depth < len(file.parents):
-            # A package may import its other modules only during training.
-            yield file.parents[depth], [file, *(file.parent.rglob("*.py") if is_package else ())]
+def store(words: list[str], bundle: Path) -> tuple[str, list[Path]]:
+    """Adds the components to the bundle of a study. Returns the interpreter and the files that nodes must have."""
+    # A node that measured the cost of `flops="measure"` again would get other virtual times.
+    costs = Path(os.environ.get("HCDDL_COSTS") or "hcddl-costs.json").absolute()
+    is_needed = any(name in words for _, name, *_ in _hcddl.components())
+    modules = [write_module(words, Path(bundle))] if is_needed else []
+    files = list(files_of(modules))
+    folders = [folder for folder in map(os.path.abspath, sys.path) if is_needed and not is_installed(folder)]
+    search_path = list(dict.fromkeys(folders + [str(root) for root, _ in files]))
+    _replace(Path(bundle, _MANIFEST), json.dumps([str(costs), search_path, modules]).encode())
+    return sys.executable, sorted({path for _, path in files} | ({costs} if costs.is_file() else set()))
 
 
 def work(bundle: str, root: str, *runs: str) -> int:
     """Registers the stored components and runs `hcddl study-worker`."""
-    _restore(Path(bundle), Path(root))
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    return _hcddl.main(["hcddl", "study-worker", bundle, root, *runs])
-
-
-def _restore(bundle: Path, root: Path) -> None:
-    shipment: _Shipment = pickle.loads((bundle / _FILE).read_bytes())
-    sys.path[:0] = [str(root / folder.relative_to(folder.anchor)) for folder in shipment.search_path]
-    os.environ["HCDDL_COSTS"] = str(root / shipment.costs.relative_to(shipment.costs.anchor))
+    costs, search_path, modules = json.loads(Path(bundle, _MANIFEST).read_bytes())
+    sys.path[:0] = [*(root.rstrip("/") + folder for folder in search_path), os.path.abspath(bundle)]
+    os.environ["HCDDL_COSTS"] = root.rstrip("/") + costs
     try:
-        for name in shipment.imports:
+        for name in modules:
             importlib.import_module(name)
-        # Loading imports modules, whose own registrations must not replace the stored ones.
-        components = [pickle.loads(stored) for stored in shipment.pickles]
     except (ImportError, FileNotFoundError) as error:
         advice = "install packages on every node; on Ray, send files with --ship and open them by relative paths"
         raise HcddlError(f"cannot load your components: {error}; {advice}") from error
-    for component in components:
-        _hcddl.register(*component)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    return _hcddl.main(["hcddl", "study-worker", bundle, root, *runs])

@@ -6,6 +6,7 @@ import collections
 import io
 import pickle
 import sys
+import zlib
 from typing import Any
 
 import numpy as np
@@ -78,3 +79,12 @@ def to_floats(state: State) -> Vector | None:
 
 def from_floats(values: Vector | None) -> State:
     return {} if values is None else from_bytes(values.astype("<u4").view(np.uint8).reshape(-1, 4)[:, :3].tobytes())
+
+
+def checksum(value: Any) -> int:
+    buffers: list[pickle.PickleBuffer] = []
+    try:
+        body = pickle.dumps(value, protocol=5, buffer_callback=buffers.append)
+    except Exception:  # noqa: BLE001 (a user's object may raise anything)
+        return id(value)
+    return zlib.crc32(body) + sum(zlib.crc32(buffer.raw()) for buffer in buffers)

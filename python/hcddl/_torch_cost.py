@@ -161,6 +161,7 @@ _RULES: list[tuple[str, _Rule]] = [
     (r".*(linalg|fft|dist|linear|conv|rnn|lstm|attention|_mm|addmm|matmul|solve|cholesky|ctc|_bag).*", _unknown),
     (r".*", _elementwise),
 ]
+_COMPOSITE = torch._C.DispatchKey.CompositeImplicitAutograd
 _rules: dict[Any, tuple[str, _Rule]] = {}
 
 
@@ -171,6 +172,10 @@ def _rule(operator: Any) -> tuple[str, _Rule]:
     if operator.namespace != "aten":
         return f"{operator.namespace}.{name}", _unknown
     return name, next(rule for pattern, rule in _RULES if re.fullmatch(pattern, name))
+
+
+def _is_composite(operator: Any) -> bool:
+    return torch._C._dispatch_has_kernel_for_dispatch_key(operator.name(), _COMPOSITE)
 
 
 class Counter(TorchDispatchMode):
@@ -199,8 +204,12 @@ class Counter(TorchDispatchMode):
         return sum(kernel.flops for kernel in self.kernels)
 
     def __torch_dispatch__(self, func: Any, types: Any, args: Sequence[Any] = (), kwargs: Any = None) -> Any:
-        out = func(*args, **(kwargs or {}))
         name, rule = _rules.get(func) or _rules.setdefault(func, _rule(func))
+        # Without autograd, operators such as `linear` arrive whole instead of as their parts.
+        if rule is not _free and torch.is_inference_mode_enabled() and _is_composite(func):
+            with self:
+                return func._op_dk(_COMPOSITE, *args, **(kwargs or {}))
+        out = func(*args, **(kwargs or {}))
         if rule is _matmul and any(tensor.layout != torch.strided for tensor in _tensors(args)):
             name, rule = f"sparse {name}", _unknown
         try:

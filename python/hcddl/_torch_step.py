@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from numbers import Real
 from typing import Any
 
-import torch
 from torch.overrides import TorchFunctionMode
 
 from ._cost import measured_flops
 from ._jobs import seed_of
 from ._torch_cost import Counter, Kernel
+from ._torch_meter import uncompiled
 from ._torch_replica import Replica
 
 
@@ -34,14 +32,6 @@ class _NumpyWatch(TorchFunctionMode):
         return func(*args, **(kwargs or {}))
 
 
-@contextlib.contextmanager
-def _uncompiled() -> Iterator[None]:
-    """Compiled code would hide its operators."""
-    may_compile = "torch._dynamo" in sys.modules and hasattr(torch.compiler, "set_stance")
-    with torch.compiler.set_stance("force_eager") if may_compile else contextlib.nullcontext():
-        yield
-
-
 @dataclass
 class Trial:
     """Counts a step of a replica. `step` gets the result of `prepare`, which loads the weights and is not counted."""
@@ -55,7 +45,7 @@ class Trial:
         counter, watch, given = Counter(), _NumpyWatch(), self.prepare()
         versions = {name: param._version for name, param in self.replica.parameters.items()}
         with self.replica.active(training=True):
-            with _uncompiled(), counter, watch:
+            with uncompiled(), counter, watch:
                 self.step(given)
             self.changed_buffers = self.replica.changed_buffers()
             self.changed_parameters = [

@@ -12,11 +12,10 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
+from ._aggregator import PAYLOAD
 from ._errors import HcddlError, HcddlWarning
 from ._jobs import seeded
 from ._torch_replica import aliases, build, cast
-
-PAYLOAD = "payload:"
 
 
 def save_beside(run: Path, state: Mapping[str, Any]) -> Path:

@@ -13,9 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from . import _hcddl
-from ._commands import Source, _call, _changes, _plain, _source, _store_state_dicts, _unsigned
+from ._commands import Source, _call, _changes, _named, _plain, _source, _store_state_dicts, _unsigned
 from ._engines import Ray, Slurm, encode
-from ._extend import named
 from ._results import Kept
 
 
@@ -102,9 +101,7 @@ def tune(
     directory = Path(out)
     changes = _store_state_dicts(dict(set or {}), directory)
     with contextlib.ExitStack() as stack:
-        for key, kind, thing in ("model", "models", model), ("data", "data", dataset), ("learner", "learners", learner):
-            if thing is not None:
-                changes[key] = stack.enter_context(named(kind, thing))
+        changes |= _named(stack, models=model, data=dataset, learners=learner)
         if isinstance(space, Mapping):
             text = json.dumps({"axes": dict(space)}, default=_plain, ensure_ascii=False)
             space = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "space"

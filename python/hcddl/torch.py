@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -23,11 +24,13 @@ from ._torch_trainer import Task
 
 def learner(
     module: torch.nn.Module | Callable[..., torch.nn.Module],
-    data: Any,
+    data: Any = None,
     *,
+    sites: Callable[[Path], Sequence[Any]] | None = None,
     test: Any = None,
     validation: Any = None,
     loss: Callable[..., Any] | None = None,
+    outputs: Callable[..., tuple[Any, Any]] | None = None,
     metrics: Callable[..., Mapping[str, Any]] | None = None,
     evaluate: Callable[..., Mapping[str, Any]] | None = None,
     fit: Callable[..., Any] | None = None,
@@ -49,14 +52,18 @@ def learner(
         module: A module, whose weights stay unchanged, or a class or function that makes one from the run's seed.
             Its arguments are options in scenarios.
         data: One dataset for the scenario's `partition`, a list with one per client, or a function of the client id.
+            A `DataLoader` may stand for any dataset; it then makes the batches.
+        sites: Instead of `data`: a function from a subfolder of the scenario's `sites` to that site's datasets,
+            `(training, test)` or `(training, test, validation)`.
         test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
         validation: One validation dataset, for `val_loss`, `val_accuracy` and `hcddl.tune`.
-        loss: `loss(model, batch)`, or a loss of `torch.nn` or `torch.nn.functional` for batches of (inputs, targets).
-            Default: cross-entropy.
+        loss: `loss(outputs, targets)`, such as `F.cross_entropy` (the default), or `loss(model, batch)`.
+        outputs: `outputs(model, batch)` returns the outputs and the targets, for the loss, the built-in metrics and
+            `predict`. Default: batches are (inputs, targets).
         metrics: `metrics(model, batch)` returns means by name, which are averaged over the test data.
-        evaluate: `evaluate(model, batches)` returns `loss` and other metrics of the whole test data, such as AUROC.
-        fit: `fit(model, batches)` trains for one job and may return the loss. It replaces `training.optimizer` and
-            `training.schedule`.
+        evaluate: `evaluate(model, loader)` returns `loss` and other metrics of the whole test data.
+        fit: `fit(model, loader)` trains for one job. It may return the loss, or numbers by name for a server rule. It
+            replaces `training.optimizer` and `training.schedule`.
         collate_fn: Makes a batch of a list of samples, as in a `DataLoader`.
         labels: The classes that a non-IID partition uses, or their key in a sample. Default: the targets of pairs.
         payloads: Initial values of extra tensors, which travel with every model and update and which servers average.
@@ -65,13 +72,15 @@ def learner(
         device: Where the module and batches are moved. Off the CPU, clients run one at a time. GPUs are untested.
         autocast: The dtype of `torch.autocast` around `loss` and evaluation. Gradients are not scaled.
         flops: Operations of one sample's forward pass, or "measure" to time a step once and store the result in
-            `hcddl-costs.json` (or `$HCDDL_COSTS`). Default: counted over a real step.
+            `hcddl-costs.json` (or `$HCDDL_COSTS`). Default: counted.
         threads: Number of PyTorch threads per step. It can change the last bits of the results.
         name: The name used in scenarios: `learner: NAME`.
     """
     check_flops(flops)
     functions = {"module": module, "loss": loss, "metrics": metrics, "evaluate": evaluate, "fit": fit}
-    for key, function in functions.items():
+    if (data is None) == (sites is None) or (sites and (test is not None or validation is not None)):
+        raise TypeError("pass either `data`, with `test` and `validation`, or `sites`")
+    for key, function in {**functions, "sites": sites, "outputs": outputs}.items():
         if function is not None and not callable(function):
             raise TypeError(f"`{key}`: expected something callable, found {function!r}")
     if metrics and evaluate:
@@ -84,13 +93,14 @@ def learner(
         raise ValueError("`loss` has trainable parameters; make them part of the module, or freeze them")
     make = (lambda: module) if isinstance(module, torch.nn.Module) else module
     tensors = {key: torch.as_tensor(value).detach().clone() for key, value in (payloads or {}).items()}
-    task = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads)
+    task = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads, outputs)
     kind, collate = LoopLearner if fit else GradientLearner, collate_fn or torch.utils.data.default_collate
 
     def build(**options: Any) -> Any:
-        return kind(name, functools.partial(make, **options), task, data, test, labels, collate, flops, validation)
+        made = functools.partial(make, **options)
+        return kind(name, made, task, data, test, labels, collate, flops, validation, sites)
 
-    vars(build).update(_reads_data=True, _module=make)
+    vars(build).update(_reads_data=True, _reads_sites=bool(sites), _module=make, _task=task, _collate=collate)
     add("learners", name, build, build, "a PyTorch module with its own data", _row(make, False)[2])
     return build
 

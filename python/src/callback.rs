@@ -1,22 +1,10 @@
 //! The `on_round` callback of a simulation.
 
 use crate::failure::Failure;
-use hcddl::app::Scenario;
 use hcddl::measure::outcome::EvaluationRow;
-use hcddl::scenario::load;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use std::sync::atomic::Ordering;
-
-/// Whether the user has chosen how often to evaluate. The run itself reports an invalid scenario.
-pub fn has_interval(scenario: &Scenario, sets: &[String]) -> bool {
-    let written = match scenario {
-        Scenario::File(path) => load::load(path, sets),
-        Scenario::Text(text) => load::parse("-", text, sets),
-        _ => return true,
-    };
-    written.ok().is_none_or(|written| written.source.has("evaluation.every"))
-}
 
 /// Calls it with a row of `metrics.csv`, and interrupts the run if it answers with true.
 pub fn on_round(callback: &Py<PyAny>, row: &EvaluationRow, failure: &Failure) {

@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::rows::registry;
 use hcddl::app::{self, Context, Ending, Event, Observer, Scenario};
 use hcddl::cli::Bars;
+use hcddl::scenario::load::{self, Base};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -42,19 +43,32 @@ pub struct SimulateArguments {
     progress: bool,
 }
 
-/// Simulates a scenario and returns its directory.
+/// Whether a scenario or its overrides set a key. The run itself reports an invalid scenario.
+#[pyfunction]
+pub fn is_written(source: Source, sets: Vec<String>, key: &str) -> bool {
+    let mut has = false;
+    let base = match source {
+        (_, Some(text)) => load::with_input(Some(text), || Base::read("-".as_ref())),
+        (path, None) => Base::read(&path),
+    };
+    let written = base.and_then(|base| {
+        base.with(|source, value| source.apply_sets(value, &sets).inspect(|()| has = source.has(key)))
+    });
+    written.map_or(has, |written| written.source.has(key))
+}
+
+/// Simulates a scenario, or without one resumes the run in `out`, and returns its directory.
 #[pyfunction]
 pub fn simulate(
     py: Python<'_>,
-    source: Source,
+    source: Option<Source>,
     mut given: SimulateArguments,
     stop: Stop<'_>,
 ) -> Outcome<PathBuf> {
-    let scenario = scenario(source);
-    if given.on_round.is_some() && !callback::has_interval(&scenario, &given.sets) {
-        given.sets.push("evaluation.every=1".to_owned());
-    }
-    let mut options = app::SimulateOptions::new(scenario);
+    let mut options = match source {
+        Some(source) => app::SimulateOptions::new(scenario(source)),
+        None => app::SimulateOptions::resume(given.out.take().unwrap_or_default()),
+    };
     options.overrides.sets = given.sets;
     options.overrides.seed = given.seed;
     options.overrides.timing_only = given.timing_only;
@@ -69,6 +83,7 @@ pub fn simulate(
 #[pyo3(from_item_all)]
 pub struct StudyArguments {
     engine: String,
+    max_runs: u64,
     sets: Vec<String>,
     threads: usize,
     out: Option<PathBuf>,
@@ -76,16 +91,18 @@ pub struct StudyArguments {
     progress: bool,
 }
 
-/// Runs a study and returns whether any run failed.
+/// Runs a study and returns its directory.
 #[pyfunction]
-pub fn study(py: Python<'_>, file: PathBuf, given: StudyArguments, stop: Stop<'_>) -> Outcome<bool> {
-    let mut options = app::StudyOptions::new(file);
+pub fn study(py: Python<'_>, source: Source, given: StudyArguments, stop: Stop<'_>) -> Outcome<PathBuf> {
+    let mut options = app::StudyOptions::new(source.0);
+    options.text = source.1;
+    options.max_runs = given.max_runs;
     options.engine = app::Engine::from_json(&given.engine).map_err(|error| raised(py, &error))?;
     options.sets = given.sets;
     options.timing_only = given.timing_only;
     options.threads = given.threads;
     options.out = given.out;
-    call(py, stop, given.progress, move |cx| Ok(app::study(cx, &options)?.ending == Ending::Failed))
+    call(py, stop, given.progress, move |cx| Ok(app::study(cx, &options)?.dir))
 }
 
 #[derive(FromPyObject)]

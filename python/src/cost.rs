@@ -1,6 +1,8 @@
 //! The kernels that `hcddl._torch_cost` has counted, as operations of the device model.
 
-use hcddl::domain::operation::{Kind, Operation};
+use hcddl::domain::Span;
+use hcddl::domain::operation::{Kind, Operation, Operations};
+use hcddl::learn::capability::Counted;
 use hcddl::learn::kernels::Isa;
 use hcddl::learn::layer::{Conv2d, Layer, Pass};
 use pyo3::exceptions::PyValueError;
@@ -20,6 +22,13 @@ pub fn operations(kernels: &Bound<'_, PyAny>) -> PyResult<Vec<Operation>> {
         all.extend(call.iter().map(|operation| scaled(operation, times)));
     }
     Ok(all)
+}
+
+/// Converts a `hcddl._work.Work` on so many bytes.
+pub fn counted(work: &Bound<'_, PyAny>, working_set: f64) -> PyResult<Counted> {
+    let (kernels, steps, sleep_s): (Bound<'_, PyAny>, f64, f64) = work.call_method0("per_step")?.extract()?;
+    let operations = Operations { step: operations(&kernels)?, job: Vec::new(), working_set };
+    Ok(Counted { operations, steps, sleep: Span::from_seconds(sleep_s) })
 }
 
 /// So many times the calls of an operation. Its `near_bytes` also decide the cache level, which repetition does not change.

@@ -4,7 +4,7 @@
 use crate::rows::told;
 use crate::thread::attach;
 use hcddl::Host;
-use hcddl::registry::Exported;
+use hcddl::registry::{Declared, Exported};
 use pyo3::prelude::*;
 use std::cell::RefCell;
 use std::path::Path;
@@ -95,6 +95,21 @@ impl Host for Here {
 
     fn learner_reads_data(&self, name: &str) -> bool {
         crate::rows::reads_data(name)
+    }
+
+    fn learner_declares(&self, name: &str, what: Declared) -> bool {
+        let attribute = match what {
+            Declared::ReadsSites => "_reads_sites",
+            Declared::SendsDeltas => "_sends_deltas",
+        };
+        crate::rows::declares(name, attribute)
+    }
+
+    fn code_fingerprint(&self, scenario: &str) -> Option<String> {
+        let doing = || "the components of the scenario were fingerprinted".to_owned();
+        self.0.call(doing, |py| {
+            py.import("hcddl._fingerprint")?.call_method1("of_scenario", (scenario,))?.extract()
+        })?
     }
 
     fn stops_on_evaluations(&self) -> bool {

@@ -4,8 +4,10 @@
 //! policy works with it. One that has `train` makes its steps itself, as clients of other systems do; it sends models.
 
 mod build;
+mod counted;
 mod datasets;
 mod private;
+mod scoring;
 
 pub use build::build;
 
@@ -19,6 +21,7 @@ use hcddl::domain::{NodeId, Params, Stream};
 use hcddl::learn::capability::{Capabilities, CustomMetrics, DataFingerprint, ReportedSizes};
 use hcddl::learn::kernels::Isa;
 use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, Statistic, StepLoss, run, skipped};
+use hcddl::learn::tally::Statistics;
 use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Operations, Split, Train, Trained, optimizer};
 use hcddl::measure::metrics::Values;
 use hcddl::node::work::UpdateKind;
@@ -63,6 +66,9 @@ struct InPython {
     has_accuracy: bool,
     has_validation: bool,
     has_slow_jobs: bool,
+    /// Whether its jobs may do other work than `operations` says.
+    counts_work: bool,
+    scored: Option<scoring::Scored>,
     notes: Vec<String>,
     fingerprint: Option<String>,
     /// The custom metrics of evaluated models, by their digests.
@@ -88,6 +94,16 @@ impl InPython {
         noise: &NoiseSource,
     ) -> Result<Trained, String> {
         let shard = self.shard(node).ok_or_else(|| format!("{node} trains nothing"))?;
+        self.fit_shard(shard, job, go_on, noise)
+    }
+
+    fn fit_shard(
+        &self,
+        shard: u32,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &NoiseSource,
+    ) -> Result<Trained, String> {
         let mut job = job.clone();
         let before = state::detach(&mut job.opt);
         let doing = || format!("the learner `{}` kept the state of shard {shard}", self.name);
@@ -106,6 +122,9 @@ impl InPython {
             false => self.whole(&running, shard, &job, noise)?,
         };
         let after = self.failure.call(doing, |py| {
+            if self.counts_work {
+                self.add_work(&running.bind(py).call_method0(intern!(py, "work"))?)?;
+            }
             state::from_python(&running.into_bound(py).call_method0(intern!(py, "finish"))?)
         });
         let after = after.ok_or_else(|| self.failed())?;
@@ -124,7 +143,9 @@ impl InPython {
         go_on: GoOn<'_>,
         noise: &NoiseSource,
     ) -> Result<Trained, String> {
-        let (epoch, statistics) = (self.sizes[shard as usize].epoch, &self.statistics);
+        let of_all = || self.sizes.iter().map(|size| size.epoch).sum();
+        let (epoch, statistics) =
+            (self.sizes.get(shard as usize).map_or_else(of_all, |size| size.epoch), &self.statistics);
         let site = Site { isa: Isa::best(), params_len: self.params_len(), statistics, epoch, threads: 1 };
         run(site, job, &self.rule, &mut Buffers::default(), go_on, |at, cursor, out| {
             let doing = || {
@@ -157,7 +178,7 @@ impl InPython {
         job: &Train,
         noise: &NoiseSource,
     ) -> Result<Trained, String> {
-        if job.terms.is_some() || !job.around.beside.is_empty() || !job.around.kept.is_empty() {
+        if job.terms.is_some() || job.output == UpdateKind::Gradient {
             return Err(format!(
                 "`{}` runs its own training loop, but this policy corrects each step: it needs a learner \
                  with a method `gradient`",
@@ -211,6 +232,11 @@ impl InPython {
         Err(format!("clients report {} and {} examples, but {reason}", first.min(size), first.max(size)))
     }
 
+    /// What a job does once: it copies the model and computes its change.
+    fn job_operations(&self) -> Vec<Operation> {
+        [Kind::Copy, Kind::Add, Kind::Sum].map(|kind| Operation::new(kind, [self.params_len()], 1)).to_vec()
+    }
+
     fn failed(&self) -> String {
         format!("the learner `{}` has failed", self.name)
     }
@@ -240,23 +266,7 @@ impl Learner for InPython {
     }
 
     fn evaluate(&self, model: &[f32], split: Split, _: usize) -> EvalPart {
-        let shard = match split {
-            Split::Shard(node) => self.shard(node),
-            Split::Test | Split::Validation => None,
-        };
-        let doing = || format!("the learner `{}` evaluated a model", self.name);
-        let judged = self.failure.call(doing, |py| {
-            let arguments = (PyArray1::from_slice(py, model), shard, split == Split::Validation);
-            self.adapter
-                .bind(py)
-                .call_method1(intern!(py, "evaluate"), arguments)?
-                .extract::<(f64, f64, u64, Values)>()
-        });
-        let (loss, score, count, metrics) = judged.unwrap_or_default();
-        if split == Split::Test && !metrics.is_empty() {
-            self.metrics.lock().unwrap_or_else(PoisonError::into_inner).insert(of_values(model).0, metrics);
-        }
-        EvalPart { loss_sum: loss * count as f64, correct: score * count as f64, count }
+        self.tally_of(model, split, split == Split::Validation, Statistics::default()).sums()
     }
 
     fn eval_parts(&self, _: Split) -> usize {
@@ -285,6 +295,9 @@ impl Learner for InPython {
         }
         capabilities.private_training = Some(self);
         capabilities.custom_metrics = Some(self);
+        capabilities.has_own_loop = !self.gradients;
+        capabilities.counted_work = self.counts_work.then_some(self);
+        capabilities.scoring = self.scored.is_some().then_some(self);
         capabilities.has_slow_jobs = self.has_slow_jobs;
         capabilities
     }
@@ -314,8 +327,7 @@ impl Learner for InPython {
             // A training loop of the user's was counted with its optimiser.
             all.step
                 .extend(self.gradients.then(|| optimizer::operation(self.rule.optimizer.as_ref(), params)));
-            all.job =
-                [Kind::Copy, Kind::Add, Kind::Sum].map(|kind| Operation::new(kind, [params], 1)).to_vec();
+            all.job = self.job_operations();
         }
         all
     }

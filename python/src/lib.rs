@@ -39,13 +39,15 @@ use pyo3::prelude::pymodule;
 #[pymodule]
 mod _hcddl {
     #[pymodule_export]
-    use super::calls::{check, examples, explore, init_scenario, predict, replay, report, simulate, study};
+    use super::calls::{
+        check, examples, explore, init_scenario, is_written, predict, replay, report, simulate, study,
+    };
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]
     use super::flower::Federation;
     #[pymodule_export]
-    use super::rows::{forget, is_built_in, names, register, trained_by};
+    use super::rows::{components, forget, is_built_in, names, register, trained_by};
     #[pymodule_export]
     use super::server::{Child, Event, Server, Update, Verdict};
     #[pymodule_export]

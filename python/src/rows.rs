@@ -121,12 +121,34 @@ pub fn names(kind: &str) -> Vec<&'static str> {
 
 /// Whether a learner follows the scenario's data settings.
 pub fn reads_data(learner: &str) -> bool {
+    declares(learner, "_reads_data")
+}
+
+/// Whether the constructor of a learner has this attribute, and it is true.
+pub fn declares(learner: &str, attribute: &str) -> bool {
     Python::attach(|py| {
         let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
         let make = things.get(&("learners", learner)).map(|thing| thing.make.clone_ref(py));
         drop(things);
-        make.is_some_and(|make| make.getattr(py, "_reads_data").is_ok())
+        make.is_some_and(|make| {
+            make.getattr(py, attribute).and_then(|value| value.is_truthy(py)).unwrap_or(false)
+        })
     })
+}
+
+/// The arguments of [`register`].
+type Component = (&'static str, &'static str, Py<PyAny>, &'static str, Vec<&'static str>);
+
+/// All that is registered.
+#[pyfunction]
+pub fn components(py: Python<'_>) -> Vec<Component> {
+    let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    things
+        .iter()
+        .map(|(&(kind, name), thing)| {
+            (kind, name, thing.make.clone_ref(py), thing.summary, thing.positional.to_vec())
+        })
+        .collect()
 }
 
 /// Stores the registered components in `dir`, for the nodes of a cluster.
@@ -134,15 +156,7 @@ pub fn reads_data(learner: &str) -> bool {
 /// # Errors
 /// A component that `words` name cannot be pickled.
 pub fn export(py: Python<'_>, words: &[String], dir: &Path) -> PyResult<Exported> {
-    let things = THINGS.lock().unwrap_or_else(PoisonError::into_inner);
-    let components: Vec<_> = things
-        .iter()
-        .map(|(&(kind, name), thing)| {
-            (kind, name, thing.make.clone_ref(py), thing.summary, thing.positional.to_vec())
-        })
-        .collect();
-    drop(things);
-    let stored = py.import("hcddl._shipping")?.call_method1("store", (components, words.to_vec(), dir))?;
+    let stored = py.import("hcddl._shipping")?.call_method1("store", (words.to_vec(), dir))?;
     let (interpreter, files) = stored.extract()?;
     Ok(Exported { interpreter, files })
 }

@@ -100,7 +100,7 @@ def test_the_source_is_what_pip_installed_from(write, record, source):
     assert _devices.installation()["source"] == source
 
 
-def test_the_api_deploys_components_of_modules_and_refuses_those_of_the_script(write):
+def test_the_api_deploys_components_of_modules_and_of_the_script(write):
     write("deployed_module.py", FOLD.format("of_module"))
     importlib.import_module("deployed_module")
     write("script.py", FOLD.format("of_script"))
@@ -109,5 +109,7 @@ def test_the_api_deploys_components_of_modules_and_refuses_those_of_the_script(w
     hcddl.command("deploy", "s.yml", "--local", "--out", "run")
     assert hcddl.load("run").summary.weight_digest == hcddl.simulate("s.yml").summary.weight_digest
     write("s.yml", SCENARIO % "of_script")
-    with pytest.raises(hcddl.HcddlError, match="top level of a module"):
-        hcddl.command("deploy", "s.yml", "--local")
+    deployed = hcddl.deploy("s.yml", local=True, out="second", seed=4)
+    assert deployed.summary.weight_digest == hcddl.simulate("s.yml", seed=4).summary.weight_digest
+    shipped = _device_modules.sources(_device_modules.needed(SCENARIO % "of_script"), [])
+    assert "deployed_module.py" in shipped and any(name.endswith(".pickle") for name in shipped)

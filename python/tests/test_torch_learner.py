@@ -106,10 +106,10 @@ class Augmented:
 def test_samples_are_read_lazily_and_drawn_anew_each_epoch():
     data = Augmented()
     simulate(hcddl.torch.learner(mlp, data, test=PAIRS))
-    trial, *epochs = np.split([index for index, _ in data.reads], [8, 30, 52])
+    trial, *epochs = np.split([index for index, _ in data.reads], [24, 46, 68])
     assert all(sorted(epoch) == list(range(22)) for epoch in epochs)
-    assert list(trial) == list(epochs[0][:8]) != list(epochs[1][:8])
-    assert len({noise for _, noise in data.reads}) == 8 + 3 * 22
+    assert list(trial[:8]) == list(epochs[0][:8]) != list(epochs[1][:8])
+    assert len({noise for _, noise in data.reads}) == 24 + 3 * 22
 
 
 def test_results_do_not_depend_on_worker_processes(tmp_path):
@@ -238,7 +238,7 @@ def test_a_buffer_that_changes_late_must_be_named():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"data": DataLoader(PAIRS)}, "pass its `dataset`"),
+        ({"data": DataLoader(PAIRS, sampler=[1, 2])}, "one loader for each client"),
         ({"data": [PAIRS] * 3}, "3 datasets, but the topology has 2"),
         ({"data": lambda client: []}, "client 0 has no training samples"),
         ({"data": TOKENS}, "pass `loss="),

@@ -56,8 +56,10 @@ fn read(
     let batch = object.getattr("batch")?.extract::<usize>()?.max(1);
     let size = |shard: u32| {
         let samples: usize = object.call_method1("samples", (shard,))?.extract()?;
-        let batch = if reads_data { plan.batch_of(shard) } else { batch };
-        let epoch = if reads_data && plan.drop_last { samples / batch } else { samples.div_ceil(batch) };
+        let (batch, epoch) = match reads_data {
+            true => object.call_method1("_batching", (shard,))?.extract()?,
+            false => (batch, samples.div_ceil(batch)),
+        };
         Ok(Shard { samples, batch, epoch: epoch.max(1) as u64 })
     };
     Ok(InPython {
@@ -90,6 +92,8 @@ fn read(
         has_accuracy: adapter.getattr("has_accuracy")?.extract()?,
         has_validation: adapter.getattr("has_validation")?.extract()?,
         has_slow_jobs: adapter.getattr("is_parallel")?.extract()?,
+        counts_work: adapter.getattr("counts_work")?.extract()?,
+        scored: adapter.getattr("scored")?.extract()?,
         notes: adapter.getattr("notes")?.extract()?,
         fingerprint: adapter.getattr("fingerprint")?.extract()?,
         metrics: Mutex::default(),

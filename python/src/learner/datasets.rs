@@ -1,13 +1,15 @@
 //! The scenario's data settings, for learners that batch their own datasets.
 
-use hcddl::domain::Tables;
+use hcddl::domain::{OptionError, Tables};
 use hcddl::learn::data::Overview;
 use hcddl::learn::learners::Setting;
 use hcddl::learn::local::LocalRule;
 use hcddl::learn::partition::Partitioner;
+use hcddl::learn::sites::{Sites, assign};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+use std::path::PathBuf;
 
 /// Hands over the settings. A learner with one central dataset answers with its length, and receives the partition.
 pub fn configure(
@@ -22,6 +24,10 @@ pub fn configure(
     let test_share = choice.options.shift_remove("test_share").filter(|share| !share.is_null());
     let given = PyDict::new(object.py());
     given.set_item("batch_sizes", (0..shards).map(|shard| plan.batch_of(shard)).collect::<Vec<_>>())?;
+    given.set_item(
+        "sites",
+        folders(plan.sites.as_ref()).map_err(|error| PyValueError::new_err(format!("`sites`: {error}")))?,
+    )?;
     given.set_item("is_private", plan.rule.privacy.is_some())?;
     given.set_item("shuffle", plan.shuffle)?;
     given.set_item("drop_last", plan.drop_last)?;
@@ -48,4 +54,10 @@ pub fn configure(
         invalid(error)
     })?;
     object.call_method1("_assign", (split,)).map(drop)
+}
+
+/// The folder of each client, if the clients are sites.
+fn folders(sites: Option<&Sites>) -> Result<Vec<PathBuf>, OptionError> {
+    let Some(Sites { dir: Some(dir), nodes, .. }) = sites else { return Ok(Vec::new()) };
+    assign(dir, nodes)
 }
