@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import json
 import os
 import sys
@@ -25,7 +26,7 @@ from .trackers import Tracker, track
 
 Source = Union[str, os.PathLike, Mapping[str, Any]]
 _T = TypeVar("_T")
-# What stops the commands of this thread, if anything but Ctrl-C does.
+# What stops the commands of this thread, if anything but Ctrl-C does, and what runs its next Flower app.
 _here = threading.local()
 
 
@@ -193,14 +194,16 @@ def simulate(
     server = _view.announce(out) if view else None
     with contextlib.ExitStack() as names:
         changes |= _named(names, policies=policy, folds=aggregator, models=model, data=data, learners=learner)
-        if on_round is not None and not _hcddl.is_written(source, _changes(changes), "evaluation.every"):
+        has = functools.partial(_hcddl.is_written, source, _changes(changes))
+        # A ServerApp decides itself when to evaluate.
+        if on_round is not None and not has("evaluation.every") and has("flower") == has("flower.strategy"):
             changes["evaluation.every"] = 1
         # A directory that holds an earlier run is about to be refused, and must not be uploaded.
         if trackers and not Path(out, "plan.yml").exists():
             names.enter_context(track(out, trackers))
         arrays = None if data is None or isinstance(data, (str, Mapping)) else changes["data"]
         try:
-            _call(_hcddl.simulate, source, {**options, "sets": _changes(changes)})
+            _call(vars(_here).pop("simulate", _hcddl.simulate), source, {**options, "sets": _changes(changes)})
         except BaseException:
             if arrays is not None and kept is None and os.path.exists(out):
                 # What is in the user's directory may be gone on with.

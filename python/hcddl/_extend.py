@@ -222,7 +222,7 @@ class Learner:
         tensors: Name and shape of each tensor in flat order; known after `begin`. A third item `True` marks a statistic or extra
             payload: its entries in the result are values, which servers average.
         batch: Samples in a batch.
-        flops: Operations of one sample's forward pass, used to model compute time.
+        flops: Operations of one sample's forward pass, used to model compute time. Default: PyTorch's are counted.
     """
 
     tensors: list[tuple[str, list[int]]]

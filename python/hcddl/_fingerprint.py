@@ -17,6 +17,7 @@ import re
 import sys
 import types
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -34,6 +35,10 @@ def of_scenario(text: str) -> str | None:
     words = set(re.findall(r'[" (]([A-Za-z_]\w*)(?=[(),]|"(?!:))', json.dumps(scenario)))
     used = [make for _, name, make, *_ in _hcddl.components() if name in words]
     parts = [part for make in used for part in _Walk().parts(make, 0)]
+    if isinstance(learner := scenario.get("learner"), dict) and learner.get("name") == "Flower app" and learner["app"]:
+        from ._flower_project import Project
+
+        parts += [path.read_bytes() for path in Project(Path(learner["app"])).sources()]
     return hashlib.blake2b(repr(parts).encode(), digest_size=16).hexdigest() if parts else None
 
 

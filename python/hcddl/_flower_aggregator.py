@@ -34,11 +34,15 @@ class StrategyClients(FlowerClients):
 
     def begin(self, shards: int, seed: int) -> None:
         super().begin(shards, seed)
+        # The server averages running statistics itself, so the strategy sees them unchanged.
+        sizes = [array.size for array in self._clients.initial.values()]
+        self._is_statistic = np.repeat([any(tensor[2:]) for tensor in self.tensors], sizes)
         with self._clients.runner.alone(seed_of(seed, "strategy")):
             self._templates = self._configure(1, self.first(seed))
 
     def __call__(self, updates: np.ndarray, weights: np.ndarray, model: np.ndarray) -> np.ndarray:
         self._round += 1
+        updates[:, self._is_statistic] = 0
         if not weights.any():
             # Flower would divide by zero. As under `fedavg`, a round without examples changes nothing.
             return np.zeros_like(model)
@@ -87,7 +91,7 @@ class StrategyClients(FlowerClients):
 
     def _replied(self, reply: Message, before: np.ndarray, after: np.ndarray) -> None:
         with self._lock:
-            senders = self._senders.setdefault(digest(after - before), [])
+            senders = self._senders.setdefault(digest(np.where(self._is_statistic, np.float32(0), after - before)), [])
             senders.append((reply.metadata.src_node_id, metrics_of(reply)))
             senders.sort(key=lambda sender: sender[0])
 

@@ -6,7 +6,8 @@ import contextlib
 import functools
 import gc
 import os
-from collections.abc import Callable, Mapping
+import time
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -15,13 +16,14 @@ from flwr.clientapp import ClientApp
 from flwr.common.constant import SUPERLINK_NODE_ID
 from flwr.serverapp import ServerApp
 
-from . import _commands
-from ._flower_calls import execute_as_supernode
-from ._flower_cluster import Worker
+from ._clock import Clock, showing
+from ._flower_calls import execute
+from ._flower_cluster import Cluster, Worker
 from ._flower_project import AppError, Project, flat_config
-from ._flower_run import Settings, Simulation, one_at_a_time
-from ._flower_workers import processes, server_seeded
-from ._results import Kept, Run
+from ._flower_random import noting_seeds, server_seeded
+from ._flower_run import Simulation, one_at_a_time
+from ._flower_workers import Processes
+from ._own_code import adopt
 
 AppSource = str | os.PathLike[str] | tuple[ServerApp, ClientApp]
 NodeConfig = Mapping[str, Any] | Callable[[int], Mapping[str, Any]]
@@ -55,84 +57,49 @@ def _pair(app: Any) -> tuple[ServerApp, ClientApp]:
 
 
 class AppRun(Simulation):
-    """An app with its checked scenario and configuration."""
+    """The app of a scenario, or a `pair` in its place. A `node_config` function replaces the scenario's."""
 
-    def __init__(
-        self, app: AppSource, settings: Settings, run_config: Mapping[str, Any], node_config: NodeConfig
-    ) -> None:
-        self._app = Project(Path(app)) if isinstance(app, (str, os.PathLike)) else _pair(app)
+    def __init__(self, cluster: Cluster, threads: int, pair: Any = None, node_config: NodeConfig | None = None) -> None:
+        section = cluster.plan["flower"]
+        if pair is None and section["app"] is None:
+            raise AppError("`app` is missing; name the directory with the app's pyproject.toml")
+        self._app = Project(Path(section["app"])) if pair is None else _pair(pair)
         project = self._app if isinstance(self._app, Project) else None
-        overrides = flat_config(run_config, "run config")
+        overrides, node_config = flat_config(section["run_config"], "run config"), node_config or section["node_config"]
         config = project.run_config(overrides) if project else overrides
         description = {"app": project.name if project else "flower", "run_config": config, "node_config": node_config}
-        super().__init__(settings, description, clients_default=project and project.num_supernodes())
+        super().__init__(cluster, threads, description)
         self.run.override_config = overrides
         if project:
             self.run.fab_id, self.run.fab_version = f"{project.publisher}/{project.name}", project.version
-        nodes = enumerate(_node_configs(node_config, self.cluster.workers), start=SUPERLINK_NODE_ID + 1)
+        nodes = enumerate(_node_configs(node_config, cluster.workers), start=SUPERLINK_NODE_ID + 1)
         self._contexts = [Context(self.run.run_id, node_id, own, RecordDict(), config) for node_id, own in nodes]
+
+    @contextlib.contextmanager
+    def loaded(self) -> Iterator[tuple[ServerApp, ClientApp]]:
+        """Imports the app."""
+        if not isinstance(self._app, Project):
+            yield self._app
+            return
+        with self._app.importable():
+            # A file may note the time at which it is imported.
+            at_start = Clock(lambda: 0, time.sleep, self.cluster.origin_s)
+            with server_seeded(*self.cluster.plan["seeds"][1:]), showing(at_start), noting_seeds(self.client_seeds):
+                with noting_seeds(self.server_seeds):
+                    server = self._app.load("serverapp", ServerApp)
+                client = self._app.load("clientapp", ClientApp)
+            yield server, client
 
     def execute(self) -> None:
         """Loads the app and runs it."""
-        with one_at_a_time, contextlib.ExitStack() as stack:
-            if isinstance(self._app, Project):
-                stack.enter_context(self._app.importable())
-                with server_seeded(*self.cluster.plan["seeds"][1:]):
-                    server, client = self._app.load("serverapp", ServerApp), self._app.load("clientapp", ClientApp)
-            else:
-                server, client = self._app
+        with one_at_a_time, self.loaded() as (server, client), contextlib.ExitStack() as stack:
+            adopt(getattr(server._main or server._server_fn, "__module__", "").partition(".")[0])
             # Flower forces full collections, which would scan every imported library and unshare the workers' memory.
             if not gc.get_freeze_count():
                 gc.freeze()
                 stack.callback(gc.unfreeze)
-            submit = stack.enter_context(processes(functools.partial(execute_as_supernode, client), self.threads))
-            module = getattr(server._main or server._server_fn, "__module__", "")
-            packages = self._app.imported_packages() if isinstance(self._app, Project) else set()
-            self.serve(server, packages | {module.partition(".")[0]}, self._contexts, submit)
-
-
-def run_app(
-    app: AppSource,
-    scenario: _commands.Source | None = None,
-    *,
-    num_supernodes: int | None = None,
-    run_config: Mapping[str, Any] | None = None,
-    node_config: NodeConfig | None = None,
-    metric_names: Mapping[str, str] | None = None,
-    set: Mapping[str, Any] | None = None,
-    seed: int | None = None,
-    threads: int = 0,
-    out: str | os.PathLike[str] | None = None,
-    timeline: bool = True,
-) -> Run:
-    """Runs an unchanged Flower app on a simulated network and devices, like `hcddl flower`.
-
-    Args:
-        app: The directory with the app's `pyproject.toml`, or a pair `(server_app, client_app)`.
-        scenario: As for `hcddl.simulate`, without the keys about models, data and policies.
-        num_supernodes: The number of clients. Default: the scenario's topology, else the app's default federation.
-        run_config: Overrides of the app's run config.
-        node_config: Added to each client's `partition-id` and `num-partitions`: a dictionary, or a function of the
-            partition id. `{partition-id}` in a string is replaced. A dictionary under a worker's name is for it alone.
-        metric_names: The metrics to report as `loss` and `accuracy`, as in `{"accuracy": "top1"}`.
-        set: Overrides of scenario keys.
-        seed: Sets all seeds.
-        threads: Worker processes for clients; 0 for one per core, 1 for this process. No result depends on it.
-        out: A new directory for the run. Default: a temporary one, deleted with the returned object.
-        timeline: Record each node's activity.
-
-    Returns:
-        The run. Its `summary.reason` is a failure if every training call raised an exception.
-
-    Raises:
-        ScenarioError: The scenario is invalid, or has a key that cannot apply.
-        HcddlError: The app's configuration is invalid, or it waits for nodes that never join.
-        Exception: Any exception of the ServerApp. Those of the ClientApp become error replies.
-    """
-    kept = Kept() if out is None else None
-    out = Path(kept.name) / "run" if kept else out
-    settings = Settings(scenario, _commands._changes(set), seed, num_supernodes, threads, out, timeline, metric_names)
-    run = AppRun(app, settings, run_config or {}, node_config or {})
-    run.execute()
-    run.issue_warnings(stacklevel=2)
-    return Run(run.directory, kept)
+            workers = Processes(
+                functools.partial(execute, client, as_supernode=True), self.threads, self.client_seeds, set()
+            )
+            stack.callback(workers.close)
+            self.serve(server, self._contexts, workers.submit)

@@ -14,11 +14,11 @@ from typing import Any, TextIO
 
 import tomli
 
-from . import flower  # noqa: F401 (checks Flower's version first)
+from . import _commands, _hcddl, flower  # noqa: F401 (checks Flower's version first)
 from ._errors import HcddlError
 from ._flower_app import AppRun
+from ._flower_program import OnThisThread, with_app
 from ._flower_project import AppError, flat_config, read_toml
-from ._flower_run import Settings
 
 _FAILED, _INVALID, _INTERRUPTED = 1, 2, 130
 _WORD = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\S)+""")
@@ -35,7 +35,7 @@ def _config(flag: str, text: str) -> dict[str, Any]:
         raise AppError(f"{flag} {text}: expected distinct KEY=VALUE pairs with quoted strings: {example}") from None
 
 
-def _prepare(given: dict[str, Any]) -> AppRun:
+def _run(given: dict[str, Any], runner: OnThisThread) -> None:
     for name in filter(None, os.environ.get("HCDDL_PYTHON", "").split(",")):
         importlib.import_module(name.strip())
     run_config: dict[str, Any] = {}
@@ -46,41 +46,44 @@ def _prepare(given: dict[str, Any]) -> AppRun:
         for key, value in _config("--node-config", text).items():
             before = node_config.get(key)
             node_config[key] = before | value if isinstance(before, dict) and isinstance(value, dict) else value
-    scenario = given["scenario"] and Path(given["scenario"])
-    settings = Settings(scenario, given["sets"], given["seed"], given["num_supernodes"], given["threads"], given["out"])
-    return AppRun(given["app"], settings, run_config, node_config)
+    maps = {"run_config": run_config, "node_config": node_config}
+    file = given["scenario"] and Path(given["scenario"])
+    scenario, changes = with_app(file, given["sets"], given["app"], given["num_supernodes"], **maps)
+    fixed = {"timing_only": False, "timeline": True, "tensorboard": False, "on_round": None, "progress": False}
+    runner(_commands._source(scenario), given | fixed | {"sets": given["sets"] + _commands._changes(changes)}, None)
 
 
-def _report(run: AppRun, results: TextIO, as_json: bool) -> None:
-    for text in run.cluster.warnings:
+def _report(directory: Path, warnings: list[str], results: TextIO, as_json: bool) -> bool:
+    """Returns whether the run has failed."""
+    for text in warnings:
         print(f"warning: {text}", file=sys.stderr)
-    if run.directory:
-        print(f"run directory: {run.directory}", file=sys.stderr)
-        sys.stdout.flush()
-        results.write(Path(run.directory, "summary.json").read_text(encoding="utf-8") if as_json else run.table)
+    print(f"run directory: {directory}", file=sys.stderr)
+    sys.stdout.flush()
+    summary = Path(directory, "summary.json").read_text(encoding="utf-8")
+    results.write(summary if as_json else _hcddl.summary_table(summary))
+    return isinstance(json.loads(summary)["reason"], dict)
 
 
 def main(arguments: str) -> int:
     """Runs the app and returns the exit code."""
-    given, run = json.loads(arguments), None
+    given, code = json.loads(arguments), 0
+    runner = OnThisThread(lambda cluster, threads: AppRun(cluster, threads).execute())
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with open(os.dup(1), "w", encoding="utf-8") as results:
         if given["json"]:
             os.dup2(2, 1)
         try:
-            run = _prepare(given)
-            run.execute()
-            return _FAILED if isinstance(run.cluster.ended, dict) else 0
+            _run(given, runner)
         except KeyboardInterrupt:
-            return _INTERRUPTED
+            code = _INTERRUPTED
         except HcddlError as error:
             # The default scenario is passed as text, and this command has no --resume.
             text = str(error).removeprefix("standard input: ").removesuffix(", or continue its run with --resume")
             print(f"error: {text}", file=sys.stderr)
-            return _FAILED if run and run.directory else _INVALID
+            code = _FAILED if runner.result else _INVALID
         except Exception:  # noqa: BLE001 (the app's own)
             traceback.print_exc()
-            return _FAILED
+            code = _FAILED
         finally:
-            if run:
-                _report(run, results, given["json"])
+            has_failed = runner.result and _report(*runner.result, results, given["json"])
+    return code or (_FAILED if has_failed else 0)

@@ -15,7 +15,7 @@ from flwr.clientapp import ClientApp
 from flwr.common import Code, EvaluateIns, FitIns, ndarrays_to_parameters, parameters_to_ndarrays
 
 from . import _flower_wire as wire
-from ._flower_calls import App, Call, Outcome, execute
+from ._flower_calls import App, Call, Outcome, cores, execute
 from ._flower_metrics import scalars
 from ._flower_version import recorddict_compat as compat
 from ._flower_workers import SharedMemory
@@ -118,6 +118,7 @@ class Clients:
     def __init__(self, app: Any, initial: Any, run_config: Mapping[str, Any], weight_key: str) -> None:
         self._app, self._initial, self._run_config, self.weight_key = app, initial, dict(run_config), weight_key
         self.warnings: set[str] = set()
+        self.may_cache_draws = False
         self.is_client_app = isinstance(app, ClientApp)
         self.runner = SharedMemory(functools.partial(execute, app), 1, can_move=False)
 
@@ -138,11 +139,16 @@ class Clients:
                 return instances[context.node_id - 1](message, context)
 
         self.initial = _named_arrays(initial)
-        self.runner = SharedMemory(functools.partial(execute, app), threads, can_move=self.is_client_app)
+        self.runner = SharedMemory(
+            functools.partial(execute, app), min(threads or cores(), count), can_move=self.is_client_app
+        )
 
     def call(self, call: Call) -> Outcome:
         """Calls a client. Its reply has a valid weight, and after training the arrays of the model in order."""
         outcome, kind = self.runner.call(call), call.message.metadata.message_type
+        self.may_cache_draws |= outcome.may_cache_draws
+        if outcome.is_early:
+            return outcome
         if outcome.reply.has_error():
             raise RuntimeError(f"client {call.context.node_id} answered with an error: {outcome.reply.error}")
         place = f"the `{kind}` reply of the client with partition-id {call.context.node_id - 1}"

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 import numpy as np
 
-from . import _hcddl
 from ._flower_version import RunNotRunningException
 
 Reason = str | dict[str, str]
@@ -31,28 +31,41 @@ class Worker:
     has_step_time: bool
 
 
+class Link(Protocol):
+    """One end of the connection between an app and the simulator."""
+
+    def send(self, message: Any) -> None: ...
+
+    def receive(self) -> Any: ...
+
+
 class Cluster:
     """A checked scenario. Nothing is written before `start`."""
 
-    def __init__(self, source: tuple[str, str | None], options: dict[str, Any]) -> None:
-        self._federation = _hcddl.Federation(source, options)
-        self.plan = json.loads(self._federation.receive())
+    def __init__(self, plan: str, link: Link) -> None:
+        self._link, self.plan, self.origin_s = link, json.loads(plan), time.time()
         nodes = list(enumerate(self.plan["nodes"]))
         self.server = next(node for node, fields in nodes if fields["partition"] is None)
         self.workers = [Worker(node, **fields) for node, fields in nodes if node != self.server]
         self.now_ns = 0
         self.ended: Reason | None = None
-        self.warnings: dict[str, None] = dict.fromkeys(self.plan["warnings"])
+        self.warnings: dict[str, None] = {}
+        self.is_finished = False
         self._commands: list[dict[str, Any]] = []
 
     def warn(self, text: str) -> None:
         """Keeps a warning for the end of the run, where Flower's log does not bury it."""
         self.warnings[text] = None
 
-    def start(self) -> None:
-        """Creates the run directory."""
-        self._federation.send("{}")
-        self._federation.receive()
+    def start(self, description: str) -> None:
+        """Lets the run begin."""
+        self._link.send(description)
+        self._link.receive()
+
+    def duration_ns(self, job: dict[str, Any]) -> int:
+        """How long a job would take if it began now."""
+        self._link.send(self._step(quote=job))
+        return int(json.loads(self._link.receive())["duration"])
 
     def after(self, seconds: float) -> int:
         """The virtual time that lies so far ahead."""
@@ -69,8 +82,8 @@ class Cluster:
     def advance(self, until_ns: int | None) -> list[dict[str, Any]]:
         """Lets virtual time pass until something happens, and returns the notices."""
         self.check_running()
-        self._federation.send(self._step(until=until_ns))
-        report = json.loads(self._federation.receive())
+        self._link.send(self._step(until=until_ns))
+        report = json.loads(self._link.receive())
         self.now_ns, self.ended = report["now"], report["ended"]
         self.check_running()
         return list(report["notices"])
@@ -80,17 +93,14 @@ class Cluster:
         if self.ended is not None:
             raise RunEnded
 
-    def finish(self, model: Mapping[str, np.ndarray]) -> tuple[str, str]:
-        """Completes the run directory. Returns its path and the summary as a table."""
+    def finish(self, model: Mapping[str, np.ndarray]) -> None:
+        """Ends the run with this model."""
         self.ended = self.ended or "Rounds"
         tensors = [(name, list(array.shape)) for name, array in model.items()]
         values = np.concatenate([np.empty(0), *(array.ravel() for array in model.values())], dtype=np.float32)
-        text, warnings = self._federation.finish(self._step(end=self.ended), tensors, values)
-        self.warnings.update(dict.fromkeys(warnings))
-        # Ctrl-C may have come between a step and its report.
-        while "dir" not in (answer := json.loads(text)):
-            text = self._federation.receive()
-        return answer["dir"], answer["table"]
+        self._link.send(self._step(end=self.ended))
+        self._link.send((tensors, values, list(self.warnings)))
+        self.is_finished = True
 
     def _step(self, **fields: Any) -> str:
         commands, self._commands = self._commands, []

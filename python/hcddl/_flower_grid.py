@@ -217,6 +217,8 @@ class VirtualGrid(Grid):
                     self.nodes.received(node, number)
                 case {"what": "computed", "node": node}:
                     self.nodes.computed(node)
+                case {"what": "slept", "node": node}:
+                    self.nodes.finished(node)
                 case {"what": "stopped", "node": node}:
                     self.nodes.stopped(node)
                 case {"what": "up", "node": node}:

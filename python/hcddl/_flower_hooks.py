@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import sys
-import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from types import SimpleNamespace
@@ -22,11 +20,10 @@ from flwr.server.history import History
 from flwr.server.server import Server, run_fl
 from flwr.serverapp.strategy import Result
 
-from ._flower_calls import in_client
+from ._clock import Clock, showing
 from ._flower_grid import VirtualGrid
 from ._flower_version import identity
 
-_CLOCKS = ("time", "monotonic", "perf_counter")
 # What Flower's client manager takes for "no time limit".
 _ONE_DAY_S = 86400
 
@@ -106,42 +103,16 @@ def _followed(log_type: Any, grid: VirtualGrid) -> Any:
     return patch.object(log_type, "__init__", follow)
 
 
-def _virtual_time(grid: VirtualGrid) -> dict[int, Any]:
-    """Replacements for the module `time` and its functions, by the `id` of the original."""
-
-    def either(real: Callable[..., Any], virtual: Callable[..., Any]) -> Callable[..., Any]:
-        return lambda *arguments: (virtual if grid.is_server_thread() and not in_client() else real)(*arguments)
-
-    def clock(name: str) -> Callable[[], float]:
-        # A whole number as the origin keeps the rounding of differences the same in every run.
-        origin = int(time.time()) if name == "time" else 0
-        return lambda: origin + grid.cluster.now_ns / 1e9
-
-    virtual: dict[str, Callable[..., Any]] = {"sleep": grid.sleep, **{name: clock(name) for name in _CLOCKS}}
-    functions = {name: either(getattr(time, name), function) for name, function in virtual.items()}
-    module = SimpleNamespace(**(vars(time) | functions))
-    return {id(time): module} | {id(getattr(time, name)): function for name, function in functions.items()}
-
-
-def _clocks(grid: VirtualGrid, packages: set[str]) -> Iterator[Any]:
-    # Libraries keep the real clock: they wait for real things, such as downloads.
-    replacements = _virtual_time(grid)
-    for name, module in list(sys.modules.items()):
-        if name.partition(".")[0] in packages:
-            found = {key: replacements[id(value)] for key, value in vars(module).items() if id(value) in replacements}
-            yield from (patch.object(module, key, value) for key, value in found.items())
-
-
 @contextlib.contextmanager
-def installed(grid: VirtualGrid, packages: set[str]) -> Iterator[None]:
-    """Applies all patches. `packages` hold the ServerApp's own code."""
+def installed(grid: VirtualGrid) -> Iterator[None]:
+    """Applies all patches."""
     patches = [
         identity(grid.run.run_id),
         patch("flwr.serverapp.strategy.strategy_utils.sleep", lambda _: grid.wait_for_node()),
         _followed(Result, grid),
         _followed(History, grid),
         *_legacy(grid),
-        *_clocks(grid, packages),
+        showing(Clock(lambda: grid.cluster.now_ns, grid.sleep, grid.cluster.origin_s)),
     ]
     with contextlib.ExitStack() as stack:
         for one in patches:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import hashlib
 import math
+import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
@@ -17,9 +18,10 @@ from . import _flower_wire as wire
 from ._extend import Learner
 from ._flower_calls import Call, Outcome
 from ._flower_clients import Clients, central_metrics, instruction, metrics_of, record, round_config
+from ._flower_costs import UNCOUNTED
 from ._flower_metrics import Scores, scalars, training_loss
 from ._jobs import seed_of
-from ._learner import client_state
+from ._learner import client_state, current_client
 
 # An evaluation runs beside training, and may lag behind by so many of a client's calls.
 _STATES_KEPT = 8
@@ -35,6 +37,23 @@ def digest(values: np.ndarray) -> str:
     return hashlib.sha256(values.data).hexdigest()
 
 
+def statistics(model: Mapping[str, np.ndarray]) -> set[str]:
+    """The names of the running statistics, which Flower sends like weights."""
+    names = list(model)
+    found = {name for name in names if re.search(r"(running|moving)_(mean|var)|\bbatch_stats\b", name)}
+    for place, array in enumerate(model.values()):
+        if array.dtype.kind in "iu" and array.size == 1:
+            # In a plain list, the counter of PyTorch's batch norm follows its mean and variance.
+            shapes = [model[name].shape for name in names[max(place - 2, 0) : place]]
+            is_norm = (
+                re.fullmatch(r"(array)?\d+", names[place])
+                and len(shapes) == 2
+                and shapes[0] == shapes[1][:1] == shapes[1]
+            )
+            found.update(names[place - 2 * bool(is_norm) : place + 1])
+    return found
+
+
 class FlowerClients(Learner):
     """All clients of a run as one learner."""
 
@@ -42,6 +61,8 @@ class FlowerClients(Learner):
     _reports_sizes = True
     _parallel = True
     _is_pure = True
+    _has_roles = True
+    _if_uncounted = UNCOUNTED
 
     def __init__(
         self,
@@ -62,7 +83,11 @@ class FlowerClients(Learner):
     def begin(self, shards: int, seed: int) -> None:
         self._seed = seed
         self._clients.begin(shards, seed, self._threads)
-        self.tensors = [(name, list(array.shape)) for name, array in self._clients.initial.items()]
+        running = statistics(self._clients.initial) if self._has_roles else set()
+        tensors: list[Any] = [
+            (name, list(array.shape), name in running) for name, array in self._clients.initial.items()
+        ]
+        self.tensors, self._counts_work = tensors, self.flops is Learner.flops
         # For evaluations, which cannot see the state in the nodes: each client's latest, and those it had for a model.
         self._latest = [context.state for context in self._clients.contexts]
         self._by_model: list[dict[str, RecordDict]] = [{} for _ in range(shards)]
@@ -76,13 +101,16 @@ class FlowerClients(Learner):
         stored = client_state().get("flower")
         initial = self._clients.contexts[shard].state
         state = before = initial if stored is None else recorddict_from_proto(StoredRecords.FromString(stored))
-        arrays, loss, samples = self._record(params), None, 0
+        arrays, losses, samples = self._record(params), [], 0
         for step in range(steps):
             content = self._instruction(shard, version + 1, arrays)
             outcome = self._call(shard, "train", content, state, seed_of(key, version, step))
+            current_client()._work.add(outcome.work)
             arrays, state = next(iter(outcome.reply.content.array_records.values())), outcome.state
             # Several calls pass over the same dataset, so their counts do not add up.
-            loss, samples = training_loss(metrics_of(outcome.reply)), self._count(shard, outcome.reply) or samples
+            samples = self._count(shard, outcome.reply) or samples
+            if (loss := training_loss(metrics_of(outcome.reply))) is not None:
+                losses.append(loss)
         if state or before:
             client_state()["flower"] = recorddict_to_proto(state).SerializeToString()
             self._by_model[shard] = dict([*self._by_model[shard].items(), (digest(params), before)][-_STATES_KEPT:])
@@ -90,7 +118,7 @@ class FlowerClients(Learner):
         trained = flat(arrays.to_numpy_ndarrays())
         if steps:
             self._replied(outcome.reply, params, trained)
-        return trained, math.nan if loss is None else loss, samples
+        return trained, sum(losses) / len(losses) if losses else math.nan, samples
 
     def evaluate(self, params: np.ndarray, shard: int | None) -> Any:
         if self._evaluate_fn is not None and shard is None:
@@ -117,11 +145,14 @@ class FlowerClients(Learner):
         initial = self._clients.initial
         parts = np.split(params, np.cumsum([array.size for array in initial.values()])[:-1])
         pairs = zip(parts, initial.values(), strict=True)
-        return record(initial, (part.reshape(array.shape).astype(array.dtype) for part, array in pairs))
+        rounded = ((part if array.dtype.kind == "f" else part.round(), array) for part, array in pairs)
+        return record(initial, (part.reshape(array.shape).astype(array.dtype) for part, array in rounded))
 
     def _call(self, shard: int, kind: str, content: RecordDict, state: RecordDict, seed: int) -> Outcome:
         context = dataclasses.replace(self._clients.contexts[shard], state=state)
-        return self._clients.call(Call(instruction(kind, context.node_id, content), context, seed))
+        return self._clients.call(
+            Call(instruction(kind, context.node_id, content), context, seed, counts_kernels=kind == "train")
+        )
 
     def _count(self, shard: int, reply: Message) -> int:
         key = self._clients.weight_key

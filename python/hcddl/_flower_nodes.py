@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
+import itertools
+import json
 import logging
 from collections import deque
 from collections.abc import Callable
@@ -10,11 +13,12 @@ from dataclasses import dataclass, field
 
 from flwr.app import Context, Message, RecordDict
 
+from . import _flower_costs as costs
 from . import _flower_wire as wire
-from ._flower_calls import Call, Outcome, Submit
+from ._flower_calls import Call, Outcome, Submit, too_early
 from ._flower_cluster import Cluster, Worker
-from ._flower_costs import Costs
 from ._jobs import seed_of
+from ._work import Work
 
 # Sets the id of a reply apart from that of its instruction.
 _REPLY_BIT = 1 << 64
@@ -33,6 +37,7 @@ class _Node:
     context: Context
     crashes_ns: list[int]
     calls: int = 0
+    examples: int = 0
     underway: dict[int, _Task] = field(default_factory=dict)
     inbox: deque[_Task] = field(default_factory=deque)
     running: tuple[int, Outcome] | None = None
@@ -42,8 +47,10 @@ class _Node:
 class SuperNodes:
     """All clients of a run, by the simulator's node numbers."""
 
-    def __init__(self, cluster: Cluster, contexts: list[Context], submit: Submit) -> None:
-        self._cluster, self._submit, self._costs = cluster, submit, Costs(cluster)
+    def __init__(self, cluster: Cluster, contexts: list[Context], submit: Submit, seed: int) -> None:
+        self._cluster, self._submit, self._seed = cluster, submit, seed
+        # The message types whose calls read the clock, and so cannot start before their time.
+        self._timed: set[str] = set()
         self._nodes = {worker.node: _Node(worker, contexts[worker.partition], []) for worker in cluster.workers}
         for event in cluster.plan["faults"]:
             if isinstance(event["fault"], dict) and "Crash" in event["fault"]:
@@ -58,14 +65,14 @@ class SuperNodes:
         """The receiver's next call."""
         node = self._nodes[self.by_id[message.metadata.dst_node_id]]
         node.calls += 1
-        return Call(message, node.context, seed_of(self._cluster.plan["seeds"][0], node.worker.partition, node.calls))
+        return Call(message, node.context, seed_of(self._seed, node.worker.partition, node.calls))
 
     def send(self, receiver: int, number: int, message: Message) -> None:
         """Starts the transfer of an instruction."""
         node, task = self._nodes[receiver], _Task(number, self.call_for(message))
         # An idle client's state is known already. Starting the real work now lets all clients compute at once.
-        if not (node.underway or node.inbox or node.running):
-            self._start(node, task)
+        if not (node.underway or node.inbox or node.running or message.metadata.message_type in self._timed):
+            self._start(node, task, too_early)
         node.underway[number], self._awaited[number] = task, node
         label = message.metadata.message_type
         self._cluster.send(number, self._cluster.server, receiver, label, wire.size_bytes(message))
@@ -78,6 +85,16 @@ class SuperNodes:
             self._compute_next(node)
 
     def computed(self, sender: int) -> None:
+        """A client has done its work, and now takes the sleep that its call asked for."""
+        running = self._nodes[sender].running
+        if running and (sleep_s := running[1].work.sleep_s):
+            self._cluster.command(
+                "sleep", {"node": sender, "duration": self._cluster.after(sleep_s) - self._cluster.now_ns}
+            )
+        else:
+            self.finished(sender)
+
+    def finished(self, sender: int) -> None:
         """A call has ended in virtual time: its state counts from now on, and its reply leaves."""
         node = self._nodes[sender]
         assert node.running
@@ -107,23 +124,45 @@ class SuperNodes:
             return node.replies.pop(number, None)
         return None
 
-    def _start(self, node: _Node, task: _Task) -> Callable[[], Outcome]:
-        if task.outcome is None or task.call.context is not node.context:
-            counts = self._costs.needs_count(node.worker, task.call.message)
-            task.call = dataclasses.replace(task.call, context=node.context, counts_kernels=counts)
-            task.outcome = self._submit(task.call)
-            if counts:
-                self._costs.learn(task.call.message, task.outcome())
+    def _start(self, node: _Node, task: _Task, time_after: Callable[[Work], int]) -> Callable[[], Outcome]:
+        counts = not (node.worker.has_step_time and wire.is_training(task.call.message))
+        task.call = dataclasses.replace(
+            task.call,
+            context=node.context,
+            counts_kernels=counts,
+            time_after=time_after,
+            origin_s=self._cluster.origin_s,
+        )
+        task.outcome = self._submit(task.call)
         return task.outcome
+
+    def _outcome(self, node: _Node, task: _Task) -> Outcome:
+        if task.outcome and task.call.context is node.context:
+            if not (outcome := task.outcome()).is_early:
+                return outcome
+            self._timed.add(task.call.message.metadata.message_type)
+        return self._start(node, task, self._timer(node, task))()
+
+    def _timer(self, node: _Node, task: _Task) -> Callable[[Work], int]:
+        """The clock of a call that begins now. A `step_time` passes after its first reading."""
+        message, readings = task.call.message, itertools.count()
+        quote = functools.lru_cache(1)(lambda job: self._cluster.duration_ns(json.loads(job)))
+
+        def time_after(work: Work) -> int:
+            awake = dataclasses.replace(work, sleep_s=0)
+            job = costs.computation(task.number, node.worker, message, awake, wire.is_training(message), node.examples)
+            return self._cluster.after(work.sleep_s) + (quote(json.dumps(job)) if next(readings) or work.calls else 0)
+
+        return time_after
 
     def _compute_next(self, node: _Node) -> None:
         while node.inbox and not node.running:
             task = node.inbox.popleft()
             if task.number in self._awaited:
-                message, outcome = task.call.message, self._start(node, task)()
-                node.running = task.number, outcome
-                job = {"id": task.number, "node": node.worker.node, "label": message.metadata.message_type}
-                self._cluster.command("compute", job | self._costs.of(node.worker, message, outcome.reply))
+                node.running = task.number, (outcome := self._outcome(node, task))
+                job = costs.of_outcome(self._cluster, task.number, node.worker, task.call.message, outcome)
+                node.examples = job["samples"] if job["trains"] else node.examples
+                self._cluster.command("compute", job)
 
     def _note(self, node: _Node, outcome: Outcome) -> None:
         kind, name = outcome.reply.metadata.message_type, node.worker.name

@@ -14,6 +14,7 @@ import tomli
 from flwr.common.config import flatten_dict
 
 from ._errors import HcddlError
+from ._own_code import source_files
 
 _T = TypeVar("_T")
 _APP = ("tool", "flwr", "app")
@@ -93,7 +94,8 @@ class Project:
             return {name: sys.modules.pop(name) for name in list(sys.modules) if self._owns(name, packages)}
 
         # PyTorch can be seeded only once it is imported, and an app may build its model on import.
-        if any(re.match(r"torch\b", str(one)) for one in self._get(list, "project", "dependencies") or []):
+        is_listed = any(re.match(r"torch\b", str(one)) for one in self._get(list, "project", "dependencies") or [])
+        if is_listed or any(re.search(rb"(?m)^\s*(import|from) torch\b", path.read_bytes()) for path in self.sources()):
             with contextlib.suppress(ImportError):
                 importlib.import_module("torch")
         before = unload()
@@ -106,18 +108,15 @@ class Project:
             unload()
             sys.modules.update(before)
 
-    def imported_packages(self) -> set[str]:
-        """The top-level modules and packages that were imported from the app's directory."""
-        found = set()
-        for name, module in list(sys.modules.items()):
-            package, file = name.partition(".")[0], getattr(module, "__dict__", {}).get("__file__")
-            if str(file).startswith((f"{self.directory}/{package}.py", f"{self.directory}/{package}/")):
-                found.add(package)
-        return found - {"flwr", "hcddl"}
+    def sources(self) -> list[Path]:
+        """The files that decide what the app does."""
+        modules = [module for module, _ in self.references.values()]
+        return [self._file, *(path for _, path in source_files(modules, self.directory))]
 
     def _owns(self, module: str, packages: set[str]) -> bool:
-        file = getattr(sys.modules[module], "__dict__", {}).get("__file__")
-        return module.partition(".")[0] in packages or file == f"{self.directory}/{module}.py"
+        package, file = module.partition(".")[0], str(getattr(sys.modules[module], "__dict__", {}).get("__file__"))
+        is_inside = file.startswith((f"{self.directory}/{package}.py", f"{self.directory}/{package}/"))
+        return package in packages or (is_inside and package not in ("flwr", "hcddl"))
 
     def load(self, kind: str, expected: type[_T]) -> _T:
         """Imports the `serverapp` or the `clientapp`."""

@@ -48,7 +48,9 @@ class Rounds:
 
     def __init__(self, cluster: Cluster, scores: Scores) -> None:
         self._cluster, self._scores = cluster, scores
-        self.version = 0
+        self.version = self._streak = 0
+        self._target = cluster.plan["target"]
+        self._columns: set[str] = set()
         self.read_model: Callable[[], ArrayRecord | Parameters | None] = lambda: None
         self._log: Result | History | None = None
         self._rounds_seen: dict[str, int] = {}
@@ -76,6 +78,9 @@ class Rounds:
             for _ in self._contributors:
                 self._cluster.command("dropped", "not aggregated")
             self._contributors = []
+            # The version has been evaluated, and whoever follows the run may end it before the next one.
+            if self._row.keys() - {"train"}:
+                self._write_row()
 
     def contributed(self, node: int, base: int, reply: Message) -> None:
         """Notes a training result that the app has received."""
@@ -83,7 +88,7 @@ class Rounds:
         self._contributors.append({"node": node, "base": base, "samples": samples, "weight": 0, "loss": 0})
 
     def observe(self) -> None:
-        """Records a new model and new metrics, and ends the run at the target accuracy."""
+        """Records a new model and new metrics, and ends the run at its target."""
         model = self.read_model()
         if model and model is not self._model_seen:
             self._model_seen = model
@@ -98,8 +103,16 @@ class Rounds:
         for source, number, metrics in latest:
             if self._rounds_seen.get(source) != number:
                 self._rounds_seen[source], self._row[source] = number, scalars(metrics)
-        target = self._cluster.plan["stop"]["target_accuracy"]
-        if target is not None and self._score().get("accuracy", -1) >= target:
+        # A legacy server evaluates before its clients do.
+        awaits_clients = (
+            self._cluster.plan["on_validation"] and "evaluate" in self._rounds_seen.keys() - self._row.keys()
+        )
+        if (
+            not awaits_clients
+            and self._meets_target()
+            and self._target["stop"]
+            and self._streak + 1 >= self._target["hold"]
+        ):
             self._cluster.ended = self._cluster.ended or "Target"
 
     def finish(self) -> dict[str, np.ndarray]:
@@ -112,12 +125,10 @@ class Rounds:
                 "the run directory has no model and no metrics, because the ServerApp has a loop of its own; "
                 "keep them in a `flwr.serverapp.strategy.Result` to have them recorded"
             )
-        has_target = self._cluster.plan["stop"]["target_accuracy"] is not None
-        if has_target and self._cluster.ended is None and "accuracy" not in self._score():
-            self._cluster.warn("`training.target_accuracy` is set, but the last round reports no `accuracy`")
         # A run that was cut short reports its last evaluation, not the training metrics that came after it.
         if self._cluster.ended is None or self._row.keys() != {"train"}:
             self._write_row()
+        self._check_metrics()
         try:
             arrays = {name: bytes_to_ndarray(data) for name, data in self._model.items() if data}
             return {name: array.astype(np.float32, casting="same_kind", copy=False) for name, array in arrays.items()}
@@ -131,12 +142,40 @@ class Rounds:
             self._cluster.command("commit", sorted(self._contributors, key=lambda one: one["node"]))
             self.version, self._contributors = self.version + 1, []
 
-    def _score(self) -> dict[str, float]:
-        return self._scores.of(self._row.get("evaluate", {})) | self._scores.of(self._row.get("server", {}))
+    def _check_metrics(self) -> None:
+        if self._target and self._cluster.ended is None and (metric := self._target["metric"]) not in self._columns:
+            self._cluster.warn(
+                f"the scenario has a target, but the app reports no `{metric}`, only {sorted(self._columns)}"
+            )
+        sources = {name.partition(".")[0] for name in self._columns}
+        is_named = self._target and "." in self._target["metric"]
+        if (
+            self._cluster.plan["on_validation"]
+            and self.version > 1
+            and (is_named or not {"evaluate", "server"} <= sources)
+        ):
+            self._cluster.warn(
+                "the same data choose and confirm the winner, so its gain may be too high; with an `evaluate_fn` and a "
+                "target on `accuracy` or `loss`, the clients' evaluations choose and the server's confirm"
+            )
+
+    def _values(self) -> dict[str, float]:
+        row = {f"{source}.{name}": value for source, values in self._row.items() for name, value in values.items()}
+        of_clients, of_server = (self._scores.of(self._row.get(source, {})) for source in ("evaluate", "server"))
+        return row | (of_server | of_clients if self._cluster.plan["on_validation"] else of_clients | of_server)
+
+    def _meets_target(self) -> bool | None:
+        """`None` if the current version has no such metric."""
+        if not self._target or (value := self._values().get(self._target["metric"])) is None:
+            return None
+        return bool(self._target.get("at_least", -math.inf) <= value <= self._target.get("at_most", math.inf))
 
     def _write_row(self) -> None:
-        row = {f"{source}.{name}": value for source, values in self._row.items() for name, value in values.items()}
-        if row := row | self._score():
-            finite = {name: value if math.isfinite(value) else None for name, value in row.items()}
-            self._cluster.command("metrics", finite)
+        if (is_met := self._meets_target()) is not None:
+            self._streak = self._streak + 1 if is_met else 0
+        if row := self._values():
+            self._columns.update(row)
+            self._cluster.command(
+                "metrics", {name: value if math.isfinite(value) else None for name, value in row.items()}
+            )
         self._row = {}

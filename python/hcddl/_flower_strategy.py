@@ -13,7 +13,7 @@ from flwr.serverapp.strategy import Result, Strategy
 
 from ._flower_calls import Call, Outcome
 from ._flower_clients import Clients, central_metrics, metrics_of, record, round_config
-from ._flower_cluster import RunEnded
+from ._flower_cluster import Cluster, RunEnded
 from ._flower_grid import VirtualGrid
 from ._flower_run import Simulation, one_at_a_time
 
@@ -27,20 +27,24 @@ class StrategyRounds:
     evaluate_fn: Callable[[int, Any], Any] | None
     config: Mapping[str, Any] | Callable[[int], Mapping[str, Any]]
     _running: list[Future[Outcome]] = field(default_factory=list)
+    _has_called: bool = False
 
-    def run(self, simulation: Simulation) -> None:
+    def run(self, cluster: Cluster, threads: int) -> None:
         """Runs all rounds."""
-        cluster = simulation.cluster
+        simulation = Simulation(cluster, threads, {"app": type(self.strategy).__name__})
         self._pool = ThreadPoolExecutor(simulation.threads)
         try:
             with one_at_a_time:
                 self.clients.begin(len(cluster.workers), cluster.plan["seeds"][0], simulation.threads)
-                simulation.serve(self._main, set(), self.clients.contexts, self._submit)
+                simulation.serve(self._main, self.clients.contexts, self._submit)
         finally:
             self._pool.shutdown(cancel_futures=True)
 
     def _submit(self, call: Call) -> Callable[[], Outcome]:
         self._running.append(self._pool.submit(self.clients.call, call))
+        if not self._has_called:
+            # What the clients cache in their first call must not depend on which thread is faster.
+            self._has_called = bool(wait(self._running))
         return self._running[-1].result
 
     def _settle(self) -> None:
@@ -49,7 +53,7 @@ class StrategyRounds:
         self._running.clear()
 
     def _main(self, grid: VirtualGrid, _: Context) -> None:
-        evaluation, rounds = grid.cluster.plan["evaluation"], grid.cluster.plan["stop"]["rounds"]
+        evaluation, rounds = grid.cluster.plan["evaluation"], grid.cluster.plan["rounds"]
         result = Result(record(self.clients.initial, self.clients.initial.values()))
         done, evaluated = 0, evaluation["at_start"]
         calls = self._first_evaluation(grid, result)
@@ -78,7 +82,7 @@ class StrategyRounds:
 
     def _train(self, number: int, result: Result, grid: VirtualGrid) -> None:
         messages = list(self.strategy.configure_train(number, result.arrays, round_config(self.config, number), grid))
-        if not messages and grid.cluster.plan["stop"]["rounds"] is None:
+        if not messages and grid.cluster.plan["rounds"] is None:
             raise ValueError(
                 f"the strategy selects no client in round {number}, so no time passes; set `training.rounds`"
             )
@@ -97,7 +101,7 @@ class StrategyRounds:
             central = central_metrics(self.evaluate_fn(number, result.arrays.to_numpy_ndarrays()))
             result.evaluate_metrics_serverapp[number] = MetricRecord({**central})
             return
-        replies = [outcome.reply for outcome in self._pool.map(self.clients.call, calls)]
+        replies = [outcome().reply for outcome in list(map(self._submit, calls))]
         if metrics := self.strategy.aggregate_evaluate(number, list(filter(self._has_examples, replies))):
             result.evaluate_metrics_clientapp[number] = metrics
 

@@ -1,80 +1,75 @@
-"""Runs several clients at once without letting them share a random generator."""
+"""Runs several clients at once, with the results that one process would give."""
 
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
-import queue
-import random
-import sys
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
-import numpy as np
-
-from ._flower_calls import Call, Outcome, Submit, survives_fork
-from ._jobs import Workers, seeded
+from . import _flower_random as generators
+from ._flower_calls import Call, Outcome, cores, survives_fork, too_early
+from ._jobs import Parent, Process, _close, seeded, try_process
 
 Handler = Callable[[Call], Outcome]
 
 
-def _saved_generators() -> contextlib.ExitStack:
-    """Restores the global generators when it is closed."""
-    stack = contextlib.ExitStack()
-    stack.callback(random.setstate, random.getstate())
-    stack.callback(np.random.set_state, np.random.get_state(legacy=False))
-    if torch := sys.modules.get("torch"):
-        stack.callback(torch.set_rng_state, torch.get_rng_state())
-    return stack
+class Processes:
+    """Worker processes. With a count of 1, a call runs in this process when its outcome is needed.
 
+    Apps cache what they draw, such as a split of their data. So a client stays in one process, and a first call that
+    may have cached a draw for all clients is repeated in every process.
 
-@contextlib.contextmanager
-def server_seeded(init: int, sampling: int) -> Iterator[None]:
-    """Seeds the server with the plain seeds, so that the same draws are easy to get in Flower.
-
-    Unlike `seeded`, it holds no lock: clients must run while the server waits.
+    Args:
+        own: The generators that the app has seeded on import.
+        tried: The message types that have had their first call.
     """
-    with _saved_generators():
-        random.seed(sampling)
-        np.random.seed(init % 2**32)
-        if torch := sys.modules.get("torch"):
-            torch.manual_seed(init)
-        yield
 
-
-@contextlib.contextmanager
-def processes(handler: Handler, count: int) -> Iterator[Submit]:
-    """Runs calls in worker processes. With a count of 1, a call runs in this process when its outcome is needed."""
-    workers, pool = Workers(handler, count, fork=survives_fork()), ThreadPoolExecutor(count)
-    idle: queue.SimpleQueue[Callable[[int, Call], Outcome]] = queue.SimpleQueue()
-
-    def run(call: Call) -> Outcome:
-        worker = idle.get()
-        try:
-            return worker(call.seed, call)
-        finally:
-            idle.put(worker)
-
-    try:
+    def __init__(self, handler: Handler, count: int, own: generators.States, tried: set[str]) -> None:
+        self._handler, self._own, self._tried, self._first = handler, own, tried, threading.Lock()
+        self._processes: list[Process] = []
+        self._end = weakref.finalize(self, _close, self._processes)
         # All start now: later, the ServerApp may have initialised JAX or opened a logger's connection.
-        while idle.qsize() < count and (worker := workers.acquire()) is not workers._local:
-            idle.put(worker)
-        if idle.empty():
-            yield lambda call: functools.cache(lambda: worker(call.seed, call))
-        else:
-            yield lambda call: pool.submit(run, call).result
-    finally:
-        pool.shutdown(wait=False, cancel_futures=True)
-        workers.close()
+        while count > 1 and len(self._processes) < count and (process := try_process(handler, survives_fork())):
+            self._processes.append(process)
+        self._queues = [ThreadPoolExecutor(1) for _ in self._processes]
+        self._places: dict[int, int] = {}
 
+    def submit(self, call: Call) -> Callable[[], Outcome]:
+        """Starts a call, and returns a function that waits for its outcome."""
+        with self._first:
+            place = self._places.setdefault(call.context.node_id, len(self._places) % max(len(self._processes), 1))
+            if call.message.metadata.message_type in self._tried:
+                return self._start(place, call)
+            call = dataclasses.replace(call, first=self._own)
+            outcome = self._start(place, call)()
+            others = set(range(len(self._processes))) - {place} if outcome.may_cache_draws else ()
+            for other in others:
+                repeated = self._start(other, dataclasses.replace(call, is_muted=True))
+                # Only one call at a time can ask the simulator for the time.
+                if call.time_after not in (None, too_early):
+                    repeated()
+            if not outcome.is_early:
+                self._tried.add(call.message.metadata.message_type)
+            return lambda: outcome
 
-def _generator_states() -> tuple[Any, ...]:
-    of_numpy: Any = np.random.get_state()
-    torch = sys.modules.get("torch")
-    of_torch = torch.get_rng_state().numpy().tobytes() if torch and hasattr(torch, "get_rng_state") else None
-    return random.getstate(), of_numpy[1].tobytes(), of_numpy[2:], of_torch
+    def _start(self, place: int, call: Call) -> Callable[[], Outcome]:
+        if not self._processes:
+            return functools.cache(lambda: self._here(call))
+        sent = call if call.time_after in (None, too_early) else dataclasses.replace(call, time_after=Parent.ask)
+        return self._queues[place].submit(self._processes[place], call.seed, sent, answer=call.time_after).result
+
+    def _here(self, call: Call) -> Outcome:
+        with seeded(call.seed):
+            return self._handler(call)
+
+    def close(self) -> None:
+        for queue in self._queues:
+            queue.shutdown(wait=False, cancel_futures=True)
+        self._end()
 
 
 class SharedMemory:
@@ -89,8 +84,9 @@ class SharedMemory:
     """
 
     def __init__(self, handler: Handler, threads: int, *, can_move: bool) -> None:
-        self._handler, self._count = handler, None if can_move and threads != 1 else 1
-        self._workers = Workers(handler, 1) if threads == 1 else None
+        self._handler, self._count = handler, (threads or cores()) if can_move else 1
+        self._is_seeded = threads == 1
+        self._workers: Processes | None = None
         self._tried: set[str] = set()
         self._unseeded = 0
         self._turn = threading.Condition()
@@ -106,36 +102,37 @@ class SharedMemory:
     def call(self, call: Call) -> Outcome:
         """Executes a call and waits for it."""
         with self._turn:
-            if not self._workers and call.message.metadata.message_type not in self._tried:
+            if not self._is_seeded and call.message.metadata.message_type not in self._tried:
                 with self.alone(call.seed):
                     self._tried.add(call.message.metadata.message_type)
-                    return self._watched(call)[0]
-            if workers := self._workers:
+                    return self._watched(dataclasses.replace(call, first={}))[0]
+            if self._is_seeded:
                 self._turn.wait_for(lambda: not self._unseeded)
+                self._workers = self._workers or Processes(self._handler, self._count, {}, self._tried)
             else:
                 if not self._unseeded:
-                    self._saved = _saved_generators()
+                    self._saved = generators.states()
                 self._unseeded += 1
+            workers = self._workers
         if workers:
-            outcome: Outcome = workers.call(call.seed, call)
-            return outcome
+            return workers.submit(call)()
         try:
             outcome, has_drawn = self._watched(call)
         finally:
             with self._turn:
                 self._unseeded -= 1
                 # The calls that have drawn are repeated, and must not shift the strategy's draws.
-                if self._workers and not self._unseeded:
-                    self._saved.close()
+                if self._is_seeded and not self._unseeded:
+                    generators.restore(self._saved)
                 self._turn.notify_all()
         return self.call(call) if has_drawn else outcome
 
     def _watched(self, call: Call) -> tuple[Outcome, bool]:
-        before = _generator_states()
+        before = generators.digest(generators.states())
         outcome = self._handler(call)
-        if has_drawn := _generator_states() != before:
+        if has_drawn := generators.digest(generators.states()) != before:
             with self._turn:
-                self._workers = self._workers or Workers(self._handler, self._count, fork=survives_fork())
+                self._is_seeded = True
         return outcome, has_drawn
 
     def close(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import importlib
 import os
 import pickle
 import random
@@ -25,6 +26,8 @@ from ._errors import HcddlError, HcddlWarning
 
 # The global generators are shared by all threads, so a process runs one job at a time.
 _generators = threading.RLock()
+# In place of a traceback, it marks a message of a call that goes on.
+_UNFINISHED = ""
 _SPAWNED = "import sys; sys.path[:] = sys.argv[2:]; from hcddl._jobs import _spawned; _spawned(int(sys.argv[1]))"
 
 
@@ -135,8 +138,28 @@ def _flush() -> None:
             stream.flush()
 
 
+class Parent:
+    """Lets a call in a worker process talk to its caller."""
+
+    channel: _Channel
+
+    @classmethod
+    def send(cls, message: Any) -> None:
+        cls.channel.send((message, _UNFINISHED))
+
+    @classmethod
+    def receive(cls) -> Any:
+        return cls.channel.receive()
+
+    @classmethod
+    def ask(cls, question: Any) -> Any:
+        cls.send(question)
+        return cls.receive()
+
+
 def _serve(channel: _Channel, handler: Callable[..., Any]) -> None:
     """Answers calls until the parent has gone."""
+    Parent.channel = channel
     # Ctrl-C reaches the whole process group, but the checkpoint needs the results of the running jobs.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.SIG_IGN)
@@ -191,7 +214,7 @@ def _fork(handler: Callable[..., Any], ours: socket.socket, theirs: socket.socke
         os._exit(0)
 
 
-class _Process:
+class Process:
     """A worker process: a fork if it is given the handler, and a new interpreter if it is given its pickle."""
 
     def __init__(self, handler: Callable[..., Any] | bytes) -> None:
@@ -212,19 +235,34 @@ class _Process:
         if self._interpreter:
             self._channel.send(handler)
 
-    def __call__(self, seed: int, *arguments: Any) -> Any:
+    def __call__(self, seed: int, *arguments: Any, answer: Any = None) -> Any:
+        """Calls the handler. `answer` serves its `Parent.ask`."""
+        self.send((seed, arguments))
+        while (received := self._next())[1] == _UNFINISHED:
+            self.send(answer(received[0]))
+        return received[0]
+
+    def send(self, message: Any) -> None:
+        # The next `receive` reports a process that has died.
+        with contextlib.suppress(OSError):
+            self._channel.send(message)
+
+    def receive(self) -> Any:
+        """The next message of the running call, or its result."""
+        return self._next()[0]
+
+    def _next(self) -> tuple[Any, str | None]:
         try:
-            self._channel.send((seed, arguments))
             result, trace = self._channel.receive()
-        except (EOFError, OSError):
+        except (EOFError, OSError, ValueError):
             self.close()
             raise HcddlError(
                 f"a worker process ended with exit code {self._exit_code}, perhaps for lack of memory; "
-                "`threads=1` runs all jobs in this process"
+                "`threads=1` runs fewer at once"
             ) from None
         if trace:
             raise result from WorkerError(trace)
-        return result
+        return result, trace
 
     def close(self) -> None:
         if self._exit_code is not None or os.getpid() != self._parent:
@@ -239,7 +277,23 @@ class _Process:
         self._channel.close()
 
 
-def _close(processes: list[_Process]) -> None:
+def new_process(handler: Callable[..., Any], fork: bool) -> Process:
+    """`fork` says whether the handler survives a fork."""
+    with _generators:
+        given = handler if fork and _can_fork() else importlib.import_module("cloudpickle").dumps(handler)
+    return Process(given)
+
+
+def try_process(handler: Callable[..., Any], fork: bool) -> Process | None:
+    try:
+        return new_process(handler, fork)
+    except Exception as error:  # noqa: BLE001 (pickling runs user code)
+        message = f"clients run one at a time, because no worker process could be started: {error}"
+        warnings.warn(message, HcddlWarning, stacklevel=3)
+        return None
+
+
+def _close(processes: list[Process]) -> None:
     for process in processes:
         process.close()
 
@@ -271,7 +325,7 @@ class Workers:
         self._is_parallel = self._free is not None
         self._idle: list[Callable[..., Any]] = []
         self._last: dict[int, Callable[..., Any]] = {}
-        self._processes: list[_Process] = []
+        self._processes: list[Process] = []
         self.close = weakref.finalize(self, _close, self._processes)
 
     def call(self, seed: int, *arguments: Any) -> Any:
@@ -311,19 +365,9 @@ class Workers:
         if self._free:
             self._free.release()
 
-    def _start(self) -> _Process | None:
-        try:
-            process = _Process(self._handler if self._forks and _can_fork() else self._pickled())
-        except Exception as error:  # noqa: BLE001 (pickling runs user code)
+    def _start(self) -> Process | None:
+        if process := try_process(self._handler, self._forks):
+            self._processes.append(process)
+        else:
             self._count = 1
-            message = f"clients run one at a time, because no worker process could be started: {error}"
-            warnings.warn(message, HcddlWarning, stacklevel=2)
-            return None
-        self._processes.append(process)
         return process
-
-    def _pickled(self) -> bytes:
-        import cloudpickle  # type: ignore[import-untyped]
-
-        with _generators:
-            return bytes(cloudpickle.dumps(self._handler))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import math
 import threading
@@ -9,13 +10,14 @@ import warnings
 from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
+from types import ModuleType
 from typing import Any
 
 from ._errors import HcddlError, HcddlWarning
 from ._extend import _COLUMNS, Learner
 from ._jobs import SecretSeed
 from ._state import State, Vector, checksum, from_floats, to_floats
-from ._work import Work
+from ._work import Work, declared_step
 
 
 @dataclass
@@ -121,23 +123,40 @@ class _Job:
     client: Client
     watch: _ResumeWatch
     seed: type[int]
+    meter: Any
+
+    def _call(self, method: Callable[..., Any], *arguments: Any) -> Any:
+        with self.meter.running() if self.meter else contextlib.nullcontext():
+            return run_as(self.client, method, *arguments)
 
     def gradient(self, batch: int, params: Vector, key: int) -> Any:
-        return run_as(self.client, self.learner.gradient, self.client.id, batch, params, self.seed(key))
+        return self._call(self.learner.gradient, self.client.id, batch, params, self.seed(key))
 
     def clipped_sum(self, indices: list[int], params: Vector, clip: float, key: int) -> Any:
-        return run_as(self.client, self.learner.clipped_sum, indices, params, clip, self.seed(key))
+        return self._call(self.learner.clipped_sum, indices, params, clip, self.seed(key))
 
     def train(self, params: Vector, steps: int, key: int) -> Any:
         client = self.client
-        return run_as(client, self.learner.train, client.id, client.version, params, steps, self.seed(key))
+        return self._call(self.learner.train, client.id, client.version, params, steps, self.seed(key))
 
     def work(self) -> Work:
-        return self.client._work
+        work: Work = self.meter.work() if self.meter else self.client._work
+        return work
 
     def finish(self) -> Vector | None:
         self.watch.finished()
         return to_floats(self.client.state)
+
+
+def _uses_pytorch(learner: Any) -> bool:
+    """By what its training refers to, so that the result does not depend on what else was imported."""
+    method = getattr(getattr(learner, "gradient", None) or getattr(learner, "train", None), "__func__", None)
+    values = [*getattr(learner, "__dict__", {}).values(), *getattr(method, "__globals__", {}).values()]
+    homes = (
+        getattr(one, "__name__", "") if isinstance(one, ModuleType) else getattr(one, "__module__", "")
+        for one in values
+    )
+    return any(str(home).partition(".")[0] == "torch" for home in homes)
 
 
 class Adapter:
@@ -148,7 +167,10 @@ class Adapter:
         self.tensors = [(tensor[0], tensor[1]) for tensor in learner.tensors]
         ranges = itertools.pairwise(itertools.accumulate((math.prod(shape) for _, shape in self.tensors), initial=0))
         self.averaged = list(itertools.compress(ranges, (any(tensor[2:]) for tensor in learner.tensors)))
-        step: tuple[list[Any], float] = getattr(learner, "_counted_step", ([], 0))
+        declared = declared_step(
+            learner.flops, max(learner.batch, 1), sum(math.prod(shape) for _, shape in self.tensors)
+        )
+        step: tuple[list[Any], float] = getattr(learner, "_counted_step", declared)
         self.kernels, self.working_set = step
         self.has_accuracy = bool(getattr(learner, "_has_accuracy", True))
         self.has_validation = getattr(learner, "_has_validation", hasattr(learner, "evaluate_validation"))
@@ -157,12 +179,20 @@ class Adapter:
         self.counts_work = bool(getattr(learner, "_counts_work", False))
         self.scored: Scored | None = getattr(learner, "_scored", None)
         self.notes = list(getattr(learner, "_notes", []))
+        self.if_uncounted = getattr(learner, "_if_uncounted", None)
+        self._new_meter: Callable[[], Any] = lambda: None
         # Identity tells the inherited default from a 0 that was written.
         if learner.flops is Learner.flops and not self.counts_work:
-            self.notes.append(
+            self.if_uncounted = (
                 f"the cost of the learner `{name}` is unknown, so its steps take almost no virtual time; set its "
                 "`flops` to the operations of one sample's forward pass, or to 0 if the devices have a `step_time`"
             )
+            if _uses_pytorch(learner):
+                from ._torch_meter import Meter
+
+                self._new_meter, self.counts_work = Meter, True
+            else:
+                self.notes.append(self.if_uncounted)
         if ignores_init_from:
             self.notes.append(f"`training.init_from` has no effect: the learner `{name}` creates its initial model")
 
@@ -172,7 +202,7 @@ class Adapter:
     def start(self, shard: int, version: int, step: int, state: Vector | None, is_secret: bool) -> _Job:
         self._watch.started(shard, step)
         client = Client(shard, version, step, from_floats(state))
-        return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int)
+        return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int, self._new_meter())
 
     def evaluate(
         self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool

@@ -11,10 +11,18 @@ import sys
 import sysconfig
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from types import ModuleType
+from types import FunctionType, ModuleType
 
 # Thousands of modules are looked at only once.
 _foreign: set[str] = set()
+_adopted: set[str] = set()
+
+
+def adopt(package: str) -> None:
+    """Counts a package as the user's although it is installed."""
+    if package not in _adopted and package not in sys.stdlib_module_names:
+        _adopted.add(package)
+        _foreign.clear()
 
 
 @functools.cache
@@ -30,6 +38,8 @@ def is_own(namespace: dict[str, object]) -> bool:
     package, file = str(namespace.get("__name__")).partition(".")[0], namespace.get("__file__")
     if package in ("hcddl", "flwr", "torch"):
         return False
+    if package in _adopted:
+        return True
     return not is_installed(file) if isinstance(file, str) else package == "__main__"
 
 
@@ -40,16 +50,36 @@ def own_modules() -> list[ModuleType]:
         # Lazy modules import something on every unknown attribute.
         if is_own(getattr(module := sys.modules.get(name), "__dict__", {})) and module:
             found.append(module)
-        elif name != "__main__":
+        elif module and name != "__main__":
             _foreign.add(name)
     return found
 
 
-def source_files(modules: Iterable[str]) -> Iterator[tuple[Path, Path]]:
-    """The files of the user's modules among these, and of those that they import, each with its import root."""
+def _outline(value: object, depth: int) -> object:
+    if isinstance(value, (list, set, dict)):
+        return id(value), len(value), list(map(id, value.values())) if isinstance(value, dict) else None
+    if isinstance(value, functools._lru_cache_wrapper):
+        return value.cache_info().currsize
+    owner = value if isinstance(value, (type, FunctionType)) else type(value)
+    if depth and is_own(getattr(sys.modules.get(owner.__module__), "__dict__", {})):
+        return id(value), [_outline(inner, depth - 1) for inner in list(getattr(value, "__dict__", {}).values())]
+    return id(value)
+
+
+def globals_outline() -> object:
+    """Differs once the user's code has imported one of its modules, or stored something in one."""
+    items = (item for module in own_modules() for item in list(vars(module).items()))
+    return [_outline(value, 2) for name, value in items if not name.startswith("__")]
+
+
+def source_files(modules: Iterable[str], root: Path | None = None) -> Iterator[tuple[Path, Path]]:
+    """The files of the user's modules among these, and of those that they import, each with its import root.
+
+    With a `root`, modules are looked for only there.
+    """
     queue = list(dict.fromkeys(name.partition(".")[0] for name in modules))
     for name in queue:
-        for place in _places(name):
+        for place in [root / f"{name}.py", root / name] if root else _places(name):
             for path in walk(place):
                 if path.suffix == ".py":
                     queue.extend(sorted(set(_imports(path.read_bytes())).difference(queue)))

@@ -146,7 +146,7 @@ def subsets(source: Any, shards: list[list[int]], *, for_training: bool) -> list
 
 def of_sites(read: Callable[[Path], Any], settings: Settings) -> tuple[list[Any], list[Any], list[Any] | None]:
     """The training, test and validation data of each site."""
-    sites = []
+    sites: list[list[Any]] = []
     for folder in settings.sites:
         with seeded(seed_of(settings.data_seed, "site", folder.name)):
             splits = read(folder)

@@ -126,7 +126,7 @@ class Meter:
 
     def _signature(self, module: nn.Module, parameters: list[nn.Parameter]) -> Hashable:
         trained = [one for one in parameters if one.requires_grad] if torch.is_grad_enabled() else []
-        model = type(module), sum(map(Tensor.numel, parameters)), len(trained), module.training
+        model: Any = type(module), sum(map(Tensor.numel, parameters)), len(trained), module.training
         version, (before, passes) = sum(one._version for one in trained), self._passes.get(model, (-1, 0))
         self._passes[model] = version, min(passes + 1, _PASSES_MAX) if trained and version == before else 0
         self._steps[model] += 1

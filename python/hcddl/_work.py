@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -36,3 +37,15 @@ class Work:
         """The mean step, the number of steps and the sleep. A device chooses threads and caches by the step."""
         steps = max(self.steps, 1)
         return [(*kernel, times / steps) for kernel, times in self.calls.items()], steps, self.sleep_s
+
+
+def declared_step(flops: float, batch: int, params: int) -> tuple[list[Calls], float]:
+    """The kernels and the memory of a step of which only a sample's forward operations are known.
+
+    They are those of a dense layer with as many weights, because no device trains at its peak rate.
+    """
+    side = max(math.isqrt(params), 64)
+    rows = batch * max(1, min(round(flops / (2 * side**2)), 64))
+    sizes = {"product": (rows, side, side), "product_right": (rows, side, side), "product_left": (side, side, rows)}
+    times = batch * flops / (2 * rows * side**2)
+    return [(kind, size, times) for kind, size in sizes.items() if times], 8.0 * params

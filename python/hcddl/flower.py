@@ -8,26 +8,119 @@ Each worker of the scenario is a client. A device's `step_time` is the duration 
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import warnings
-from collections.abc import Callable, Mapping
-from pathlib import Path
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from . import _ast_lock, _commands, _flower_version, _hcddl  # noqa: F401 (the version is checked on import)
+from flwr.clientapp import ClientApp
+from flwr.server.compat.app import start_grid
+from flwr.server.history import History
+from flwr.serverapp import ServerApp
+
+from . import _commands, _flower_version, _hcddl  # noqa: F401 (the version is checked first)
 from ._errors import HcddlError, HcddlWarning, ScenarioError
 from ._flower_aggregator import StrategyClients
-from ._flower_app import run_app
+from ._flower_app import AppRun, AppSource, NodeConfig, _pair
 from ._flower_learner import FlowerClients
-from ._flower_run import Settings, Simulation
+from ._flower_program import OnThisThread, with_app
 from ._flower_strategy import StrategyRounds, innermost
 from ._flower_wire import NUM_EXAMPLES
-from ._results import Kept, Run
+from ._results import Run
 
-__all__ = ["FlowerClients", "run_app", "simulate"]
+__all__ = ["FlowerClients", "run_app", "simulate", "start_simulation"]
 
-_ast_lock.install()
+
+def run_app(
+    app: AppSource,
+    scenario: _commands.Source | None = None,
+    *,
+    num_supernodes: int | None = None,
+    run_config: Mapping[str, Any] | None = None,
+    node_config: NodeConfig | None = None,
+    metric_names: Mapping[str, str] | None = None,
+    set: Mapping[str, Any] | None = None,
+    seed: int | None = None,
+    threads: int = 0,
+    out: str | os.PathLike[str] | None = None,
+    timeline: bool = True,
+    **options: Any,
+) -> Run:
+    """Runs an unchanged Flower app on a simulated network and devices, like `hcddl flower`.
+
+    Args:
+        app: The directory with the app's `pyproject.toml`, or a pair `(server_app, client_app)`.
+        scenario: As for `hcddl.simulate`, without the keys about models, data and policies.
+        num_supernodes: The number of clients. Default: the scenario's topology, else the app's default federation.
+        run_config: Overrides of the app's run config.
+        node_config: Added to each client's `partition-id` and `num-partitions`: a dictionary, or a function of the
+            partition id. `{partition-id}` in a string is replaced. A dictionary under a worker's name is for it alone.
+        metric_names: The metrics to report as `loss` and `accuracy`, as in `{"accuracy": "top1"}`.
+        set: Overrides of scenario keys.
+        seed: Sets all seeds.
+        threads: Worker processes for clients; 0 for one per core, 1 for this process. No result depends on it.
+        out: A new directory for the run. Default: a temporary one, deleted with the returned object.
+        timeline: Record each node's activity.
+        options: `view`, `trackers`, `tensorboard`, `on_round`, `progress` and `check`, as for `hcddl.simulate`.
+
+    Returns:
+        The run. Its `summary.reason` is a failure if every training call raised an exception.
+
+    Raises:
+        ScenarioError: The scenario is invalid, or has a key that cannot apply.
+        HcddlError: The app's configuration is invalid, or it waits for nodes that never join.
+        Exception: Any exception of the ServerApp. Those of the ClientApp become error replies.
+    """
+    directory, pair = (app, None) if isinstance(app, (str, os.PathLike)) else (None, _pair(app))
+    written, function = (None, node_config) if callable(node_config) else (node_config, None)
+    maps = {"run_config": run_config, "node_config": written, "metric_names": metric_names}
+    scenario, changes = with_app(scenario, _commands._changes(set), directory, num_supernodes, **maps)
+    runner = OnThisThread(lambda cluster, threads: AppRun(cluster, threads, pair, function).execute())
+    options |= {"seed": seed, "threads": threads, "out": out and os.path.abspath(out), "timeline": timeline}
+    return runner.simulate(scenario, set={**(set or {}), **changes}, **options)
+
+
+def start_simulation(
+    *,
+    client_fn: Callable[..., Any],
+    num_clients: int,
+    server: Any = None,
+    config: Any = None,
+    strategy: Any = None,
+    client_manager: Any = None,
+    scenario: _commands.Source | None = None,
+    **options: Any,
+) -> History:
+    """Replaces `flwr.simulation.start_simulation`, with the same arguments. Those for Ray draw a warning.
+
+    Args:
+        scenario: As for `run_app`, whose other options apply too.
+
+    Returns:
+        Flower's history. Its attribute `run` is the `Run`.
+    """
+    of_ray = ("client_resources", "ray_init_args", "keep_initialised", "actor_type", "actor_kwargs", "actor_scheduling")
+    if unused := [f"`{name}`" for name in of_ray if options.pop(name, None)]:
+        warnings.warn(
+            f"{', '.join(unused)}: no effect without Ray; `threads` sets the number of processes",
+            HcddlWarning,
+            stacklevel=2,
+        )
+    app, histories = ServerApp(), []
+
+    @app.main()
+    def main(grid: Any, _: Any) -> None:
+        try:
+            start_grid(grid=grid, server=server, config=config, strategy=strategy, client_manager=client_manager)
+        finally:
+            # A target or a time limit ends the server before it returns its history.
+            histories.append(grid.rounds._log or History())
+
+    run = run_app((app, ClientApp(client_fn)), scenario, num_supernodes=num_clients, **options)
+    vars(histories[0]).update(run=run)
+    return histories[0]
 
 
 def simulate(
@@ -94,47 +187,49 @@ def _led_by_strategy(
     rounds: StrategyRounds, scenario: _commands.Source, changes: Mapping[str, Any] | None, options: dict[str, Any]
 ) -> Run | None:
     """Returns `None` if the scenario or an option needs one of hcddl's policies."""
-    own = {key: options.pop(key) for key in ("seed", "threads", "out", "timeline", "metric_names") if key in options}
-    if any(value for key, value in options.items() if key not in ("progress", "check")):
+    section = {"strategy": type(rounds.strategy).__name__, "metric_names": options.pop("metric_names") or {}}
+    if options.get("policy") not in (None, "fedavg") or any(options.get(key) for key in ("timing_only", "init_from")):
         return None
-    if kept := Kept() if own.get("out") is None else None:
-        own["out"] = Path(kept.name) / "run"
-    settings = Settings(scenario, _commands._changes(changes), **own)
+    changes = {**(changes or {}), "flower": section} | (
+        {"tiers.global.policy": "fedavg"} if options.get("policy") else {}
+    )
     try:
-        simulation = Simulation(settings, {"app": type(rounds.strategy).__name__}, scenario_has_rounds=True)
+        _hcddl.check(_commands._source(scenario), _commands._changes(changes), None)
     except ScenarioError:
         # If it is simply invalid, the other path says so.
         return None
-    rounds.run(simulation)
-    simulation.issue_warnings(stacklevel=3)
-    run = Run(simulation.directory, kept)
-    _commands.report_failure(run, options.get("check", False))
-    return run
+    return OnThisThread(rounds.run).simulate(scenario, set=changes, **options)
+
+
+@contextlib.contextmanager
+def _registered(learner: FlowerClients, name: str) -> Iterator[None]:
+    def make() -> Any:
+        return learner
+
+    vars(make).update(_sends_deltas=True)
+    for kind in ("learners", "folds"):
+        _hcddl.register(kind, name, make, "clients of Flower", [])
+    try:
+        yield
+    finally:
+        for kind in ("learners", "folds"):
+            _hcddl.forget(kind, name)
 
 
 def _led_by_policy(
     learner: FlowerClients, scenario: _commands.Source, changes: Mapping[str, Any] | None, options: dict[str, Any]
 ) -> Run:
-    name = f"flower_{id(learner)}"
-    _hcddl.register("learners", name, lambda: learner, "clients of Flower", [])
-    # Clients send what their steps have come to, whatever the policy would take otherwise.
-    needed: dict[str, Any] = {"training.update": "delta", "training.local": {"steps": 1}}
-    if isinstance(learner, StrategyClients):
-        _hcddl.register("folds", name, lambda: learner, "a strategy of Flower", [])
-        needed["tiers.global.fold"] = name
-    try:
-        run = _commands.simulate(scenario, learner=name, set={**needed, **(changes or {})}, **options)
-    finally:
-        _hcddl.forget("learners", name)
-        _hcddl.forget("folds", name)
-    is_chosen = isinstance(learner, StrategyClients) or "training.update" in (changes or {})
-    plan = (run.dir / "plan.yml").read_text(encoding="utf-8")
-    if not is_chosen and re.search(r"policy:\s+(name: )?fedasync\b", plan):
+    name = f"flower_clients_{id(learner)}"
+    needed: dict[str, Any] = {"training.local": {"steps": 1}}
+    if _hcddl.is_written(_commands._source(scenario), [], "training.local"):
         learner._clients.warnings.add(
-            "`fedasync` adds the stale differences of Flower clients, whereas the published rule mixes their models; "
-            'pass `set={"training.update": "model"}` for that rule'
+            "the scenario's `training.local` has no effect: a job is one call of a client; "
+            '`set={"training.local.steps": 3}` makes it three'
         )
-    return run
+    if isinstance(learner, StrategyClients):
+        needed["tiers.global.fold"] = name
+    with _registered(learner, name):
+        return _commands.simulate(scenario, learner=name, set={**needed, **(changes or {})}, **options)
 
 
 def _resume(learner: FlowerClients, options: dict[str, Any]) -> Run:
@@ -142,7 +237,7 @@ def _resume(learner: FlowerClients, options: dict[str, Any]) -> Run:
         raise TypeError("`resume=True` needs `out`, the directory of the interrupted run")
     directory = _commands.load(options["out"]).dir
     plan = directory / "plan.yml"
-    names = re.findall(r"\bflower_\d{6,}\b", plan.read_text(encoding="utf-8")) if plan.is_file() else []
+    names = re.findall(r"\bflower_(?:clients_)?\d{6,}\b", plan.read_text(encoding="utf-8")) if plan.is_file() else []
     if isinstance(learner, StrategyClients) or len(names) != 1:
         raise HcddlError(
             f"`{directory}` cannot be resumed: only runs of `hcddl.flower.simulate` without a `strategy` can, because "
@@ -150,9 +245,14 @@ def _resume(learner: FlowerClients, options: dict[str, Any]) -> Run:
         )
     if not learner._clients.is_client_app:
         learner._clients.warnings.add("the clients were created anew; only their `Context.state` was restored")
-    _hcddl.register("learners", names[0], lambda: learner, "clients of Flower", [])
-    try:
-        _commands.command("sim", "--resume", os.path.abspath(directory), "--threads", str(options.get("threads", 0)))
-    finally:
-        _hcddl.forget("learners", names[0])
-    return Run(directory)
+    # The updates in a checkpoint of 0.2.0 hold the changes of statistics, not their values.
+    learner._has_roles = names[0].startswith("flower_clients_")
+    with _registered(learner, names[0]):
+        run = _commands.resume(
+            directory, **{key: options[key] for key in ("threads", "progress", "trackers", "check") if key in options}
+        )
+    if learner._clients.may_cache_draws:
+        learner._clients.warnings.add(
+            "the clients filled their global variables anew; give a cached random split its own seed"
+        )
+    return run

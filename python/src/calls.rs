@@ -40,6 +40,8 @@ pub struct SimulateArguments {
     timeline: bool,
     tensorboard: bool,
     on_round: Option<Py<PyAny>>,
+    #[pyo3(default)]
+    app: Option<Py<PyAny>>,
     progress: bool,
 }
 
@@ -76,7 +78,12 @@ pub fn simulate(
     options.out = given.out;
     options.timeline = given.timeline;
     options.tensorboard = given.tensorboard;
-    call_with(py, stop, given.progress, given.on_round, move |cx| Ok(app::simulate(cx, &options)?.dir))
+    call_with(py, stop, given.progress, given.on_round, move |cx| {
+        if let Some(app) = given.app {
+            Failure::here().app.get_or_init(|| app);
+        }
+        Ok(app::simulate(cx, &options)?.dir)
+    })
 }
 
 #[derive(FromPyObject)]

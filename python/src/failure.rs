@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use std::cell::RefCell;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// What a run and the Python objects in it share.
 #[derive(Debug, Default)]
@@ -21,6 +21,8 @@ pub struct Failure {
     pub interrupt: Arc<AtomicBool>,
     /// Whether an `on_round` callback may raise it.
     pub has_callback: AtomicBool,
+    /// Runs the scenario's Flower app on the thread that began the call.
+    pub app: OnceLock<Py<PyAny>>,
 }
 
 thread_local! {
@@ -103,6 +105,10 @@ impl Host for Here {
             Declared::SendsDeltas => "_sends_deltas",
         };
         crate::rows::declares(name, attribute)
+    }
+
+    fn flower_app(&self, plan: &hcddl::plan::Plan) -> Option<Result<Arc<dyn hcddl::learn::Learner>, String>> {
+        Some(crate::flower::build(plan, &self.0))
     }
 
     fn code_fingerprint(&self, scenario: &str) -> Option<String> {

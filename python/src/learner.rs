@@ -68,6 +68,7 @@ struct InPython {
     has_slow_jobs: bool,
     /// Whether its jobs may do other work than `operations` says.
     counts_work: bool,
+    if_uncounted: Option<String>,
     scored: Option<scoring::Scored>,
     notes: Vec<String>,
     fingerprint: Option<String>,

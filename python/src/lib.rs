@@ -45,7 +45,7 @@ mod _hcddl {
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
     #[pymodule_export]
-    use super::flower::Federation;
+    use super::flower::{counted, summary_table};
     #[pymodule_export]
     use super::rows::{components, forget, is_built_in, names, register, trained_by};
     #[pymodule_export]

@@ -4,7 +4,7 @@ import functools
 
 import pytest
 import torch
-from flower_apps import IDEAL, client_app, model
+from flower_apps import IDEAL
 from test_torch_learner import IMAGES, PAIRS, mlp, segmenter, simulate
 from torch import nn
 from torch.nn import functional
@@ -13,9 +13,7 @@ import hcddl
 import hcddl.flower
 import hcddl.torch
 
-pytestmark = pytest.mark.filterwarnings(
-    "error::hcddl.HcddlWarning", "ignore:the final accuracy", "ignore:the cost of the learner `flower"
-)
+pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final")
 
 
 def learner(**options):
@@ -122,14 +120,3 @@ def test_the_other_files_of_an_app_see_virtual_time(tmp_path, capsys, module):
     for _ in range(2):
         hcddl.flower.run_app(tmp_path, IDEAL, num_supernodes=2, threads=1)
         assert capsys.readouterr().out == "3\n"
-
-
-@pytest.mark.parametrize("policy", ["fedasync", {"name": "fedasync", "alpha": 0.5}])
-def test_fedasync_on_flower_clients_says_when_it_adds_differences(policy):
-    def run(changes):
-        changes = {"topology": "flat(2)", "training.rounds": 2, "tiers.global.policy": policy, **changes}
-        return hcddl.flower.simulate(client_app(), IDEAL, initial_arrays=model(0), set=changes, threads=1)
-
-    with pytest.warns(hcddl.HcddlWarning, match="stale differences"):
-        differences = run({})
-    assert run({"training.update": "model"}).weights["w"] < differences.weights["w"]

@@ -74,7 +74,7 @@ def test_both_kinds_of_client_give_the_same():
 def test_clients_meet_policies_that_flower_does_not_have(policy):
     scenario = {
         "topology": "flat(4)",
-        "training": {"rounds": 60},
+        "training": {"rounds": 90},
         "tiers": {"global": {"policy": policy, "optimizer": "sgd(0.5)"}},
         "devices": {"default": {"name": "fixed", "step_time": "1s"}, "slowdown": {"worker4": 8}},
     }

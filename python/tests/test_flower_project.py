@@ -73,7 +73,7 @@ def test_each_node_has_its_config_and_each_run_fresh_modules(app, config):
         ("sums:server", "sums:client", {}, "is a ClientApp; name a ServerApp"),
         ("sums:server", "other:server", {}, "No module named 'other'"),
         ("supernodes = 2", "supernodes = -2", {}, "expected a positive number"),
-        ('default = "local"', "", {}, "--num-supernodes"),
+        ('default = "local"', "", {}, "`num_supernodes=10`"),
         ("", "", {"run_config": {"round": 2}}, "no key `round`.*rounds, step.size"),
         ("", "", {"node_config": {"worker3": {"x": 1}}}, "`worker3` names no worker"),
     ],

@@ -44,7 +44,9 @@ pub fn check(cx: &Context<'_>, scenario: &Scenario, overrides: &Overrides) -> Re
         let learner = session.learner()?;
         let notes = learner.notes();
         let mut lines = explain::plan(&session.plan, Some(learner.as_ref()));
-        lines.extend(Memory::of(&session.plan, learner.as_ref(), cx.registry)?.lines());
+        if session.plan.flower().is_none() {
+            lines.extend(Memory::of(&session.plan, learner.as_ref(), cx.registry)?.lines());
+        }
         let look = learner.look();
         explain::with_samples(&mut lines, look.lines);
         look.doubts.iter().for_each(|doubt| cx.warn(doubt));

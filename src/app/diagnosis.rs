@@ -89,7 +89,7 @@ fn gain(
 ) -> Option<f64> {
     let commits = (summary.commits.saturating_mul(EVENTS_MAX) / summary.events.max(1)).min(summary.commits);
     // A run without training cannot know the work that the user's code decides.
-    let is_counted = learner.capabilities().counted_work.is_some();
+    let is_counted = learner.capabilities().counted_work.is_some() || plan.flower().is_some();
     if is_counted || commits == 0 || diagnosis.kind == Kind::Wait || plan.schedule.is_some() {
         return None;
     }

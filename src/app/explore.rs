@@ -75,6 +75,7 @@ pub fn explore(cx: &Context<'_>, options: &SearchOptions) -> Result<Search, Erro
 fn search(cx: &Context<'_>, options: &SearchOptions) -> anyhow::Result<Search> {
     check_threads(options.threads)?;
     let session = session::load(&options.scenario, &options.overrides, cx)?;
+    session.refuse_app("explore", "vary `seeds.interleaving` in a study")?;
     let plan = &session.plan;
     plan.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
     let learner = session.learner_to_simulate()?;

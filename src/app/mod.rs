@@ -51,8 +51,6 @@ pub(crate) mod engine;
 mod error;
 mod explore;
 mod export;
-#[doc(hidden)]
-pub mod flower;
 pub(crate) mod gallery;
 pub(crate) mod import;
 mod init;
@@ -80,6 +78,8 @@ pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};
 pub use hcddl_domain::error::UserError;
 pub use hcddl_report::export::predictions::Predictions;
+#[doc(hidden)]
+pub use hcddl_sim::sim::driven::cluster as flower_cluster;
 pub use hcddl_view::{ViewOptions, Viewer};
 pub use init::{Example, InitOptions, init};
 pub use input::{Overrides, Scenario};

@@ -109,11 +109,15 @@ fn write(cx: &Context<'_>, options: &ReportOptions) -> anyhow::Result<files::Wri
 fn card(source: &mut Source, dir: &Path, cx: &Context<'_>) -> Vec<(String, String)> {
     let file = match source {
         Source::Run(run) if run.deployed => return validity::deployed(),
-        Source::Run(_) if dir.join(super::flower::APP_FILE).is_file() => return super::flower::card(dir, cx),
         Source::Run(_) => dir.join(file::PLAN),
         Source::Study(_) => dir.join("scenario.yml"),
     };
     let session = match source {
+        Source::Run(_) if dir.join(file::FLOWER).is_file() => {
+            // The plan.yml of 0.2.0 does not name the app.
+            let sets = vec!["flower.strategy=unknown".to_owned(), "training.rounds=1".to_owned()];
+            session::load(&super::Scenario::file(&file), &Overrides { sets, ..Overrides::default() }, cx)
+        }
         Source::Run(_) => session::of_run(dir, &Overrides::default(), cx),
         Source::Study(_) => session::of_study(dir, cx),
     };

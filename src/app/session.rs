@@ -146,6 +146,14 @@ impl Session<'_> {
         self.written.source.option_error(path, error)
     }
 
+    /// Refuses a command that cannot apply to a Flower app.
+    pub fn refuse_app(&self, command: &str, next_step: &str) -> Result<(), UserError> {
+        let message = format!("`{command}` does not apply to a Flower app");
+        self.plan
+            .flower()
+            .map_or(Ok(()), |_| Err(self.written.source.error("flower", message, "", next_step)))
+    }
+
     /// The dataset with the preprocessing that a pretrained model brings.
     pub fn dataset(&self) -> Result<hcddl_domain::Choice, UserError> {
         self.plan

@@ -224,6 +224,12 @@ fn run(
         Start::Resume(dir) => RunDir::open(dir)?,
         Start::New(_) => RunDir::create(out, &session.plan.name)?,
     };
+    // An app may change the working directory.
+    let dir = if session.plan.flower().is_some() {
+        RunDir::create(Some(&std::path::absolute(dir.path())?), "")?
+    } else {
+        dir
+    };
     let dir = dir.synced_on_request();
     let has_only_ended =
         is_resumed && dir.join(file::SUMMARY).is_file() && !dir.join(checkpoint::FILE).is_file();
@@ -311,6 +317,7 @@ fn open(
         (Recorder::resume_at(dir, plan, recording, &checkpoint.observer)?, text)
     } else {
         let text = session.effective()?;
+        learner.capabilities().app.iter().try_for_each(|app| dir.write(file::FLOWER, app.description()))?;
         dir.write(file::PLAN, &text)?;
         (Recorder::create(dir, plan, recording)?, text)
     };
@@ -341,6 +348,9 @@ fn save_model(
     values: &[f32],
     summary: &Summary,
 ) -> anyhow::Result<()> {
+    if let Some(app) = learner.capabilities().app {
+        return Ok(safetensors::save(&dir.join(file), &app.tensors(), values)?);
+    }
     let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
     Ok(dir.write(file, &summary.label_model(file, &bytes).unwrap_or(bytes))?)
 }
@@ -378,6 +388,7 @@ pub(super) fn finish(
     let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.summary);
     let _running = recorder.take_monitor();
     let mut warnings = recorder.finish(&result.summary)?;
+    warnings.extend_from_slice(result.summary.warnings());
     warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));
     repeat.finish(&result.summary);
     dir.write(file::REPEAT, &repeat.to_json())?;

@@ -7,6 +7,7 @@ use hcddl_sim::study::design::RUNS_MAX;
 use hcddl_sim::study::dir::{StudyJson, default_dir, file};
 use hcddl_sim::study::outcome::Status;
 use hcddl_sim::study::{Study, StudyDir, merge, summary};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
@@ -165,10 +166,11 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     }
     cx.emit(Event::StudyStarted { runs: all, done: all - left });
     let interrupt = cx.interrupt();
-    let mut failed = Vec::new();
+    let (mut failed, mut warnings) = (Vec::new(), BTreeSet::new());
     let work = Work { study: &study, dir: &out, runs: pending, parallel: options.threads, data };
     let ran = options.engine.run(cx, work, &mut |finished| {
         dir.push(&finished)?;
+        warnings.extend(finished.summary.iter().flat_map(|summary| summary.warnings().to_vec()));
         if finished.status == Status::Failed {
             failed.push((finished.run, finished.reason.clone()));
         }
@@ -180,6 +182,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     let written = dir.write_tables();
     ran?;
     written?;
+    warnings.iter().for_each(|warning| cx.warn(warning));
     tell_failed(cx, &study, &failed);
     super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| cx.warn(warning));
     let ending = match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {

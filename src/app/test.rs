@@ -92,6 +92,9 @@ fn attempt(
         Err(error) => return (seeds, vec![error.to_string()]),
     };
     let ran = session.run(learner, &engine, &mut Silent, Arc::clone(interrupt), None);
+    ran.iter()
+        .flat_map(|ran| ran.summary.warnings())
+        .for_each(|warning| cx.warn(&format!("{}: {warning}", file.display())));
     (
         seeds,
         ran.map_or_else(

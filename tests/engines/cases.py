@@ -134,3 +134,23 @@ def tunes_as_locally(engine):
         subprocess.run([*NATIVE, "tune", *arguments], check=True)
     for name in "studies/001/runs.csv", "result.json", "best.yml":
         assert Path("here", name).read_text() == Path("there", name).read_text()
+
+
+def runs_a_flower_app(engine):
+    tests = Path(__file__).parents[2] / "python/tests"
+    write("app/helpers.py", (tests / "flower_apps.py").read_text())
+    write("app/pyproject.toml", "[tool.flwr.app]\ncomponents = {serverapp = 'app:server', clientapp = 'app:client'}")
+    write(
+        "app/app.py",
+        "from helpers import *\nfrom flwr.serverapp.strategy import FedAvg\n"
+        "server, client = server_app(lambda grid: FedAvg().start(grid, model(1), 2)), client_app()\n",
+    )
+    file = write(
+        "studies/flower.yml",
+        "scenario: {topology: flat(2), flower: {app: ../app}}\n"
+        "axes: {network.lan.latency: [1ms, 1s]}\nseeds: {data: 1, init: 1, interleaving: 1}",
+    )
+    options = {"program": PIP, "FLWR_TELEMETRY_ENABLED": "0"}
+    study(file, out="here", **options)
+    assert "the cost of training is unknown" in study(file, *engine, **options)
+    assert_same_tables()

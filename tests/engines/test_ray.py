@@ -62,3 +62,7 @@ def test_an_unreachable_cluster_and_a_missing_package_are_named():
     assert "ray://HOST:10001" in cases.study(*ray, "--address", "http://127.0.0.1:8265", code=2)
     Path(write("bare", f'#!/bin/sh\nexec "{sys.executable}" -S "$@"\n')).chmod(0o755)
     assert "hcddl[ray]" in cases.study(*ray, "--python", "./bare", code=2)
+
+
+def test_a_flower_app_gives_the_local_results():
+    cases.runs_a_flower_app(RAY)

@@ -54,3 +54,7 @@ def test_python_sends_its_components():
 
 def test_tuning_gives_the_local_result():
     cases.tunes_as_locally(SLURM)
+
+
+def test_a_flower_app_gives_the_local_results():
+    cases.runs_a_flower_app(SLURM)

@@ -54,6 +54,29 @@ pub struct Capabilities<'a> {
     /// Knows the cost of a job only once it has run.
     #[doc(hidden)]
     pub counted_work: Option<&'a dyn CountedWork>,
+    /// Brings its own server, and uses only the simulated network and devices.
+    #[doc(hidden)]
+    pub app: Option<&'a dyn App>,
+}
+
+/// A program with its own control flow: a Flower app. It and the simulator take turns, and speak JSON.
+#[doc(hidden)]
+pub trait App {
+    /// Its name and configuration, as `flower.json` has them.
+    fn description(&self) -> &str;
+    /// Begins a run on this cluster.
+    fn start(&self, cluster: &str) -> Box<dyn AppRun + '_>;
+    /// The tensors of its latest run's model, which only the end of a run shows.
+    fn tensors(&self) -> Vec<(String, Vec<usize>)>;
+}
+
+/// One run of an [`App`].
+#[doc(hidden)]
+pub trait AppRun {
+    /// Answers the simulator's report with a step; `None` if the app has broken.
+    fn step(&mut self, report: &str) -> Option<String>;
+    /// The values of the final model, and warnings.
+    fn finish(&mut self) -> (Vec<f32>, Vec<String>);
 }
 
 /// What a job has really done.
@@ -71,6 +94,8 @@ pub struct Counted {
 pub trait CountedWork {
     /// The work of this thread's jobs since the last call.
     fn take(&self) -> Counted;
+    /// The warning for a run in which nothing could be counted.
+    fn if_uncounted(&self) -> Option<String>;
 }
 
 /// The memory-mapped weights of a pretrained model, which all nodes of a process share.

@@ -101,6 +101,11 @@ pub trait Host: Send + Sync {
     fn learner_declares(&self, _name: &str, _what: Declared) -> bool {
         false
     }
+    /// Checks and loads the Flower app of a plan, if it can run one.
+    #[doc(hidden)]
+    fn flower_app(&self, _plan: &crate::plan::Plan) -> Option<Result<Arc<dyn hcddl_learn::Learner>, String>> {
+        None
+    }
     /// A digest of the code of its components that a scenario, given as JSON, names; `None` if it names none.
     #[doc(hidden)]
     fn code_fingerprint(&self, _scenario: &str) -> Option<String> {

@@ -98,6 +98,18 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     }
     let seeds = plan.seeds;
     say("seeds", format!("data {}, init {}, interleaving {}", seeds.data, seeds.init, seeds.interleaving));
+    if let Some(flower) = plan.flower() {
+        let app = flower["app"].as_str().map_or(String::new(), |app| format!(" in {app}"));
+        let of_the_app = ["model", "data", "training", "ends", "tier", "evaluation"];
+        lines.retain(|(subject, _)| !of_the_app.iter().any(|own| subject.starts_with(own)));
+        lines.insert(
+            2,
+            (
+                "training".to_owned(),
+                format!("a Flower app{app}; the server's own computation takes no virtual time"),
+            ),
+        );
+    }
     lines
 }
 

@@ -77,7 +77,11 @@ impl Sim {
         }
         let (mut runs, mut warned) = (Vec::new(), BTreeSet::new());
         let run = |index: usize| {
-            self.load(seeds[index], None).map(|loaded| (self.simulate(&loaded), loaded.warnings))
+            self.load(seeds[index], None).map(|loaded| {
+                let run = self.simulate(&loaded);
+                let warnings = run.as_ref().map_or(loaded.warnings, |run| run.warnings.clone());
+                (run, warnings)
+            })
         };
         in_order(&self.registry, seeds.len(), self.threads(), run, |result| {
             let (run, warnings) = result?;
@@ -105,12 +109,12 @@ impl Sim {
             return Err(loaded.failure(reasons, None));
         }
         Ok(Run {
+            warnings: [&loaded.warnings, result.summary.warnings()].concat(),
             summary: result.summary,
             commits: history.commits,
             evaluations: history.evaluations,
             nodes: plan.nodes.iter().map(|node| node.name.to_string()).collect(),
             weights: result.model.values().unwrap_or_default().to_vec(),
-            warnings: loaded.warnings.clone(),
         })
     }
 }

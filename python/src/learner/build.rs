@@ -93,6 +93,7 @@ fn read(
         has_validation: adapter.getattr("has_validation")?.extract()?,
         has_slow_jobs: adapter.getattr("is_parallel")?.extract()?,
         counts_work: adapter.getattr("counts_work")?.extract()?,
+        if_uncounted: adapter.getattr("if_uncounted")?.extract()?,
         scored: adapter.getattr("scored")?.extract()?,
         notes: adapter.getattr("notes")?.extract()?,
         fingerprint: adapter.getattr("fingerprint")?.extract()?,

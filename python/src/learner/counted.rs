@@ -32,6 +32,10 @@ impl InPython {
 }
 
 impl CountedWork for InPython {
+    fn if_uncounted(&self) -> Option<String> {
+        self.if_uncounted.clone()
+    }
+
     fn take(&self) -> Counted {
         let parts = DONE.take();
         let steps = parts.iter().map(|part| part.steps).sum();

@@ -26,6 +26,7 @@ pub(super) async fn open(cx: &Context<'_>, options: &mut StartOptions) -> anyhow
     let reach = Reach::open(&options.connection, roster.endpoint.as_ref()).await?;
     if let Hosts::Join(join) = &mut options.hosts {
         let session = session::load(&options.scenario, &options.overrides, cx)?;
+        session.refuse_app("deploy", "deploy it with `flwr run`")?;
         let (hosts, pins) = wait(cx, join, &reach, &session.plan).await?;
         (join.joined, join.placement) = (hosts, pins.into_iter().collect());
     }

@@ -26,6 +26,7 @@ impl<'a> Target<'a> {
     /// Reads scenario and inventory and places the nodes.
     pub fn load(options: &StartOptions, cx: &'a Context<'a>) -> anyhow::Result<Self> {
         let mut session = session::load(&options.scenario, &options.overrides, cx)?;
+        session.refuse_app("deploy", "deploy it with `flwr run`")?;
         if let super::Hosts::Join(join) = &options.hosts {
             session.plan.deploy.placement.clone_from(&join.placement);
         }

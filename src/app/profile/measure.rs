@@ -30,6 +30,7 @@ const LARGE_STEP_FLOPS: f64 = 5e8;
 
 pub fn measure(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<String> {
     let session = session::load(&options.scenario, &options.overrides, cx)?;
+    session.refuse_app("profile", "time one training call, and set `step_time`")?;
     let plan = &session.plan;
     let name = format!("{}-profile-{}", utc::stamp(SystemTime::now()), file_name(&plan.name));
     let out = options.out.clone().unwrap_or(Path::new("runs").join(name));

@@ -18,7 +18,7 @@ use std::sync::OnceLock;
 /// # Errors
 /// When the directory is damaged or from a newer release, or `overrides` are wrong.
 pub fn of_run<'a>(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> Result<Session<'a>, UserError> {
-    if dir.join(crate::app::flower::APP_FILE).is_file() {
+    if dir.join(file::FLOWER).is_file() {
         let message = "Flower's own code ran this training, so hcddl cannot rebuild its model or its state";
         let next_step =
             "to repeat the run, start the app again with this directory's plan.yml as the scenario";

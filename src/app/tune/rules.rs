@@ -54,6 +54,9 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
             .for_each(|keys| drop(keys.shift_remove("target_accuracy")));
         scenario["training"]["target"] = json!(target);
     }
+    if task.plan.flower().is_some() {
+        return;
+    }
     let written = scenario["evaluation"].take();
     let is_as_written = phase == Phase::Test && !rules.is_former;
     let every = if is_as_written && candidate == BASELINE && own.every > 0 {

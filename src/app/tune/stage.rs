@@ -32,7 +32,7 @@ pub fn run(cx: &Context<'_>, search: &Search<'_>, store: &Store, state: &mut Sta
         (Budget::Time(_), Phase::Rung(_)) => search.left_to_search(state),
         _ => f64::INFINITY,
     };
-    let ran = study_within(cx, &options, seconds);
+    let ran = study_within(cx, search.task, &options, seconds);
     state.stages[number].wall_time_s += store.lap().as_secs_f64();
     if cx.token.is_cancelled() {
         cx.note("interrupted", "repeat the command to continue the search");
@@ -83,11 +83,15 @@ pub fn check_code(cx: &Context<'_>, task: &Task<'_>, store: &Store, state: &Stat
 /// Runs a study that shows only its progress, and cancels it after `seconds`.
 fn study_within(
     cx: &Context<'_>,
+    task: &Task<'_>,
     options: &StudyOptions,
     seconds: f64,
 ) -> Result<app::StudyResult, app::Error> {
     let (token, observer, started) = (CancelToken::default(), cx.observer.clone(), Instant::now());
+    let warned = Arc::clone(&task.warned);
     let forward = move |event: Event<'_>| match (event, &observer) {
+        (Event::Warning(text), _)
+            if warned.lock().is_ok_and(|mut warned| !warned.insert(text.to_owned())) => {}
         (Event::Step { .. } | Event::Advice(_) | Event::Note { topic: "failed", .. }, _) | (_, None) => {}
         (_, Some(observer)) => observer.on(event),
     };

@@ -16,7 +16,9 @@ use hcddl_protocol::policy::Composition;
 use hcddl_runtime::record::provenance::{Fingerprints, fingerprints};
 use serde_json::{Map, Value, json};
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 /// The fraction of the training samples that is held out, unless the data have a validation set.
 pub const VALIDATION: f64 = 0.15;
@@ -39,6 +41,10 @@ pub struct Task<'a> {
     pub epoch: u64,
     /// The dataset with a validation split, if it has none of its own.
     pub split_data: Option<Value>,
+    /// That of a Flower app, with its defaults.
+    pub run_config: Map<String, Value>,
+    /// The warnings of runs so far, which every stage would repeat.
+    pub warned: Arc<Mutex<BTreeSet<String>>>,
     /// Why the model cannot be trained with plain gradients, as with batch normalisation.
     gradient_error: OnceCell<Option<UserError>>,
 }
@@ -83,7 +89,10 @@ impl<'a> Task<'a> {
             ));
         }
         let batches: u64 = clients(&plan).map(|node| learner.batches_per_epoch(node)).sum();
+        let app = learner.capabilities().app.map(|app| app.description().parse::<Value>()).transpose()?;
         Ok(Self {
+            run_config: app.and_then(|app| app["run_config"].as_object().cloned()).unwrap_or_default(),
+            warned: Arc::default(),
             registry: cx.registry,
             target: plan.target().expect("a scenario without one was refused"),
             rules: Rules::of(options),
@@ -124,7 +133,9 @@ impl<'a> Task<'a> {
         {
             return Err(error.clone());
         }
-        value["evaluation"]["every"] = self.evaluation_interval(&plan).into();
+        if plan.flower().is_none() {
+            value["evaluation"]["every"] = self.evaluation_interval(&plan).into();
+        }
         Ok((value, plan))
     }
 

@@ -3,6 +3,7 @@
 
 use super::Source;
 use super::file::ScenarioFile;
+use super::flower::{self, FlowerFile};
 use crate::plan::extension::ThresholdMetric;
 use hcddl_domain::error::UserError;
 use schemars::{JsonSchema, SchemaGenerator};
@@ -91,6 +92,7 @@ impl Source {
         for (section, key, value) in self.added.entries().into_iter().filter(|(.., value)| !value.is_null()) {
             scenario[section][key] = value;
         }
+        flower::put_back(scenario);
     }
 }
 
@@ -102,11 +104,16 @@ pub(super) fn beside(path: &str) -> impl Iterator<Item = String> {
         .into_iter()
         .filter(move |(section, ..)| Some(section.as_str()) == own)
         .map(|(_, key, _)| key)
+        .chain(own.is_none().then(|| flower::KEY.to_owned()))
 }
 
 /// The schema of a scenario with the added keys.
-pub(super) fn schema(generator: SchemaGenerator) -> Value {
+pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
+    let mut app = generator.subschema_for::<Option<FlowerFile>>().to_value();
     let mut schema = generator.into_root_schema_for::<ScenarioFile>().to_value();
+    app["description"] = schema["$defs"]["FlowerFile"]["description"].clone();
+    app["default"] = Value::Null;
+    schema["properties"][flower::KEY] = app;
     let added = SchemaGenerator::default().into_root_schema_for::<AddedKeys>().to_value();
     for (section, definition) in added["$defs"].as_object().into_iter().flatten() {
         if schema["$defs"].get(section).is_none() {

@@ -172,6 +172,13 @@ impl Written {
         shards: &[Option<u32>],
     ) -> Result<Option<Arc<dyn Learner>>, UserError> {
         let (learning, seeds) = (&plan.learning, plan.seeds);
+        if plan.flower().is_some() {
+            let next = "use the `hcddl` command of the Python package, with the extra `flower`";
+            let app = registry.host.as_ref().and_then(|host| host.flower_app(plan));
+            let app =
+                app.ok_or_else(|| self.source.error("flower", "a Flower app needs Python", "", next))?;
+            return app.map(Some).map_err(|message| self.source.error("flower", message, "", ""));
+        }
         if let Some(choice) = &learning.learner {
             let table: &dyn Tables = registry;
             let row = table.of::<dyn Learner>().get(&choice.name);

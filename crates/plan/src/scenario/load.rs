@@ -160,6 +160,7 @@ impl Base {
             })?;
         }
         written.locate_model(&folder);
+        written.locate_app(&folder);
         unread_topology(&written, &folder)?;
         if let Some(name) = file_name(&written.file.topology) {
             let path = folder.join(name);
@@ -238,9 +239,13 @@ fn interpret(
         let next_step = format!("run it with `hcddl study {}`", source.file);
         return Err(UserError::in_file(&source.file, "is a study, not a scenario", next_step));
     }
+    let app = super::flower::take(&mut source, &mut value)?;
     aliases::translate(&mut source, &mut value)?;
     prepare(&source, &mut value)?;
     source.take_added_keys(&mut value)?;
+    if let Some(app) = app {
+        value["learner"] = app;
+    }
     let file = typed(&source, value)?;
     Ok(Written { file, source, topology: None, schedule: None, notes })
 }

@@ -18,6 +18,7 @@ pub mod draw;
 #[doc(hidden)]
 pub mod embedded;
 pub mod file;
+mod flower;
 mod graphs;
 mod laid_in;
 mod learner;

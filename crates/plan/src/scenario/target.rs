@@ -43,6 +43,10 @@ impl Target {
 
     /// Why a run never measures the metric. Users' own metrics are known only once it runs.
     pub(super) fn misfit(&self, plan: &Plan, learner: &dyn Learner) -> Option<String> {
+        // Only its run shows what an app measures.
+        if plan.flower().is_some() {
+            return None;
+        }
         let (metric, base) = (&self.metric, self.base());
         let is_sum = base == "loss" || Some(base) == learner.score();
         let is_built_in =

@@ -17,6 +17,8 @@ pub struct RunDir {
 
 /// File names in a run directory.
 pub mod file {
+    /// Describes a Flower app, and marks a run that only the app can repeat.
+    pub const FLOWER: &str = "flower.json";
     /// The scenario as it was run.
     pub const PLAN: &str = "plan.yml";
     /// A row for each evaluation.

@@ -45,6 +45,12 @@ pub struct ComputeState {
     /// The shortest counted job of each node.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     shortest: BTreeMap<NodeId, Span>,
+    /// The operations of the smallest of all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    least_flops: Option<f64>,
+    /// Whether any of those jobs multiplied matrices.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_counted: bool,
 }
 
 /// See the module.

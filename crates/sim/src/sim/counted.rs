@@ -59,7 +59,6 @@ impl<R: Runner> Conductor<'_, R> {
             count.get_or_init(take);
             outcome
         }));
-        let result = if is_first { Promise::Ready(self.outcome_of(result)) } else { result };
         let key = self.jobs.insert(Job {
             node,
             job,
@@ -70,7 +69,8 @@ impl<R: Runner> Conductor<'_, R> {
             shared: false,
             open,
         });
-        self.schedule_end(key, duration);
+        let rest = is_first.then(|| self.close(key)).flatten().unwrap_or_default();
+        self.schedule_end(key, duration + rest);
     }
 
     /// Gives an open job its real duration, and returns by how much that has grown.

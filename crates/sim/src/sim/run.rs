@@ -114,6 +114,9 @@ fn to_the_end((ended, _): (Ended, Kept)) -> Result<RunResult, RunError> {
 }
 
 fn carry(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(Ended, Kept), RunError> {
+    if let Some(app) = parts.learner.capabilities().app {
+        return Ok((Ended::Result(Box::new(super::driven::run(parts, app)?)), Kept::default()));
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
     let runner = AnyRunner::new(parts.options.runner, parts.plan.nodes.len());
     runtime.block_on(drive(parts, start, imposed, runner))
@@ -387,6 +390,10 @@ impl<'a, R: Runner> Conductor<'a, R> {
             kernels: Isa::best().name().to_owned(),
             ..Summary::of(self.plan, reason, metrics)
         };
+        self.compute
+            .uncounted(self.core.tools.learner.as_ref())
+            .into_iter()
+            .for_each(|text| summary.warn(text));
         // Jobs after the last evaluation count too.
         let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);
         if let Some(epsilon) = spent {

@@ -59,7 +59,7 @@ fn keep() -> Level {
     Level { label: "as written".to_owned(), edit: Edit::Keep }
 }
 
-fn set(label: &str, key: &str, value: Value) -> Level {
+pub(super) fn set(label: &str, key: &str, value: Value) -> Level {
     Level { label: label.to_owned(), edit: Edit::Set(Changes::from_iter([(key.to_owned(), value)])) }
 }
 
@@ -69,7 +69,7 @@ fn unordered(name: &str, inertia: f64, mut levels: Vec<Level>) -> Dimension {
 }
 
 /// `own` is the place of the user's setting among the levels.
-fn ordered(name: &str, inertia: f64, own: usize, mut levels: Vec<Level>) -> Dimension {
+pub(super) fn ordered(name: &str, inertia: f64, own: usize, mut levels: Vec<Level>) -> Dimension {
     levels.insert(own.min(levels.len()), keep());
     Dimension { name: name.to_owned(), levels, is_ordered: true, inertia, is_basic: false }
 }

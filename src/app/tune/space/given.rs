@@ -12,7 +12,8 @@ use serde_json::{Map, Value, json};
 use std::path::Path;
 
 /// The keys that may vary, with all below them.
-const TUNABLE: [&str; 13] = [
+const TUNABLE: [&str; 14] = [
+    "flower.run_config",
     "tiers",
     "peers",
     "topology",

@@ -2,6 +2,7 @@
 
 mod built_in;
 mod given;
+mod run_config;
 mod tier;
 mod topology;
 
@@ -79,6 +80,7 @@ impl Space {
     pub fn new(task: &Task<'_>, options: &TuneOptions) -> anyhow::Result<Self> {
         Ok(match &options.space {
             Some(path) => given::read(task, path)?,
+            None if task.plan.flower().is_some() => run_config::space(task, &options.only)?,
             None => built_in::space(task, &options.only)?,
         })
     }

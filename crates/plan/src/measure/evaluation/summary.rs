@@ -47,6 +47,9 @@ pub struct EvaluationSummary {
     pub confusion_matrix: Vec<Vec<u64>>,
     /// The sites that answered.
     pub sites: Vec<SiteSummary>,
+    /// Doubts about the run's figures that only running the user's code has shown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The sites that did not.
     pub missing: Vec<String>,
     /// Each site's share of the committed updates, by the name of its worker.
@@ -154,5 +157,19 @@ impl EvaluationSummary {
             ));
         }
         caveats
+    }
+}
+
+impl crate::measure::outcome::Summary {
+    /// See [`EvaluationSummary::warnings`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        self.evaluation.as_ref().map_or(&[], |evaluation| &evaluation.warnings)
+    }
+
+    #[doc(hidden)]
+    pub fn warn(&mut self, text: String) {
+        self.evaluation.get_or_insert_default().warnings.push(text);
     }
 }

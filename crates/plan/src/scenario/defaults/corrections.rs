@@ -17,7 +17,8 @@ const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::THIRD,
         affects: |plan| plan.learning.learner.as_ref().is_some_and(|learner| learner.name != "quadratic"),
-        text: "a PyTorch `fit` with a loader of its own is not charged a whole job for each batch",
+        text: "a Python learner's `flops` run at the device's measured rate, not its peak, and a `fit` with a loader \
+               of its own is not charged a whole job for each batch",
     },
     Correction {
         until: Revision::THIRD,

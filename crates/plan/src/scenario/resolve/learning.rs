@@ -163,6 +163,9 @@ const DATA_SETTINGS: [&str; 5] =
 
 fn learner(cx: &mut Resolver<'_>) -> Result<Option<Choice>, UserError> {
     let Some(pick) = &cx.file.learner else { return Ok(None) };
+    if cx.file.flower().is_some() {
+        return pick.choice().map(Some).map_err(|error| cx.source.option_error("flower", error));
+    }
     let learner = cx.named(pick, "learner")?;
     let reads_data = cx.registry.learner_reads_data(Some(&learner));
     let replaced = NOT_IN_LEARNERS.into_iter().chain(chosen_data_dir(cx));

@@ -5,6 +5,7 @@ mod compatibility;
 mod deploy;
 mod evaluation;
 mod faults;
+mod flower;
 mod injections;
 mod learning;
 mod lines;
@@ -110,6 +111,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
         codecs: std::mem::take(&mut cx.codecs),
         warnings: Vec::new(),
     };
+    flower::check(&cx, &plan)?;
     plan.learning.sites = sites::resolve(&mut cx, &plan)?;
     evaluation::complete(&mut cx, &mut plan)?;
     privacy::complete(&mut cx, &mut plan)?;

@@ -35,6 +35,10 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
             ));
         }
     }
+    if cx.file.flower().is_some_and(|app| app.strategy.is_none()) {
+        // A ServerApp evaluates and ends by itself.
+        return Ok(StopPlan { rounds: None, time, target_accuracy: target });
+    }
     if (target.is_some() || general.is_some()) && training.rounds.is_none() && time.is_none() {
         return Err(cx.source.error(
             key,

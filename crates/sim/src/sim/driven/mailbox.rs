@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// Makes a node send [`Mail::outgoing`]. Going through the node keeps retransmission in the path.
 pub(super) const SEND: Token = Token(0);
 pub(super) const WAKE: Token = Token(1);
+pub(super) const SLEEP: Token = Token(2);
 /// Ends the event loop so that the driver can react. Nothing else ends a driven run for this reason.
 pub(super) const PAUSE: Reason = Reason::Rounds;
 
@@ -45,6 +46,7 @@ impl Node for Mailbox {
                 return out.0.extend(mail.outgoing.take().map(|(to, message)| Effect::Send { to, message }));
             }
             Event::Timer(WAKE) => Notice::Woken,
+            Event::Timer(SLEEP) => Notice::Slept { node: cx.me },
             Event::Received { message, .. } => Notice::Received { node: cx.me, id: message.head.version.0 },
             Event::Done { job, .. } => Notice::Computed { node: cx.me, id: job.0 },
             Event::Up(node) if self.is_server => Notice::Up { node },

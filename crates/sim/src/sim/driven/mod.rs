@@ -6,46 +6,68 @@
 mod mailbox;
 mod protocol;
 
-pub use protocol::{Command, Computation, Notice, Report, Step};
+pub use protocol::cluster;
 
-use super::Parts;
 use super::conductor::Conductor;
-use super::heap::Pending;
 use super::jobs::{Job, Promise};
-use hcddl_cluster::device::{JobCost, Profile};
-use hcddl_domain::operation::Operations;
+use super::{Parts, RunResult};
+use hcddl_cluster::device::JobCost;
+use hcddl_domain::digest::of_values;
 use hcddl_domain::work::UpdateKind;
-use hcddl_domain::{Coded, Data, Head, JobId, Message, NodeId, Params, Time, Version};
-use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Summary};
+use hcddl_domain::{Coded, Data, Head, JobId, Message, NodeId, OptionError, Params, Span, Time, Version};
+use hcddl_learn::capability::{App, AppRun};
+use hcddl_plan::measure::outcome::{Clock, CommitRow, EvaluationRow, SimOptions};
+use hcddl_plan::plan::Target;
 use hcddl_protocol::node::{Commit, Contribution, Event, Outcome, Reason, Train, Trained, Work};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Carrier;
-use hcddl_runtime::run::rules::Beginning;
-use mailbox::{Mailboxes, PAUSE, SEND, WAKE};
+use hcddl_runtime::run::compute::counted_cost;
+use hcddl_runtime::run::rules::{Beginning, Took};
+use mailbox::{Mailboxes, PAUSE, SEND, SLEEP, WAKE};
+use protocol::{Command, Computation, Notice, Report, Step};
+use serde_json::json;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-/// Runs a plan with one server, until the driver ends it. The plan's learner and policy are not used.
-///
-/// # Errors
-/// [`RunError`].
-pub fn run(parts: Parts<'_>, driver: &mut dyn FnMut(Report) -> Step) -> Result<Summary, RunError> {
-    let (started, plan) = (Instant::now(), parts.plan);
-    let init = Params::absent(parts.learner.params_len());
+/// Runs a plan with one server, until the app ends it. The plan's policy is not used.
+pub(super) fn run(parts: Parts<'_>, app: &dyn App) -> Result<RunResult, RunError> {
+    let Parts { plan, registry, learner, options, observer, director, interrupt } = parts;
+    if director.is_some() || options.clock == Clock::Real {
+        let message = "exploration, schedules and the real clock do not apply to a Flower app";
+        return Err(RunError::Build(OptionError::new("flower", message, "")));
+    }
+    let (started, target, mut cluster) = (Instant::now(), plan.target(), cluster(plan));
+    cluster["threads"] = options.threads.into();
+    // A run without a directory is one of many.
+    cluster["is_quiet"] = options.checkpoint_dir.is_none().into();
+    let mut running = app.start(&cluster.to_string());
+    // Only the app can evaluate its model, and no checkpoint can hold its state.
+    let (plan, options) = (&mut plan.clone(), &SimOptions { threads: 1, ..SimOptions::default() });
+    (plan.evaluation.at_start, plan.stop.target_accuracy) = (false, None);
+    let (written_target, plan) = (plan.evaluation.extension.target.take(), &*plan);
+    let init = Params::absent(learner.params_len());
+    let parts = Parts { plan, registry, learner, options, observer, director: None, interrupt };
     let conductor = Conductor::assemble(parts, Mailboxes::new(plan), &init)?;
     let server = plan.nodes.iter().find_map(|node| node.parent).expect("the plan has a server");
     let (version, jobs_started) = (version_row(&conductor), vec![0; plan.nodes.len()]);
-    let mut driven = Driven { conductor, server, version, jobs_started, alarm: None };
+    let mut driven = Driven { conductor, server, version, jobs_started, alarm: None, target, streak: None };
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
-    runtime.block_on(async {
+    let mut summary = runtime.block_on(async {
         driven.conductor.begin_run(&init).await?;
-        let reason = driven.follow(driver).await?;
-        let probe = &mut driven.conductor.probe.state;
-        probe.evaluated = Some(driven.version.version);
-        probe.target_reached = (reason == Reason::Target).then_some(driven.version.at);
-        driven.conductor.finished = Some(reason);
-        Ok(driven.conductor.end(&init, started).await?.summary)
-    })
+        driven.conductor.finished = Some(driven.follow(running.as_mut()).await?);
+        driven.conductor.probe.state.evaluated = Some(driven.version.version);
+        Ok::<_, RunError>(driven.conductor.end(&init, started).await?.summary)
+    })?;
+    let (values, warnings) = running.finish();
+    summary.weight_digest = of_values(&values).to_string();
+    warnings.into_iter().for_each(|text| summary.warn(text));
+    if written_target.is_some() {
+        summary.evaluation.get_or_insert_default().target = written_target;
+    }
+    summary.evaluation.iter_mut().for_each(|evaluation| evaluation.version = Version(summary.commits));
+    let model = if values.is_empty() { Params::absent(0) } else { Params::new(values) };
+    Ok(RunResult { summary, model, models: BTreeMap::new(), best: None })
 }
 
 struct Driven<'a> {
@@ -56,21 +78,34 @@ struct Driven<'a> {
     /// By node; names the random draws of the next job.
     jobs_started: Vec<u64>,
     alarm: Option<Time>,
+    target: Option<Target>,
+    streak: Option<(Time, u32)>,
 }
 
 impl Driven<'_> {
-    async fn follow(&mut self, driver: &mut dyn FnMut(Report) -> Step) -> Result<Reason, RunError> {
-        let mut ended = None;
+    async fn follow(&mut self, app: &mut dyn AppRun) -> Result<Reason, RunError> {
+        let (mut ended, mut duration) = (None, None);
         loop {
             let notices = std::mem::take(&mut self.conductor.core.runner.mail.open().notices);
             self.alarm.take_if(|_| notices.contains(&Notice::Woken));
-            let report = Report { now: self.conductor.now, notices, ended: ended.clone() };
-            let step = self.conductor.blocked_by(|_| driver(report));
+            let report = json!(Report { now: self.conductor.now, notices, ended: ended.clone(), duration });
+            let Some(step) = self.conductor.blocked_by(|_| app.step(&report.to_string())) else {
+                return Ok(Reason::Failed(self.conductor.core.tools.problem().unwrap_or_default()));
+            };
+            let step: Step = serde_json::from_str(&step).expect("the Python package speaks this protocol");
             for command in step.commands {
                 self.execute(command).await?;
             }
-            if let Some(reason) = step.end.or(ended) {
+            if let Some(reason) = step.end.or(ended.take()) {
                 return Ok(reason);
+            }
+            duration = step.quote.map(|computation| self.quote(&computation));
+            if duration.is_some() {
+                continue;
+            }
+            if self.conductor.interrupt.load(Ordering::Relaxed) {
+                ended = Some(Reason::Interrupted);
+                continue;
             }
             self.wake_at(step.until);
             // A driver need not commit anything, so only the events of one wait can be in vain.
@@ -101,39 +136,68 @@ impl Driven<'_> {
                 self.conductor.dispatch(from, Event::Timer(SEND), [id, bytes]).await?;
             }
             Command::Compute(computation) => self.compute(computation),
+            Command::Sleep { node, duration } => {
+                self.conductor.set_timer(self.conductor.now, node, duration, SLEEP)
+            }
             Command::Commit(contributors) => self.commit(contributors),
             Command::Metrics(values) => {
                 self.version.values.clone_from(&values);
                 self.conductor.observer.evaluation(&self.version);
-                self.conductor.probe.state.last = values;
+                let probe = &mut self.conductor.probe.state;
+                if let Some(target) = &self.target
+                    && let Some(value) = values.get(&target.metric)
+                {
+                    probe.target_reached =
+                        probe.target_reached.or(target.follow(&mut self.streak, self.version.at, *value));
+                }
+                probe.last = values;
             }
             Command::Dropped(why) => *self.conductor.core.account.dropped.entry(why).or_default() += 1,
         }
         Ok(())
     }
 
-    fn compute(&mut self, computation: Computation) {
-        let conductor = &mut self.conductor;
-        let (plan, now, node, job) = (conductor.plan, conductor.now, computation.node, JobId(computation.id));
-        let cost = &cost(&computation, &plan.hosts[plan.nodes[node.index()].host.index()].device);
-        self.jobs_started[node.index()] += 1;
-        let number = self.jobs_started[node.index()];
+    /// What the chain of rules makes of a node's next job.
+    fn took(&mut self, computation: &Computation) -> Took {
+        let (plan, now, node, job) =
+            (self.conductor.plan, self.conductor.now, computation.node, JobId(computation.id));
+        let counted =
+            counted_cost(&computation.work, &plan.hosts[plan.nodes[node.index()].host.index()].device);
+        let cost = &JobCost { steps: computation.trains.into(), samples: computation.samples, ..counted };
         let work = &Work::Train(Train::new(Params::absent(0), cost.steps, UpdateKind::Model));
-        let took = conductor.rules.job(&Beginning { now, node, job, number, work, cost, factor: 1.0 });
+        let number = self.jobs_started[node.index()] + 1;
+        self.conductor.rules.job(&Beginning { now, node, job, number, work, cost, factor: 1.0 })
+    }
+
+    fn quote(&mut self, computation: &Computation) -> Span {
+        let before = self.conductor.rules.save();
+        let duration = self.took(computation).duration.unwrap_or_default();
+        self.conductor.rules.load(before);
+        duration
+    }
+
+    fn compute(&mut self, computation: Computation) {
+        let (took, conductor) = (self.took(&computation), &mut self.conductor);
+        let (now, node, job) = (conductor.now, computation.node, JobId(computation.id));
+        self.jobs_started[node.index()] += 1;
         conductor.core.account.job_started(now, node);
         conductor.core.account.set_clock(now, node, took.clock);
         let result = Promise::Ready(match computation.trains {
-            true => Outcome::Trained(Trained::new(Params::absent(0), cost.steps, cost.samples)),
+            true => Outcome::Trained(Trained::new(Params::absent(0), 1, computation.samples)),
             false => Outcome::Decoded(Params::absent(0)),
         });
         let (duration, label) = (took.duration.unwrap_or_default(), computation.label.into());
-        let (key, shared) = (conductor.jobs.next_key(), conductor.compute.is_crowded(node));
-        conductor.jobs.insert(Job { node, job, started: now, duration, label, result, shared, open: None });
-        if shared {
-            conductor.compute.start_shared(now, node, duration, key, false);
-        } else {
-            conductor.heap.push_after(now, duration, Pending::JobDone { node, job, key });
-        }
+        let key = conductor.jobs.insert(Job {
+            node,
+            job,
+            started: now,
+            duration,
+            label,
+            result,
+            shared: false,
+            open: None,
+        });
+        conductor.schedule_end(key, duration);
     }
 
     fn commit(&mut self, contributors: Vec<Contribution>) {
@@ -155,18 +219,5 @@ fn version_row(conductor: &Conductor<'_, Mailboxes<'_>>) -> EvaluationRow {
         bytes: Some(account.bytes_sent()),
         energy_j: Some(account.joules(conductor.now)),
         values: BTreeMap::new(),
-    }
-}
-
-fn cost(computation: &Computation, device: &Profile) -> JobCost {
-    let Computation { trains, samples, repeats, working_set, .. } = *computation;
-    let operations = Operations { step: computation.operations.clone(), job: Vec::new(), working_set };
-    JobCost {
-        flops: repeats * operations.flops(),
-        bytes: repeats * working_set,
-        steps: u64::from(trains),
-        samples,
-        share: 1.0,
-        predicted: device.predicted(&operations).map(|seconds| repeats * seconds.step),
     }
 }

@@ -1,11 +1,37 @@
 //! What a simulation and its driver tell each other.
 
-use hcddl_domain::operation::Operation;
-use hcddl_domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Span, Time};
+use hcddl_learn::capability::Counted;
 use hcddl_plan::measure::outcome::numbers;
+use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::{Contribution, Reason};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+/// What a driver must know of a plan before it starts.
+#[must_use]
+pub fn cluster(plan: &Plan) -> Value {
+    let nodes = plan.nodes.iter().map(|node| {
+        let device = &plan.hosts[node.host.index()].device;
+        json!({
+            "name": node.name.as_str(),
+            "partition": node.shard,
+            "joins_later": node.joins_later,
+            "has_step_time": device.step_time.is_some() || device.sample_time.is_some(),
+        })
+    });
+    json!({
+        "flower": plan.flower(),
+        "nodes": nodes.collect::<Vec<_>>(),
+        "seeds": [plan.seeds.data, plan.seeds.init, plan.seeds.interleaving],
+        "rounds": plan.stop.rounds,
+        "target": plan.target(),
+        "evaluation": plan.evaluation,
+        "on_validation": plan.evaluation.on_validation,
+        "faults": plan.faults.events,
+    })
+}
 
 /// What has happened since the driver's last step.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -14,6 +40,8 @@ pub struct Report {
     pub notices: Vec<Notice>,
     /// Set if the time limit is reached or nothing more can happen. The next step is the last one.
     pub ended: Option<Reason>,
+    /// The answer to [`Step::quote`].
+    pub duration: Option<Span>,
 }
 
 /// An event at a node.
@@ -24,6 +52,8 @@ pub enum Notice {
     Received { node: NodeId, id: u64 },
     /// A job has ended.
     Computed { node: NodeId, id: u64 },
+    /// A [`Command::Sleep`] has ended.
+    Slept { node: NodeId },
     /// The node has crashed or left. Its jobs never end.
     Stopped { node: NodeId },
     /// The server has detected that the node is reachable.
@@ -43,6 +73,8 @@ pub struct Step {
     pub until: Option<Time>,
     /// Ends the run after the commands.
     pub end: Option<Reason>,
+    /// Asks how long a job would take if it began now. No time passes before the answer.
+    pub quote: Option<Computation>,
 }
 
 /// Something that happens now.
@@ -53,6 +85,8 @@ pub enum Command {
     Send { id: u64, from: NodeId, to: NodeId, label: String, bytes: u64 },
     /// Starts a job.
     Compute(Computation),
+    /// Leaves a client idle for a while.
+    Sleep { node: NodeId, duration: Span },
     /// Records a new version of the server's model.
     Commit(Vec<Contribution>),
     /// Records the metrics of the latest version.
@@ -71,8 +105,5 @@ pub struct Computation {
     /// Training counts as one step, so a device's `step_time` is the duration of the whole job.
     pub trains: bool,
     pub samples: u64,
-    /// Kernel calls, which are executed `repeats` times on `working_set` bytes.
-    pub operations: Vec<Operation>,
-    pub repeats: f64,
-    pub working_set: f64,
+    pub work: Counted,
 }
