@@ -200,6 +200,22 @@ fn numbers_lie_beside_the_page() {
 }
 
 #[test]
+fn an_interval_holds_only_possible_values() {
+    let folder = tempfile::tempdir().unwrap();
+    write_study(folder.path(), 1.0);
+    let file = folder.path().join("runs.csv");
+    let runs = fs::read_to_string(&file).unwrap();
+    let mut rows: Vec<Vec<&str>> = runs.lines().take(3).map(|line| line.split(',').collect()).collect();
+    (rows[1][9], rows[2][9]) = ("0.1", "0.9");
+    fs::write(&file, rows.iter().map(|row| row.join(",") + "\n").collect::<String>()).unwrap();
+    for name in ["curves", "staleness", "traffic", "participation", "predictions"] {
+        let file = folder.path().join(format!("{name}.csv"));
+        fs::write(&file, fs::read_to_string(&file).unwrap().lines().next().unwrap()).unwrap();
+    }
+    assert!(html::page(&report(&[folder.path().to_owned()])).contains("50.0 [0.0, 100.0]"));
+}
+
+#[test]
 fn two_studies_are_compared_pair_by_pair() {
     let folder = tempfile::tempdir().unwrap();
     write_study(&folder.path().join("a"), 1.0);

@@ -186,6 +186,20 @@ impl Cx<'_> {
             ),
         }
     }
+
+    /// The interval of a column's mean. With few, skewed runs the bootstrap reaches values that cannot occur; cutting
+    /// them off keeps the coverage.
+    fn mean_interval(&self, runs: &[usize], column: &str, quantity: Quantity) -> Option<Interval> {
+        let values = self.study.values(runs, column);
+        let interval = self.study.design(runs).mean_interval(&values, &self.how)?;
+        // A Flower app may report its accuracy in percent.
+        let most = match quantity {
+            Quantity::Share if !values.iter().any(|value| *value > 1.0) => 1.0,
+            Quantity::Share | Quantity::Seconds | Quantity::Joules => f64::INFINITY,
+            _ => return Some(interval),
+        };
+        Some(Interval { low: interval.low.clamp(0.0, most), high: interval.high.clamp(0.0, most) })
+    }
 }
 
 /// `95.1 [94.0, 96.2] %`: all in one unit.

@@ -22,7 +22,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Section {
                 if known.is_empty() {
                     return "–".to_owned();
                 }
-                with_interval(*quantity, mean(&known), cx.study.design(&runs).mean_interval(&values, &cx.how))
+                with_interval(*quantity, mean(&known), cx.mean_interval(&runs, column, *quantity))
             }));
             row
         })
@@ -98,15 +98,12 @@ fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, &str)]) {
     let spread =
         |setting: &usize, column: &str| Spread::of(&cx.study.values(&cx.study.of_setting(*setting), column));
     sheet = sheet.float("runs", settings.iter().map(|setting| cx.study.of_setting(*setting).len() as f64));
-    for (_, column) in columns {
+    for (quantity, column) in columns {
         for (name, value) in SPREAD {
             let values = settings.iter().map(|setting| spread(setting, column).map_or(f64::NAN, value));
             sheet = sheet.float(&format!("{column}_{name}"), values);
         }
-        let interval = |setting: &usize| {
-            let runs = cx.study.of_setting(*setting);
-            cx.study.design(&runs).mean_interval(&cx.study.values(&runs, column), &cx.how)
-        };
+        let interval = |setting: &usize| cx.mean_interval(&cx.study.of_setting(*setting), column, *quantity);
         let intervals: Vec<_> = settings.iter().map(interval).collect();
         let end = |which: fn(hcddl_stats::Interval) -> f64| {
             intervals.iter().map(move |i| i.map_or(f64::NAN, which))

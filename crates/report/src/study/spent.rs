@@ -134,7 +134,7 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
         let runs = cx.study.of_setting(setting);
         let of = |column: &str| {
             let values = cx.study.values(&runs, column);
-            (mean(&values), cx.study.design(&runs).mean_interval(&values, &cx.how))
+            (mean(&values), cx.mean_interval(&runs, column, Quantity::Joules))
         };
         let (all, idle_too) = of("energy_j");
         let (marginal, above_idle) = of("energy_marginal_j");
