@@ -15,7 +15,7 @@ static NATIVE_THREADS: AtomicUsize = AtomicUsize::new(0);
 /// A job that hangs must not keep the process alive.
 const EXIT_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Runs at exit. Compute threads may still be in jobs that their finished run no longer needs. If the interpreter
+/// Runs at exit. Under a real clock, compute threads may still be in jobs of a finished run. If the interpreter
 /// shuts down meanwhile, it kills them inside PyTorch's C++ frames, which aborts the process.
 #[pyfunction]
 pub fn wait_for_native_threads(py: Python<'_>) {

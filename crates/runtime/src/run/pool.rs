@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, RwLock};
 
 /// A computation that somebody will need.
 struct Task<T> {
@@ -24,6 +24,8 @@ trait Claim: Send + Sync {
     /// Computes, unless somebody else does or did.
     fn try_run(&self) -> bool;
     fn is_claimed(&self) -> bool;
+    /// Makes sure that nobody begins it.
+    fn cancel(&self);
 }
 
 impl<T: Send> Claim for Task<T> {
@@ -44,6 +46,10 @@ impl<T: Send> Claim for Task<T> {
     fn is_claimed(&self) -> bool {
         self.claimed.load(Ordering::Acquire)
     }
+
+    fn cancel(&self) {
+        self.claimed.store(true, Ordering::Release);
+    }
 }
 
 /// The promise of a result.
@@ -61,6 +67,18 @@ pub struct Pool {
     threads: Option<rayon::ThreadPool>,
     count: usize,
     queue: VecDeque<Arc<dyn Claim>>,
+    /// Read while a thread computes. A detached pool has none, since a node must be able to stop within a job.
+    busy: Option<Arc<RwLock<()>>>,
+}
+
+/// A job that outlasted its run would go on using the caller's module and random generators.
+impl Drop for Pool {
+    fn drop(&mut self) {
+        if let Some(busy) = &self.busy {
+            self.queue.iter().for_each(|task| task.cancel());
+            drop(busy.write());
+        }
+    }
 }
 
 impl Pool {
@@ -75,14 +93,14 @@ impl Pool {
         } else {
             None
         };
-        Ok(Self { threads, count: wanted, queue: VecDeque::new() })
+        Ok(Self { threads, count: wanted, queue: VecDeque::new(), busy: Some(Arc::default()) })
     }
 
     /// A pool that computes without the caller, for the real clock.
     pub fn detached(threads: usize) -> Result<Self, rayon::ThreadPoolBuildError> {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build()?;
         let count = pool.current_num_threads();
-        Ok(Self { threads: Some(pool), count, queue: VecDeque::new() })
+        Ok(Self { threads: Some(pool), count, queue: VecDeque::new(), busy: None })
     }
 
     /// Threads that compute, the caller's own among them while it waits.
@@ -103,8 +121,9 @@ impl Pool {
         }
         self.queue.push_back(Arc::clone(&task) as Arc<dyn Claim>);
         if let Some(threads) = &self.threads {
-            let task = Arc::clone(&task);
+            let (task, busy) = (Arc::clone(&task), self.busy.clone());
             threads.spawn_fifo(move || {
+                let _computing = busy.as_ref().map(|busy| busy.read());
                 task.try_run();
             });
         }
