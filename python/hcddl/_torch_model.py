@@ -54,6 +54,7 @@ class _Passes:
         image = tuple(shape.get("image", ()))
         self._image = image[2:] if image[:2] == (1, 1) else image
         self._pending: list[Tensor] = []
+        self._frozen = [name for name in replica.parameters if name not in replica.trainable]
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "_pending": []}
@@ -72,6 +73,8 @@ class _Passes:
         with self._replica.active(training) as module:
             outputs: Tensor = module(samples.view(batch, *self._image) if self._image else samples.long())
             self._pending = [outputs, *(buffer.clone() for buffer in self._replica.buffer_values())]
+            if unfrozen := [name for name in self._frozen if self._replica.parameters[name].requires_grad]:
+                raise ValueError(f"the frozen parameter `{unfrozen[0]}` cannot be unfrozen later; build it trainable")
         return outputs.detach().float().numpy().copy()
 
     def backward(self, dy: Vector) -> Vector:
@@ -126,7 +129,9 @@ class TorchModel(Model):
                 raise ValueError(f"expected outputs of the shape (1, {shape['outputs']}) for one sample, found {found}")
             trial, name = self._trial(2), type(replica.module).__name__
             self.flops = trial.forward_flops(self._flops, name)
-        for message in trial.cost_warnings(self._flops, name) + self._counter_warnings(trial):
+        remedy = "register it as a buffer, or use `fit=` of `hcddl.torch.learner`"
+        lost = [f"in-place changes of `{key}` are lost after each step; {remedy}" for key in trial.changed_parameters]
+        for message in trial.cost_warnings(self._flops, name) + self._counter_warnings(trial) + lost:
             warnings.warn(message, HcddlWarning, stacklevel=1)
         replica.changing = trial.changed_buffers | replica.known_buffers(self._buffers)
         replica.select([*replica.parameters, *filter(self._is_in_model, replica.buffers)])

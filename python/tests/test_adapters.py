@@ -1,6 +1,7 @@
 """What users' code does behind an adapter is followed, refused or reported."""
 
 import functools
+import time
 
 import pytest
 import torch
@@ -73,6 +74,56 @@ def test_a_loss_cannot_unfreeze_a_layer():
 
     with pytest.raises(ValueError, match=r"frozen parameter `0\.weight`"):
         simulate(learner(loss=loss), 2)
+
+
+def test_no_job_outlasts_its_run():
+    calls = []
+
+    class Slow(hcddl.Learner):
+        tensors, batch, flops, _parallel = (("w", [1]),), 1, 1.0, True
+
+        def samples(self, shard):
+            return 1
+
+        def first(self, seed):
+            return torch.zeros(1).numpy()
+
+        def gradient(self, shard, batch, params, key):
+            time.sleep(0.05)
+            calls.append(shard)
+            return params + 1, 1.0, 1
+
+        def evaluate(self, params, shard):
+            return 1.0, 0.5, 1
+
+    scenario = {"topology": "flat(16)", "training": {"rounds": 1}}
+    hcddl.simulate(scenario, learner=hcddl.learner(Slow), policy="async", threads=2)
+    ended = len(calls)
+    time.sleep(0.3)
+    assert len(calls) == ended
+
+
+def train_as_model(change):
+    class Changing(nn.Sequential):
+        def __init__(self):
+            super().__init__(nn.Flatten(), nn.Linear(64, 8).requires_grad_(False), nn.Linear(8, 10))
+
+        def forward(self, x):
+            if self.training:
+                change(self[1].weight)
+            return super().forward(x)
+
+    hcddl.simulate({"topology": "flat(2)", "training": {"rounds": 2}}, model=hcddl.torch.model(Changing))
+
+
+def test_a_model_on_the_scenarios_data_cannot_unfreeze_a_layer():
+    with pytest.raises(ValueError, match=r"frozen parameter `1\.weight`"):
+        train_as_model(lambda weight: weight.requires_grad_())
+
+
+def test_a_model_on_the_scenarios_data_says_that_changes_in_place_are_lost():
+    with pytest.warns(hcddl.HcddlWarning, match=r"in-place changes of `1\.weight`"):
+        train_as_model(lambda weight: weight.mul_(0.9))
 
 
 @pytest.mark.parametrize(
