@@ -27,19 +27,26 @@ from ._own_code import is_own
 
 _PLAIN = (bool, int, float, complex, str, bytes, type(None), np.generic)
 _ITEMS_MAX, _VALUES_MAX, _DEPTH_MAX = 16, 4096, 12
+# A model is often named after its dataset, so these kinds count only under their own key.
+_KEYS = {"models": "model", "data": "data", "learners": "learner"}
 
 
 def of_scenario(text: str) -> str | None:
     """Covers the registered components that a scenario names."""
     scenario = {key: value for key, value in json.loads(text).items() if key not in ("name", "description")}
-    words = set(re.findall(r'[" (]([A-Za-z_]\w*)(?=[(),]|"(?!:))', json.dumps(scenario)))
-    used = [make for _, name, make, *_ in _hcddl.components() if name in words]
+    named = {kind: _words(scenario.pop(key, None)) for kind, key in _KEYS.items()}
+    elsewhere = _words(scenario)
+    used = [make for kind, name, make, *_ in _hcddl.components() if name in named.get(kind, elsewhere)]
     parts = [part for make in used for part in _Walk().parts(make, 0)]
     if isinstance(learner := scenario.get("learner"), dict) and learner.get("name") == "Flower app" and learner["app"]:
         from ._flower_project import Project
 
         parts += [path.read_bytes() for path in Project(Path(learner["app"])).sources()]
     return hashlib.blake2b(repr(parts).encode(), digest_size=16).hexdigest() if parts else None
+
+
+def _words(value: Any) -> set[str]:
+    return set(re.findall(r'[" (]([A-Za-z_]\w*)(?=[(),]|"(?!:))', json.dumps(value)))
 
 
 def _codes(code: types.CodeType) -> Iterator[types.CodeType]:
