@@ -9,7 +9,6 @@ import json
 import os
 import sys
 import threading
-import warnings
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -19,7 +18,7 @@ import numpy as np
 
 from . import _hcddl, _view
 from ._engines import Ray, Slurm, encode
-from ._errors import HcddlError, HcddlWarning, speaking_of_arguments, with_arguments
+from ._errors import HcddlError, speaking_of_arguments, warn, with_arguments
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
 from .trackers import Tracker, track
@@ -42,7 +41,7 @@ def command(*arguments: str, text: str | None = None) -> str:
     ending, results, notes = _hcddl.command([str(word) for word in arguments], text, getattr(_here, "stop", None))
     for kind, note in notes:
         if kind == "warning":
-            warnings.warn(note, HcddlWarning, stacklevel=2)
+            warn(note)
     if ending != "done":
         raise HcddlError(results.strip() or f"`hcddl {' '.join(map(str, arguments))}` has {ending}")
     return results
@@ -53,7 +52,7 @@ def _call(function: Callable[..., tuple[_T, list[str]]], *arguments: Any) -> _T:
     with speaking_of_arguments():
         result, messages = function(*arguments, getattr(_here, "stop", None))
     for message in messages:
-        warnings.warn(with_arguments(message), HcddlWarning, stacklevel=3)
+        warn(with_arguments(message))
     return result
 
 
@@ -255,7 +254,7 @@ def report_failure(run: Run, check: bool) -> None:
         message = f"the run {kind.lower()} after {run.summary.commits} commits: {cause}"
         if check:
             raise HcddlError(message)
-        warnings.warn(message, HcddlWarning, stacklevel=3)
+        warn(message)
 
 
 async def simulate_async(scenario: Source, **options: Any) -> Run:
@@ -349,7 +348,7 @@ def study(
         message = f"{len(failed)} of {done.runs.num_rows} runs failed: {numbers}; the first: {failed[0]['reason']}"
         if check:
             raise HcddlError(message)
-        warnings.warn(message, HcddlWarning, stacklevel=2)
+        warn(message)
     return done
 
 

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import re
+import sys
+import traceback
+import warnings
 from collections.abc import Iterator
 
 
@@ -35,6 +38,12 @@ class ScenarioError(HcddlError, ValueError):
 
 class HcddlWarning(UserWarning):
     """A scenario setting is suspicious or has no effect."""
+
+
+def warn(message: str) -> None:
+    """Issues a warning at the line of the user's that has called this package."""
+    frames = (frame.f_globals.get("__package__") for frame, _ in traceback.walk_stack(sys._getframe()))
+    warnings.warn(message, HcddlWarning, stacklevel=next((n for n, package in enumerate(frames, 1) if package != "hcddl"), 1))
 
 
 _ARGUMENTS = {

@@ -63,6 +63,7 @@ class Outcome:
     Attributes:
         is_early: Whether `TooEarly` has ended the call, so that it has no result.
         may_cache_draws: Whether a first call drew random numbers and stored something in the app's modules.
+        is_unrepeatable: Whether another process, which repeated that call, got other arrays.
     """
 
     reply: Message
@@ -71,6 +72,7 @@ class Outcome:
     traceback: str | None = None
     is_early: bool = False
     may_cache_draws: bool = False
+    is_unrepeatable: bool = False
 
 
 # Starts a call, and returns a function that waits for its outcome.

@@ -166,6 +166,11 @@ class SuperNodes:
 
     def _note(self, node: _Node, outcome: Outcome) -> None:
         kind, name = outcome.reply.metadata.message_type, node.worker.name
+        if outcome.is_unrepeatable:
+            self._cluster.warn(
+                f"each process repeated the first `{kind}` call to fill the app's caches, and their results differ; "
+                "seed every generator and keep state in `Context.state`, or use one process with `--threads 1`"
+            )
         if outcome.traceback is None:
             self.succeeded.add(kind)
             return

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from . import _flower_random as generators
 from ._flower_calls import Call, Outcome, cores, survives_fork, too_early
+from ._flower_wire import array_data
 from ._jobs import Parent, Process, _close, seeded, try_process
 
 Handler = Callable[[Call], Outcome]
@@ -46,15 +47,17 @@ class Processes:
                 return self._start(place, call)
             call = dataclasses.replace(call, first=self._own)
             outcome = self._start(place, call)()
-            others = set(range(len(self._processes))) - {place} if outcome.may_cache_draws else ()
-            for other in others:
-                repeated = self._start(other, dataclasses.replace(call, is_muted=True))
-                # Only one call at a time can ask the simulator for the time.
-                if call.time_after not in (None, too_early):
-                    repeated()
+            if outcome.may_cache_draws:
+                repeats = self._repeat(dataclasses.replace(call, is_muted=True), place)
+                outcome.is_unrepeatable = any(array_data(one.reply) != array_data(outcome.reply) for one in repeats)
             if not outcome.is_early:
                 self._tried.add(call.message.metadata.message_type)
             return lambda: outcome
+
+    def _repeat(self, call: Call, done: int) -> list[Outcome]:
+        started = (self._start(place, call) for place in range(len(self._processes)) if place != done)
+        # Only one call at a time can ask the simulator for the time.
+        return [outcome() for outcome in (list(started) if call.time_after in (None, too_early) else started)]
 
     def _start(self, place: int, call: Call) -> Callable[[], Outcome]:
         if not self._processes:

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FunctionType, ModuleType
 
+_STDLIB = sysconfig.get_path("stdlib") + "/"
 # Thousands of modules are looked at only once.
 _foreign: set[str] = set()
 _adopted: set[str] = set()
@@ -27,10 +28,7 @@ def adopt(package: str) -> None:
 
 @functools.cache
 def is_installed(path: str) -> bool:
-    place = Path(path)
-    return place.is_relative_to(sysconfig.get_path("stdlib")) or bool(
-        {"site-packages", "dist-packages"} & {*place.parts}
-    )
+    return f"{path}/".startswith(_STDLIB) or not {"site-packages", "dist-packages"}.isdisjoint(path.split("/"))
 
 
 def is_own(namespace: dict[str, object]) -> bool:

@@ -211,6 +211,13 @@ def test_cached_draws_do_not_depend_on_the_processes(write, cache, seed):
         assert (two.summary.metrics["train.split"] == pytest.approx(np.random.RandomState(42).rand())) == bool(seed)
 
 
+def test_a_first_call_that_cannot_be_repeated_is_named(write):
+    write("seen = []\nextra = lambda me: seen.append(np.random.seed()) or {}")
+    with pytest.warns(hcddl.HcddlWarning, match="results differ.*`threads=1`") as told:
+        hcddl.flower.run_app("app", SCENARIO, threads=2)
+    assert told.pop(hcddl.HcddlWarning).filename == __file__
+
+
 def test_the_server_draws_from_the_seed_of_its_import(write):
     write("np.random.seed(7)\nscores = lambda *_: MetricRecord({'num-examples': 1, 'draw': np.random.rand()})")
     assert hcddl.simulate(SCENARIO).metrics["server.draw"].to_pylist() == pytest.approx(
