@@ -7,6 +7,7 @@ already running. Both times include starting Python and importing the app.
 """
 
 import argparse
+import contextlib
 import os
 import signal
 import socket
@@ -14,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 PORT = 39191
@@ -63,20 +65,25 @@ def in_flower(app: str, clients: str, config: str) -> float:
             os.killpg(link.pid, signal.SIGTERM)
 
 
+@contextlib.contextmanager
+def offline() -> Iterator[None]:
+    if [name for _, name in socket.if_nameindex()] != ["lo"]:
+        sys.exit("run this in a network namespace with only loopback, see --help: Flower and Ray open insecure ports")
+    os.environ.setdefault("HF_HOME", str(Path.home() / ".cache/huggingface"))
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home, contextlib.chdir(home):
+        os.environ.update(OFFLINE, HOME=home, FLWR_HOME=home, RAY_TMPDIR=home)
+        # Without this file Ray asks the clouds' metadata services where it runs, even with usage statistics off.
+        Path("ray_bootstrap_config.yaml").write_text("provider: {type: local}\n")
+        yield
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("app", type=os.path.abspath)
     parser.add_argument("--clients", default="10")
     parser.add_argument("--run-config", default="num-server-rounds=3")
     given = parser.parse_args()
-    if [name for _, name in socket.if_nameindex()] != ["lo"]:
-        sys.exit("run this in a network namespace with only loopback, see --help: Flower and Ray open insecure ports")
-    os.environ.setdefault("HF_HOME", str(Path.home() / ".cache/huggingface"))
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home:
-        os.chdir(home)
-        os.environ.update(OFFLINE, HOME=home, FLWR_HOME=home, RAY_TMPDIR=home)
-        # Without this file Ray asks the clouds' metadata services where it runs, even with usage statistics off.
-        Path("ray_bootstrap_config.yaml").write_text("provider: {type: local}\n")
+    with offline():
         ours = timed("hcddl", "flower", given.app, "--num-supernodes", given.clients, "--run-config", given.run_config)
         theirs = in_flower(given.app, given.clients, given.run_config)
     print(f"hcddl flower {ours:.1f} s, flwr run {theirs:.1f} s: {theirs / ours:.1f} times as fast")
