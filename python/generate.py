@@ -166,7 +166,7 @@ def reference() -> str:
         lines += entry(f"hcddl.test.{name}", getattr(hcddl.test, name))
     for name in ("MLflow", "WandB", "track", "follow"):
         lines += entry(f"hcddl.trackers.{name}", getattr(hcddl.trackers, name))
-    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["run_app", "simulate"])):
+    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["run_app", "simulate", "start_simulation"])):
         lines += source(module, names)
     return "\n".join(lines)
 

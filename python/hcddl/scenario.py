@@ -726,6 +726,21 @@ class Expect(TypedDict, total=False):
     """The trace digest is this (32 hexadecimal digits)."""
 
 
+class Flower(TypedDict, total=False):
+    """A Flower app, which brings the model, the data and the strategy. It needs the Python package."""
+    app: Union[str, None]
+    """The directory with the app's `pyproject.toml`, relative to this file."""
+    num_supernodes: Union[int, None]
+    """The number of clients, instead of a `topology`."""
+    run_config: dict[str, Any]
+    """Overrides of the app's run config."""
+    node_config: dict[str, Any]
+    """Added to each client's node config. `{partition-id}` in a string is replaced, and a map under a
+    worker's name is for that worker alone."""
+    metric_names: dict[str, str]
+    """The app's metrics to report as `loss` and `accuracy`, as in `{accuracy: top1}`."""
+
+
 class Scenario(TypedDict, total=False):
     """A scenario describes one training run: topology, model, dataset, algorithm, network, devices and
     faults."""
@@ -799,3 +814,5 @@ class Scenario(TypedDict, total=False):
     """Conditions that `hcddl test` checks at the end of the run."""
     timing_only: bool
     """Skip training and simulate only time, traffic, versions and staleness."""
+    flower: Union[Flower, None]
+    """A Flower app, which brings the model, the data and the strategy. It needs the Python package."""
