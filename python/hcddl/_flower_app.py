@@ -67,6 +67,11 @@ class AppRun(Simulation):
         project = self._app if isinstance(self._app, Project) else None
         overrides, node_config = flat_config(section["run_config"], "run config"), node_config or section["node_config"]
         config = project.run_config(overrides) if project else overrides
+        for key, default in project.run_config({}).items() if project else ():
+            if isinstance(config[key], str) and not isinstance(default, str):
+                cluster.warn(
+                    f"run config: `{key}` is the text {config[key]!r} in place of {default}; remove any quotes"
+                )
         description = {"app": project.name if project else "flower", "run_config": config, "node_config": node_config}
         super().__init__(cluster, threads, description)
         self.run.override_config = overrides

@@ -66,6 +66,8 @@ class Simulation:
         except BaseException as error:
             if not isinstance(error, SystemExit) or error.code:
                 cluster.ended = {"Failed": f"{type(error).__name__}: {error}"}
+                # No result will carry the warnings, and they may name the cause.
+                vars(error).setdefault("__notes__", []).extend(f"hcddl: {text}" for text in cluster.warnings)
             raise
         finally:
             model = rounds.finish()

@@ -249,3 +249,16 @@ def test_a_script_for_start_simulation_runs():
         history.losses_distributed == [(1, pytest.approx(1)), (2, pytest.approx(2))]
         and history.run.summary.virtual_time_s == 2
     )
+
+
+def test_text_in_place_of_a_number_is_named():
+    with pytest.raises(TypeError, match="`rounds` is the text '2' in place of 3"):
+        hcddl.simulate(SCENARIO, set={"flower.run_config": {"rounds": "2"}})
+
+
+def test_a_plan_that_names_no_app_still_has_a_report():
+    run = hcddl.simulate(SCENARIO, out="run")
+    # As 0.2.0 wrote it.
+    (run.dir / "plan.yml").write_text("name: app\ntopology: flat(3)\ntraining:\n  target_accuracy: 0.99\n")
+    page = hcddl.load("run").report().read_text()
+    assert "a Flower app" in page and "cannot be read" not in page

@@ -106,6 +106,20 @@ def test_points_arrive_during_a_simulation_and_a_resumed_run_adds_the_rest(tmp_p
     assert hcddl.load(out).summary.weight_digest == hcddl.simulate(SCENARIO).summary.weight_digest
 
 
+def test_a_flower_app_is_tracked(tmp_path):
+    from test_flower_scenario import APP, IDEAL, PROJECT
+
+    (app := tmp_path / "app").mkdir()
+    (app / "pyproject.toml").write_text(PROJECT)
+    (app / "app.py").write_text(APP)
+    out, store = tmp_path / "run", tmp_path / "store"
+    scenario = {"topology": "flat(2)", "flower": {"app": str(app), "run_config": {"lr": 0.5}}, **IDEAL}
+    hcddl.simulate(scenario, out=out, tensorboard=True, trackers=MLflow("tests", tracking_uri=store, timeout=120))
+    run, points = in_mlflow(store)
+    assert points == recorded(out) == in_tensorboard(out) and len(points) == 4
+    assert run.data.params["flower.run_config.lr"] == "0.5"
+
+
 def test_points_arrive_during_a_deployment_of_peers(tmp_path):
     out, store = tmp_path / "run", tmp_path / "store"
     peers = ["--set=topology=complete(2)", "--set=peers.algorithm=d_psgd", "--set=evaluation.per_node=true"]
