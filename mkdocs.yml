@@ -30,37 +30,43 @@ nav:
   - Install: install.md
   - Tutorial: tutorial.md
   - How-to guides:
-      - how-to/write-a-scenario.md
-      - how-to/train-on-a-table.md
-      - how-to/use-your-data.md
-      - how-to/partition-data.md
-      - how-to/train-across-sites.md
-      - how-to/federate-organisations.md
-      - how-to/evaluate-a-model.md
-      - how-to/fine-tune-a-pretrained-model.md
-      - how-to/fine-tune-a-model.md
-      - how-to/use-python.md
-      - how-to/train-a-pytorch-model.md
-      - how-to/run-flower-clients.md
-      - how-to/import-a-configuration.md
-      - how-to/model-a-network.md
-      - how-to/inject-faults.md
-      - how-to/write-tests.md
-      - how-to/compress-updates.md
-      - how-to/test-a-defence.md
-      - how-to/train-with-privacy.md
-      - how-to/train-without-a-server.md
-      - how-to/run-a-study.md
-      - how-to/run-a-study-on-a-cluster.md
-      - how-to/tune-a-scenario.md
-      - how-to/work-with-results.md
-      - how-to/watch-training.md
-      - how-to/track-experiments.md
-      - how-to/use-a-trained-model.md
-      - how-to/explore-interleavings.md
-      - how-to/deploy-to-devices.md
-      - how-to/calibrate-a-simulation.md
-      - how-to/add-an-algorithm.md
+      - Train on your own data:
+          - how-to/train-on-a-table.md
+          - how-to/use-your-data.md
+          - how-to/train-across-sites.md
+          - how-to/fine-tune-a-pretrained-model.md
+          - how-to/fine-tune-a-model.md
+          - how-to/evaluate-a-model.md
+          - how-to/use-a-trained-model.md
+      - Bring your code:
+          - how-to/use-python.md
+          - how-to/train-a-pytorch-model.md
+          - how-to/run-flower-clients.md
+          - how-to/import-a-configuration.md
+          - how-to/add-an-algorithm.md
+      - Design an experiment:
+          - how-to/write-a-scenario.md
+          - how-to/partition-data.md
+          - how-to/model-a-network.md
+          - how-to/compress-updates.md
+          - how-to/train-without-a-server.md
+          - how-to/test-a-defence.md
+      - Compare and tune:
+          - how-to/run-a-study.md
+          - how-to/run-a-study-on-a-cluster.md
+          - how-to/tune-a-scenario.md
+          - how-to/work-with-results.md
+          - how-to/watch-training.md
+          - how-to/track-experiments.md
+      - Test under faults:
+          - how-to/inject-faults.md
+          - how-to/write-tests.md
+          - how-to/explore-interleavings.md
+      - Run on real devices:
+          - how-to/deploy-to-devices.md
+          - how-to/federate-organisations.md
+          - how-to/train-with-privacy.md
+          - how-to/calibrate-a-simulation.md
   - Concepts:
       - concepts.md
       - reproducibility.md
