@@ -34,8 +34,8 @@ _KEYS = {"models": "model", "data": "data", "learners": "learner"}
 def of_scenario(text: str) -> str | None:
     """Covers the registered components that a scenario names."""
     scenario = {key: value for key, value in json.loads(text).items() if key not in ("name", "description")}
-    named = {kind: _words(scenario.pop(key, None)) for kind, key in _KEYS.items()}
-    elsewhere = _words(scenario)
+    named = {kind: _words(scenario.get(key)) for kind, key in _KEYS.items()}
+    elsewhere = _words([value for key, value in scenario.items() if key not in _KEYS.values()])
     used = [make for kind, name, make, *_ in _hcddl.components() if name in named.get(kind, elsewhere)]
     parts = [part for make in used for part in _Walk().parts(make, 0)]
     if isinstance(learner := scenario.get("learner"), dict) and learner.get("name") == "Flower app" and learner["app"]:
