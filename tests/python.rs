@@ -23,9 +23,20 @@ pub fn module() -> PathBuf {
     here.parent().unwrap().join(name)
 }
 
+// Two halves, because pytest uses one core and is the last to finish.
 #[test]
 #[ignore = "needs Python: run scripts/python.sh"]
-fn the_package_of_python_passes_its_tests() {
+fn the_package_passes_its_tests_from_a_to_m() {
+    test_package_without("*/test_[n-z]*.py");
+}
+
+#[test]
+#[ignore = "needs Python: run scripts/python.sh"]
+fn the_package_passes_its_tests_from_n_to_z() {
+    test_package_without("*/test_[a-m]*.py");
+}
+
+fn test_package_without(files: &str) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let python = interpreter(root);
     let folder = tempfile::tempdir().unwrap();
@@ -49,6 +60,7 @@ fn the_package_of_python_passes_its_tests() {
         assert!(ended.status.success(), "{arguments:?}: {said}");
         said
     };
-    println!("{}", run(&["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no_skips", "python/tests"]));
+    let pytest = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no_skips"];
+    println!("{}", run(&[&pytest[..], &["--ignore-glob", files, "python/tests"]].concat()));
     run(&["python/generate.py", "--check"]);
 }
