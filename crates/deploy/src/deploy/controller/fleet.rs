@@ -58,10 +58,16 @@ impl ControlDir {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 made => {
                     made?;
-                    let lock = File::open(&path)?;
+                    // Until it is locked, a controller in another container may take it for a leftover.
+                    let lock = match File::open(&path) {
+                        Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                        opened => opened?,
+                    };
                     // Not every file system has locks.
                     let _ = lock.lock();
-                    return Ok(Self { path, _lock: lock });
+                    if path.is_dir() {
+                        return Ok(Self { path, _lock: lock });
+                    }
                 }
             }
         }
@@ -99,8 +105,8 @@ fn remove_left() {
             && Path::new("/proc/self").exists()
             && !Path::new(&format!("/proc/{pid}")).exists()
             && entry.file_type().is_ok_and(|kind| kind.is_dir())
-            && File::open(entry.path())
-                .is_ok_and(|dir| !matches!(dir.try_lock(), Err(TryLockError::WouldBlock)))
+            && let Ok(dir) = File::open(entry.path())
+            && !matches!(dir.try_lock(), Err(TryLockError::WouldBlock))
         {
             let _ = std::fs::remove_dir_all(entry.path());
         }
