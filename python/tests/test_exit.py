@@ -37,6 +37,6 @@ hcddl.simulate(scenario, learner=Straggling, policy="async", threads=4)
 """
 
 
-def test_exit_waits_for_a_job_that_outlives_its_run():
+def test_a_stragglers_job_ends_before_the_interpreter():
     done = subprocess.run([sys.executable, "-c", SCRIPT], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (0, "['finished']\n"), done.stderr
