@@ -105,11 +105,19 @@ pub fn forget(kind: &str, name: &str) {
     drop(thing);
 }
 
-/// Whether the program itself has this name in a table.
+/// Programs for earlier releases may use these names for their own components, which then replace the built-in ones.
+const ADDED_LATER: [(&str, &str); 3] =
+    [("data", "blank"), ("models", "forecaster"), ("models", "mahalanobis")];
+
+/// Whether the program itself reserves this name in a table.
 #[pyfunction]
 pub fn is_built_in(kind: &str, name: &str) -> bool {
     static OWN: LazyLock<Registry> = LazyLock::new(Registry::default);
-    OWN.outlines().iter().any(|table| table.list == kind && table.rows().iter().any(|row| row.name == name))
+    !ADDED_LATER.contains(&(kind, name))
+        && OWN
+            .outlines()
+            .iter()
+            .any(|table| table.list == kind && table.rows().iter().any(|row| row.name == name))
 }
 
 /// The names that Python has added to a table.

@@ -54,8 +54,13 @@ pub fn cases() -> Vec<Case> {
         let (shape, steps, options) = of(row.name);
         Case::of(row.name, options, shape, steps)
     };
-    // What only has a cost cannot be measured.
-    model::table().rows().iter().filter(|row| !matches!(row.name, "llm" | "pretrained")).map(case).collect()
+    // What only has a cost cannot be measured. The models of logs are a few linear layers, like `mlp`.
+    model::table()
+        .rows()
+        .iter()
+        .filter(|row| !matches!(row.name, "llm" | "pretrained" | "forecaster" | "mahalanobis"))
+        .map(case)
+        .collect()
 }
 
 /// Steps that are measured again and again; as for the table, the fastest pass counts.

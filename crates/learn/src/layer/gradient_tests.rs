@@ -41,7 +41,36 @@ fn cases() -> Vec<Case> {
     let activate = |activation| Activate { len: 19, activation };
     let group_norm = GroupNorm { channels: 6, pixels: 35, groups: 3, activation: Activation::Tanh };
     let (aggregated, own) = (Statistics::Aggregated, Statistics::Batch);
+    let window = |channels, steps, is_steps_first| WindowShape { channels, steps, is_steps_first };
+    let conv1d = |input, filters, kernel, stride, padding| Conv1d {
+        input,
+        filters,
+        kernel,
+        stride,
+        padding,
+        activation: Activation::Tanh,
+    };
     vec![
+        case("conv1d", 1, true, conv1d(window(3, 19, true), 5, 3, 1, 1)),
+        case("conv1d with a stride, in two groups", 1, true, conv1d(window(2, 351, false), 3, 5, 2, 0)),
+        case("conv1d of one channel", 1, true, conv1d(window(1, 9, false), 1, 2, 1, 0)),
+        case("conv1d that skips steps", 1, true, conv1d(window(2, 10, true), 3, 2, 3, 1)),
+        case(
+            "gru along a window",
+            1,
+            true,
+            AlongWindow {
+                input: window(3, 5, true),
+                layer: Box::new(Gru { inputs: 3, hidden: 7, layers: 2, dropout: 0.25 }),
+            },
+        ),
+        case(
+            "last step of a window",
+            1,
+            true,
+            AlongWindow { input: window(3, 5, false), layer: Box::new(LastStep { len: 3 }) },
+        ),
+        case("whitening", 1, true, Whitening { len: 5 }),
         case("linear", 2, true, Linear { inputs: 17, outputs: 5, activation: Activation::Tanh }),
         case("conv", 1, true, Conv2d { activation: Activation::Tanh, ..conv }),
         case("conv on less than its kernel", 1, true, Conv2d { padding: 2, ..Conv2d::new((2, 1, 1), 3, 5) }),
@@ -166,8 +195,9 @@ fn gradients_agree_with_differences_and_a_planted_error_of_one_percent_is_caught
                 wrong.push(format!("{}: {part}: {analytic} by the gradient, {numeric}", case.name));
             }
             // Without a step before it, nothing depends on the state; nor on weights that meet padding alone.
-            let may_be_nothing =
-                ["one step", "less than its kernel"].iter().any(|name| case.name.contains(name));
+            let may_be_nothing = ["one step", "less than its kernel", "last step of a window"]
+                .iter()
+                .any(|name| case.name.contains(name));
             let nothing = may_be_nothing && (analytic, numeric) == (0.0, 0.0);
             for factor in [0.99, 1.01] {
                 if !nothing && agree(analytic * factor, numeric) {

@@ -1,9 +1,11 @@
 //! Layers: forward and backward over slices of flat vectors, one file each. No graph, no allocation.
 
+mod absolute_error;
 mod activation;
 mod batch_norm;
 mod categories;
 mod chain;
+mod conv1d;
 pub(crate) mod conv2d;
 pub mod costed;
 mod count;
@@ -15,6 +17,7 @@ mod global_avg_pool;
 mod group_norm;
 mod gru;
 pub(crate) mod infer;
+mod lasso;
 mod last_step;
 mod layer_norm;
 mod linear;
@@ -25,6 +28,8 @@ mod recurrent;
 mod residual;
 mod share;
 mod sine;
+mod whitening;
+mod window;
 
 pub use activation::{Activate, Activation};
 pub use batch_norm::{BatchNorm, Statistics};
@@ -47,6 +52,14 @@ pub use lstm::Lstm;
 pub use pool::{AvgPool2d, MaxPool2d, PoolShape};
 pub use residual::Residual;
 pub use sine::Sine;
+#[doc(hidden)]
+pub use {
+    absolute_error::AbsoluteError,
+    conv1d::Conv1d,
+    lasso::Lasso,
+    whitening::Whitening,
+    window::{AlongWindow, WindowShape},
+};
 
 use hcddl_domain::operation::{Kind, Operation};
 use hcddl_kernels::Isa;

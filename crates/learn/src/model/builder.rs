@@ -2,7 +2,8 @@
 
 use super::{DataShape, Init, Input, Network, Output};
 use crate::layer::{
-    Activate, Activation, BatchNorm, Chain, Conv2d, GroupNorm, Layer, Linear, LogSoftmax, Pass, Residual,
+    Activate, Activation, BatchNorm, Chain, Conv1d, Conv2d, GroupNorm, Layer, Linear, LogSoftmax, Pass,
+    Residual,
 };
 use crate::loss::Loss;
 use hcddl_domain::OptionError;
@@ -250,6 +251,9 @@ fn own_activation(layer: &mut dyn Layer) -> Option<&mut Activation> {
     }
     if layer.is::<Conv2d>() {
         return layer.downcast_mut().map(|layer: &mut Conv2d| &mut layer.activation);
+    }
+    if layer.is::<Conv1d>() {
+        return layer.downcast_mut().map(|layer: &mut Conv1d| &mut layer.activation);
     }
     if layer.is::<BatchNorm>() {
         return layer.downcast_mut().map(|layer: &mut BatchNorm| &mut layer.activation);

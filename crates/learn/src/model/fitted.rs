@@ -2,8 +2,8 @@
 
 use super::{Input, NetworkBuilder};
 use crate::layer::{
-    Activation, AvgPool2d, BatchNorm, Conv2d, Embedding, GlobalAvgPool, GroupNorm, Gru, LayerNorm, Linear,
-    Lstm, MaxPool2d, PoolShape, Statistics,
+    Activation, AlongWindow, AvgPool2d, BatchNorm, Conv2d, Embedding, GlobalAvgPool, GroupNorm, Gru, Layer,
+    LayerNorm, Linear, Lstm, MaxPool2d, PoolShape, Statistics, WindowShape,
 };
 use hcddl_domain::OptionError;
 use serde::Deserialize;
@@ -208,7 +208,7 @@ impl NetworkBuilder {
         self.elementwise(|len| LayerNorm { len })
     }
 
-    /// Adds recurrent layers over the steps of sequences, with dropout between them.
+    /// Adds recurrent layers over the steps of sequences or windows, with dropout between them.
     ///
     /// # Errors
     /// When its input is a token, or not a sequence.
@@ -219,15 +219,41 @@ impl NetworkBuilder {
         layers: usize,
         dropout: f32,
     ) -> Result<Self, OptionError> {
-        let inputs = self.len()?;
-        if !self.is_sequence() {
-            let message = "its input has no time steps";
-            return Err(OptionError::new("", message, "data of sequences, and no `last_step` before"));
+        let allowed = "data of sequences, and no `last_step` before";
+        match cell {
+            Cell::Gru => self.along_steps(allowed, |inputs| Gru { inputs, hidden, layers, dropout }),
+            Cell::Lstm => self.along_steps(allowed, |inputs| Lstm { inputs, hidden, layers, dropout }),
         }
-        let output = Input::flat(hidden);
-        Ok(match cell {
-            Cell::Gru => self.layer(Gru { inputs, hidden, layers, dropout }, output),
-            Cell::Lstm => self.layer(Lstm { inputs, hidden, layers, dropout }, output),
-        })
+    }
+
+    /// The last output as a window: `[steps, channels]` from a dataset, or `[channels, steps]` from a layer.
+    pub(super) fn window(&self) -> Option<WindowShape> {
+        match self.image().ok().filter(|_| !self.is_sequence())? {
+            (channels, 1, steps) => Some(WindowShape { channels, steps, is_steps_first: false }),
+            (1, steps, channels) => Some(WindowShape { channels, steps, is_steps_first: true }),
+            _ => None,
+        }
+    }
+
+    /// Adds a layer of sequences, which is told the values of one step.
+    pub(super) fn along_steps<L: Layer>(
+        self,
+        allowed: &str,
+        layer: impl FnOnce(usize) -> L,
+    ) -> Result<Self, OptionError> {
+        let len = self.len()?;
+        if self.is_sequence() {
+            let layer = layer(len);
+            let output = Input::flat(layer.output_len());
+            return Ok(self.layer(layer, output));
+        }
+        let input = self.window().filter(|_| self.now() != Input::flat(len));
+        let input = input.ok_or_else(|| OptionError::new("", "its input has no time steps", allowed))?;
+        let layer = AlongWindow { input, layer: Box::new(layer(input.channels)) };
+        let output = match layer.output() {
+            WindowShape { channels, steps: 1, .. } => Input::flat(channels),
+            WindowShape { channels, steps, .. } => Input::Values { channels, height: 1, width: steps },
+        };
+        Ok(self.layer(layer, output))
     }
 }

@@ -27,6 +27,7 @@ pub(crate) fn usual(name: &str) -> DataShape {
         "gru_tagger" => tokens(8867, Output::Tags(18)),
         "char_lstm" => tokens(90, Output::Classes(90)),
         "fourier" => features(2, Output::Probabilities(1)),
+        "forecaster" | "mahalanobis" => features(3, Output::Numbers(3)),
         _ => images(),
     }
 }
@@ -76,6 +77,16 @@ fn other_networks() -> Vec<(&'static str, Network)> {
         (
             "fourier",
             network("fourier", &features(2, Output::Probabilities(1)), json!({"hidden": [16, 8, 8]})),
+        ),
+        ("forecaster", network("forecaster", &usual("forecaster"), json!({"hidden": 5}))),
+        ("mahalanobis", network("mahalanobis", &usual("mahalanobis"), json!({}))),
+        (
+            "window",
+            network(
+                "layers",
+                &DataShape::images(1, 21, 3, 4),
+                json!({"layers": ["conv1d(17, 3, 2, 1)", "tanh", "gru(5)", "linear(classes)"]}),
+            ),
         ),
     ]
 }
@@ -230,6 +241,9 @@ fn gradients_have_their_committed_digests_on_every_instruction_set() {
         ("gru_tagger lstm", "152e107131f9a7308e79babfd7b7c9a4"),
         ("char_lstm", "abf813e02e4cdf2580e9d5cee01bd489"),
         ("fourier", "d86d2bd79bd5e57156962be95ff89eaa"),
+        ("forecaster", "6703a0a03abb9d98209b3ecf211eb540"),
+        ("mahalanobis", "f93ac5721ae3963b7f0b92c927d4478e"),
+        ("window", "6842ca42a153256230ff353fedda3346"),
     ];
     let mut found = Vec::new();
     for (name, network) in networks() {

@@ -38,6 +38,7 @@ fn every_example_builds_and_shows_every_option() {
         let shape = match row.name {
             "embedding" => tokens(Output::Tags(3)),
             "gru" | "lstm" | "last_step" => DataShape { sequence: true, ..images() },
+            "conv1d" => DataShape::images(1, 12, 3, 10),
             // Its example keeps one channel.
             "residual" => DataShape::images(1, 12, 12, 10),
             _ => images(),

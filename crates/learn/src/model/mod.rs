@@ -8,6 +8,7 @@ mod cnn;
 mod fitted;
 #[doc(hidden)]
 pub mod fixture;
+mod forecaster;
 mod fourier;
 mod geomx_cnn;
 mod gru_tagger;
@@ -16,6 +17,7 @@ pub mod layers;
 mod lenet;
 mod linear;
 mod llm;
+mod mahalanobis;
 pub(crate) mod mlp;
 mod mobilenet;
 mod network;
@@ -63,6 +65,8 @@ pub fn table() -> Table<BuildModel> {
         gru_tagger::row(),
         char_lstm::row(),
         fourier::row(),
+        forecaster::row(),
+        mahalanobis::row(),
         llm::row(),
         pretrained::row(),
     ];

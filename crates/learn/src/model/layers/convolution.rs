@@ -3,6 +3,7 @@
 use super::dense::identity;
 use super::{BuildLayer, NumberOr, size};
 use crate::layer::{self, Activation};
+use crate::model::{Input, NetworkBuilder};
 use hcddl_domain::{OptionError, Row, options};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -49,6 +50,43 @@ struct Depthwise {
     /// Activation function.
     #[serde(default = "identity")]
     activation: Activation,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Conv1d {
+    /// Number of output channels.
+    filters: usize,
+    /// Kernel size in steps.
+    kernel: usize,
+    /// Stride in steps.
+    #[serde(default = "one")]
+    stride: usize,
+    /// Zero padding at each end; `same` keeps the length.
+    #[serde(default)]
+    padding: Padding,
+    /// Activation function.
+    #[serde(default = "identity")]
+    activation: Activation,
+}
+
+fn conv1d(options: Conv1d, network: NetworkBuilder) -> Result<NetworkBuilder, OptionError> {
+    let (filters, kernel) = (size("filters", options.filters)?, size("kernel", options.kernel)?);
+    let (stride, padding) = (size("stride", options.stride)?, options.padding.around(kernel)?);
+    let allowed = "the windows of a log, or arrays of `[steps, channels]`";
+    let input = network.window().ok_or_else(|| {
+        OptionError::new("", format!("its input of {} is no window", network.now()), allowed)
+    })?;
+    let steps = input.steps + 2 * padding;
+    OptionError::check(
+        kernel <= steps,
+        "kernel",
+        kernel,
+        &format!("at most the {steps} steps of its padded input"),
+    )?;
+    let layer = layer::Conv1d { input, filters, kernel, stride, padding, activation: options.activation };
+    let output = Input::Values { channels: filters, height: 1, width: layer.output().steps };
+    Ok(network.layer(layer, output))
 }
 
 fn one() -> usize {
@@ -124,6 +162,14 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
                     ..plain
                 })
             },
+        },
+        Row {
+            name: "conv1d",
+            summary: "convolution along the steps of a window; padding is a number or `same`",
+            example: "{name: conv1d, filters: 8, kernel: 3, stride: 1, padding: 0, activation: identity}",
+            positional: &["filters", "kernel", "stride", "padding"],
+            options: options::<Conv1d>,
+            build: |choice, _, network| conv1d(choice.options()?, network),
         },
         Row {
             name: "depthwise",

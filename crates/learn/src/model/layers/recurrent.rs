@@ -35,7 +35,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
     vec![
         Row {
             name: "gru",
-            summary: "gated recurrent units over the steps of sequences; dropout is between the layers",
+            summary: "gated recurrent units over the steps of sequences or windows; dropout is between the layers",
             example: "{name: gru, hidden: 16, layers: 1, dropout: 0.0}",
             positional: &["hidden", "layers", "dropout"],
             options: options::<Options>,
@@ -43,7 +43,7 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
         },
         Row {
             name: "lstm",
-            summary: "long short-term memory over the steps of sequences; dropout is between the layers",
+            summary: "long short-term memory over the steps of sequences or windows; dropout is between the layers",
             example: "{name: lstm, hidden: 16, layers: 1, dropout: 0.0}",
             positional: &["hidden", "layers", "dropout"],
             options: options::<Options>,
@@ -58,8 +58,8 @@ pub(super) fn rows() -> Vec<Row<BuildLayer>> {
             build: |choice, _, network| {
                 let NoOptions {} = choice.options()?;
                 if !network.is_sequence() {
-                    let message = "its input has no time steps";
-                    return Err(OptionError::new("", message, "data of sequences, and `last_step` once"));
+                    return network
+                        .along_steps("data of sequences, and `last_step` once", |len| LastStep { len });
                 }
                 network.elementwise(|len| LastStep { len })
             },

@@ -146,8 +146,10 @@ fn seeded_noise(_: &Written, plan: &mut Plan) {
 
 /// Checkpoints hold the frozen parameters and constant buffers of PyTorch modules too.
 fn whole_modules(_: &Written, plan: &mut Plan) {
+    // These names were still free for users' models.
+    let name = plan.learning.model.name.as_str();
     plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
-        && hcddl_learn::model::table().get(&plan.learning.model.name).is_err();
+        && (hcddl_learn::model::table().get(name).is_err() || ["forecaster", "mahalanobis"].contains(&name));
 }
 
 /// Dates had a trend, some cells another meaning, and `init_from` gave only weights.

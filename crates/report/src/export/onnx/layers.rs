@@ -4,9 +4,9 @@ use super::OnnxError;
 use super::graph::{Element, Graph, Value, int, ints};
 use hcddl_learn::kernels::norm::EPSILON;
 use hcddl_learn::layer::{
-    Activate, Activation, AvgPool2d, BatchNorm, Categories, Chain, Conv2d, Dropout, Embedding, GlobalAvgPool,
-    GroupNorm, Gru, LastStep, Layer, LayerNorm, Linear, LogSoftmax, Lstm, MaxPool2d, PoolShape, Residual,
-    Sine, Statistics,
+    AbsoluteError, Activate, Activation, AlongWindow, AvgPool2d, BatchNorm, Categories, Chain, Conv1d,
+    Conv2d, Dropout, Embedding, GlobalAvgPool, GroupNorm, Gru, Lasso, LastStep, Layer, LayerNorm, Linear,
+    LogSoftmax, Lstm, MaxPool2d, PoolShape, Residual, Sine, Statistics, Whitening, WindowShape,
 };
 use std::any::Any;
 
@@ -28,6 +28,17 @@ impl<'a> Layers<'a> {
             let sum = self.graph.op("Add", &terms);
             return Ok(self.activate(sum, block.activation));
         }
+        if let Some(lasso) = any.downcast_ref::<Lasso>() {
+            return self.add(x, &lasso.linear);
+        }
+        if let Some(along) = any.downcast_ref::<AlongWindow>() {
+            let x = self.channels_first(x, along.input);
+            let x = self.graph.transpose(x, &[2, 0, 1]);
+            let y = self.add(x, along.layer.as_ref())?;
+            let y = self.graph.steps(y, along.layer.output_len());
+            let y = self.graph.transpose(y, &[1, 2, 0]);
+            return Ok(self.graph.rows(y, &[layer.output_len()]));
+        }
         let y = self.with_weights(x, any).or_else(|| self.without_weights(x, any));
         Ok(self.graph.rows(y.ok_or(OnnxError::Layer(layer.kind()))?, &[layer.output_len()]))
     }
@@ -38,6 +49,19 @@ impl<'a> Layers<'a> {
             (self.graph.op("Gemm", &operands), activation)
         } else if let Some(conv) = layer.downcast_ref::<Conv2d>() {
             (self.convolution(x, conv), conv.activation)
+        } else if let Some(conv) = layer.downcast_ref::<Conv1d>() {
+            let mut operands = vec![self.channels_first(x, conv.input)];
+            operands.extend(conv.tensors().iter().map(|tensor| self.tensor(&tensor.shape)));
+            (
+                self.graph.op_with(
+                    "Conv",
+                    &operands,
+                    vec![ints("strides", &[conv.stride]), ints("pads", &[conv.padding; 2])],
+                ),
+                conv.activation,
+            )
+        } else if let Some(whitening) = layer.downcast_ref::<Whitening>() {
+            (self.whitening(x, whitening), Activation::Identity)
         } else if let Some(norm) = layer.downcast_ref::<BatchNorm>() {
             (self.batch_norm(x, norm), norm.activation)
         } else if let Some(&GroupNorm { channels, pixels, groups, activation }) = layer.downcast_ref() {
@@ -80,7 +104,7 @@ impl<'a> Layers<'a> {
         } else if layer.is::<LogSoftmax>() {
             self.graph.op("LogSoftmax", &[x])
         } else {
-            layer.is::<Dropout>().then_some(x)?
+            (layer.is::<Dropout>() || layer.is::<AbsoluteError>()).then_some(x)?
         })
     }
 
@@ -117,6 +141,27 @@ impl<'a> Layers<'a> {
         }
         parts.push(self.graph.columns(x, next..layer.inputs));
         self.graph.op_with("Concat", &parts, vec![int("axis", 1)])
+    }
+
+    fn channels_first(
+        &mut self,
+        x: Value,
+        WindowShape { channels, steps, is_steps_first }: WindowShape,
+    ) -> Value {
+        let x = self.graph.rows(x, &if is_steps_first { [steps, channels] } else { [channels, steps] });
+        if is_steps_first { self.graph.transpose(x, &[0, 2, 1]) } else { x }
+    }
+
+    fn whitening(&mut self, x: Value, layer: &Whitening) -> Value {
+        let (len, params) = (layer.len, self.take(layer.tensors().iter().map(|tensor| tensor.len()).sum()));
+        let (mut lower, mut diagonal) = (vec![0.0; len * len], vec![0.0; len]);
+        layer.factors(params, &mut lower, &mut diagonal);
+        let (centred, lower) =
+            (self.graph.with_floats("Sub", x, &params[..len]), self.graph.floats(&[len, len], &lower));
+        let mixed = self.graph.op("MatMul", &[centred, lower]);
+        let scaled = self.graph.with_floats("Mul", mixed, &diagonal);
+        let white = self.graph.op_with("Gemm", &[scaled, lower], vec![int("transB", 1)]);
+        self.graph.op("Sub", &[x, white])
     }
 
     fn convolution(&mut self, x: Value, conv: &Conv2d) -> Value {
