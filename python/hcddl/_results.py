@@ -268,7 +268,7 @@ class Run(_Directory):
 
         A pretrained language model continues each text or list of messages by up to `max_tokens`. A `temperature`
         above 0 samples with `seed`. With `chat`, each text is a user's message.
-        `data_options` say how a table differs from the training file, as in `{"decimal": ","}`.
+        `data_options` say how a table differs from the training file, as in `{"decimal": ","}`, or name a log's `site`.
         The module of a `hcddl.torch.learner` takes a tensor, a dataset or a loader. `client` is as for `state_dict`.
         """
         from ._commands import _call, _unsigned
@@ -282,7 +282,8 @@ class Run(_Directory):
         generate = (_unsigned("max_tokens", max_tokens), temperature, _unsigned("seed", seed), chat)
         with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:
             file = as_file(data, Path(folder), reads_documents(self.dir / "model.safetensors"))
-            options = [f"{key}={str(value).lower()}" for key, value in (data_options or {}).items()]
+            given = data_options or {}
+            options = [f"{key}={value if key == 'site' else str(value).lower()}" for key, value in given.items()]
             return as_table(*_call(predict, model, file, generate, options))
 
     def export(self, format: str, *, out: str | os.PathLike[str] | None = None) -> list[Path]:

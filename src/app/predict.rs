@@ -6,6 +6,7 @@ use hcddl_learn::data::raw::{Inputs, Preprocessing};
 pub use hcddl_learn::saved::GenerateOptions;
 use hcddl_learn::saved::SavedModel;
 use hcddl_report::export::predictions::Predictions;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 /// Options of [`predict()`].
@@ -14,14 +15,17 @@ use std::path::{Path, PathBuf};
 pub struct PredictOptions {
     /// A run directory or a model file.
     pub model: PathBuf,
-    /// A table, an image, a folder of images, a text file or a NumPy array.
+    /// A table, an image, a folder of images, a text file or a NumPy array. `-` reads lines from standard input.
     pub input: PathBuf,
     /// A CSV file to write. Default: none.
     pub out: Option<PathBuf>,
     /// For a pretrained language model, which continues each line or record of the input.
     pub generate: GenerateOptions,
     /// How a table differs in notation from the training file, such as `decimal=,` or `day_first=false`.
+    /// `site=NAME` names the site whose scaling applies to a log.
     pub data_options: Vec<String>,
+    /// Answers each line of a table as it arrives.
+    pub follow: bool,
 }
 
 impl PredictOptions {
@@ -34,6 +38,7 @@ impl PredictOptions {
             out: None,
             generate: GenerateOptions::default(),
             data_options: Vec::new(),
+            follow: false,
         }
     }
 }
@@ -83,15 +88,27 @@ pub(crate) fn in_parts(cx: &Context<'_>, options: &PredictOptions, sink: Sink<'_
                     "--data-option is for tables, which this model does not read".to_owned()
                 ));
             };
-            schema.set_notation(option).map_err(|error| Usage(format!("--data-option: {error}")))?;
+            match option.strip_prefix("site=") {
+                Some(site) => schema.set_site(site).map_err(|error| Usage(format!("--site: {error}")))?,
+                None => {
+                    schema.set_notation(option).map_err(|error| Usage(format!("--data-option: {error}")))?
+                }
+            }
+        }
+        if model.signature.log().is_some() && !model.is_classifier() && model.threshold.is_none() {
+            cx.warn(
+                "the model was not evaluated on validation windows, so it gives no interval and no alarm",
+            );
         }
         let mut write = |part: Predictions| {
             out.iter_mut().try_for_each(|out| part.write_part(out, std::mem::take(&mut is_first)))?;
             sink(part)
         };
-        match model.network.is_generative() || options.generate != GenerateOptions::default() {
+        match model.network.is_generative() && !options.follow
+            || options.generate != GenerateOptions::default()
+        {
             true => write(generate(cx, &model, options)?)?,
-            false => infer(cx, &model, &options.input, &mut write)?,
+            false => infer(cx, &model, options, &mut write)?,
         }
         out.map(Replacement::keep).transpose()?;
         Ok(())
@@ -104,11 +121,20 @@ fn generate(cx: &Context<'_>, model: &SavedModel, options: &PredictOptions) -> a
     Ok(Predictions::generated(rows.map_err(|error| Usage(error.to_string()))?))
 }
 
-fn infer(cx: &Context<'_>, model: &SavedModel, path: &Path, sink: Sink<'_>) -> anyhow::Result<()> {
+fn infer(
+    cx: &Context<'_>,
+    model: &SavedModel,
+    options: &PredictOptions,
+    sink: Sink<'_>,
+) -> anyhow::Result<()> {
+    let (path, mut order) = (options.input.as_path(), InputOrder::default());
     let (input, mut before, mut outcome) = (path.display(), 0, Ok(()));
     let mut handle = |inputs: Inputs| {
-        anyhow::ensure!(!inputs.samples.is_empty(), Usage(format!("`{input}` holds no samples")));
+        anyhow::ensure!(before + inputs.samples.len() > 0, Usage(format!("`{input}` holds no samples")));
         inputs.warnings.iter().for_each(|warning| cx.warn(warning));
+        if inputs.samples.is_empty() {
+            return Ok(());
+        }
         let outputs = model.predict(&inputs.samples, || cx.check_cancelled().is_ok());
         cx.check_cancelled()?;
         if let Some(row) =
@@ -120,14 +146,57 @@ fn infer(cx: &Context<'_>, model: &SavedModel, path: &Path, sink: Sink<'_>) -> a
             )));
         }
         before += outputs[0].len();
-        sink(Predictions::new(model, inputs, outputs))
+        let positions: Vec<u64> = inputs.places.iter().map(|(position, _)| *position).collect();
+        order.push(Predictions::new(model, inputs, outputs), &positions).map_or(Ok(()), &mut *sink)
     };
-    let last = model.encode(path, &mut |inputs| {
+    let visit = &mut |inputs| {
         outcome = handle(inputs);
         outcome.is_ok()
-    });
+    };
+    let last = if path == Path::new("-") {
+        model.signature.follow(Path::new("standard input"), Box::new(BufReader::new(std::io::stdin())), visit)
+    } else if options.follow {
+        if path.is_file() {
+            cx.warn(
+                "--follow stops at the end of a file; to go on, pipe it from `tail -n +1 -F` and name `-`",
+            );
+        }
+        let file =
+            std::fs::File::open(path).map_err(|error| Usage(format!("cannot read `{input}`: {error}")))?;
+        model.signature.follow(path, Box::new(BufReader::new(file)), visit)
+    } else {
+        model.encode(path, visit)
+    };
     outcome?;
     handle(last.map_err(|error| Usage(error.to_string()))?)
+}
+
+/// A log is predicted in the order of time, and written in that of its rows.
+#[derive(Default)]
+struct InputOrder {
+    waiting: Option<Predictions>,
+    positions: Vec<u64>,
+    rows: u64,
+    end: u64,
+}
+
+impl InputOrder {
+    /// Returns the rows so far, once none among them is missing.
+    fn push(&mut self, part: Predictions, positions: &[u64]) -> Option<Predictions> {
+        match &mut self.waiting {
+            Some(waiting) => waiting.append(part),
+            None => self.waiting = Some(part),
+        }
+        self.positions.extend(positions);
+        self.rows += positions.len() as u64;
+        self.end = positions.iter().fold(self.end, |end, position| end.max(position + 1));
+        let mut all = self.waiting.take_if(|_| self.rows == self.end)?;
+        if !self.positions.is_sorted() {
+            all.arrange(&self.positions);
+        }
+        self.positions.clear();
+        Some(all)
+    }
 }
 
 fn create(out: &Path, options: &PredictOptions) -> Result<Replacement, Usage> {

@@ -394,6 +394,9 @@ pub(super) fn finish(
     dir.write(file::REPEAT, &repeat.to_json())?;
     if let Some(values) = result.model.values() {
         save(file::MODEL, values)?;
+        hcddl_report::run::series::csv(learner, values, &result.summary)
+            .map(|text| dir.write(file::SERIES, &text))
+            .transpose()?;
     }
     let names = learner.names();
     if !names.is_empty() {

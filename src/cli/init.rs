@@ -12,12 +12,12 @@ pub struct InitArgs {
     /// The file to write; `-` for stdout [default: scenario.yml, or study.yml for a study]
     file: Option<PathBuf>,
     /// A shipped scenario or study, with the files that it refers to; without NAME, list them
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "time", "group", "site", "data_option"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "time", "group", "site", "data_option", "forecast", "horizon", "anomalies", "window"])]
     example: Option<Option<String>>,
     /// Replace the file if it exists
     #[arg(long)]
     force: bool,
-    /// Your data: a table, a folder with a subfolder of images per class, or a folder with a subfolder per site
+    /// Your data: a table, the folder or pattern of a log, a folder with a subfolder of images per class, or a folder with a subfolder per site
     #[arg(long, value_name = "PATH")]
     data: Option<PathBuf>,
     /// The table's column of class labels: its name, or its number from 0
@@ -26,6 +26,18 @@ pub struct InitArgs {
     /// A column of numbers to predict, for regression; may be repeated
     #[arg(long, value_name = "COLUMN")]
     target: Vec<String>,
+    /// A column of a sensor log to predict ahead; may be repeated
+    #[arg(long, value_name = "COLUMN", requires = "horizon", conflicts_with_all = ["label", "target", "anomalies"])]
+    forecast: Vec<String>,
+    /// How far ahead to forecast: a time such as 30min, or a number of steps
+    #[arg(long, value_name = "TIME", requires = "forecast")]
+    horizon: Option<String>,
+    /// Detect anomalies in a sensor log; --label then only evaluates the detector
+    #[arg(long, conflicts_with = "target")]
+    anomalies: bool,
+    /// The time or the number of steps that a prediction reads; with --label, classify windows of a sensor log
+    #[arg(long, value_name = "TIME", conflicts_with = "target")]
+    window: Option<String>,
     /// A column to leave out; may be repeated
     #[arg(long, value_name = "COLUMN")]
     skip: Vec<String>,
@@ -59,6 +71,10 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         time,
         group,
         site,
+        forecast,
+        horizon,
+        anomalies,
+        window,
         data_option: data_options,
     } = args;
     if example == Some(None) {
@@ -79,6 +95,10 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         time,
         group,
         site,
+        forecast,
+        horizon,
+        anomalies,
+        window,
         data_options,
     };
     let text = app::init(&context(registry), &options)?;

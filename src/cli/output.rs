@@ -9,15 +9,20 @@ use std::io::{ErrorKind, IsTerminal, Write};
 /// # Errors
 /// When stdout cannot be written, unless its reader has gone.
 pub fn result(text: &str) -> anyhow::Result<()> {
+    delivered(text).map(drop)
+}
+
+/// The same, and whether anybody still reads.
+pub fn delivered(text: &str) -> anyhow::Result<bool> {
     if super::caller::result(text) {
-        return Ok(());
+        return Ok(true);
     }
     let mut stdout = std::io::stdout().lock();
     match stdout.write_all(visible(text).as_bytes()).and_then(|()| stdout.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             Err(anyhow::Error::new(error).context("cannot write to stdout"))
         }
-        _ => Ok(()),
+        written => Ok(written.is_ok()),
     }
 }
 

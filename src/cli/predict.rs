@@ -12,8 +12,14 @@ pub struct PredictArgs {
     /// Directory of a run, or a model file
     #[arg(value_name = "RUN_OR_MODEL")]
     model: PathBuf,
-    /// A table, an image, a folder of images, a text file or a NumPy array
+    /// A table or a log, an image, a folder of images, a text file or a NumPy array; `-` for lines on standard input
     input: PathBuf,
+    /// Answer each line of CSV or JSON as it arrives, with or without a header
+    #[arg(long, conflicts_with = "out")]
+    follow: bool,
+    /// The site whose scaling applies to a log [default: the host's own, or recognised]
+    #[arg(long, value_name = "NAME")]
+    site: Option<String>,
     /// CSV file for the predictions and probabilities [default: standard output]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -43,14 +49,22 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
         input: args.input,
         out: args.out,
         generate,
-        data_options: args.data_option,
+        data_options: args
+            .data_option
+            .into_iter()
+            .chain(args.site.map(|site| format!("site={site}")))
+            .collect(),
+        follow: args.follow,
     };
     let (mut rows, mut labelled, mut correct) = (0, 0, 0.0);
-    app::predict::in_parts(&context(registry), &options, &mut |part| {
+    let mut has_reader = true;
+    let outcome = app::predict::in_parts(&context(registry), &options, &mut |part| {
         if options.out.is_none() {
             let mut csv = Vec::new();
             part.write_part(&mut csv, rows == 0)?;
-            output::result(&String::from_utf8(csv)?)?;
+            has_reader = output::delivered(&String::from_utf8(csv)?)?;
+            // An endless input would otherwise outlive `| head`.
+            anyhow::ensure!(has_reader, "standard output is closed");
         }
         (rows, labelled, correct) = (
             rows + part.rows(),
@@ -58,7 +72,10 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
             correct + part.correct(),
         );
         Ok(())
-    })?;
+    });
+    if has_reader {
+        outcome?;
+    }
     let Some(out) = options.out else { return Ok(Ending::Done) };
     output::result(&format!("{}: {rows} predictions\n", out.display()))?;
     if labelled > 0 {

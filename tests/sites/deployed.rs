@@ -56,7 +56,7 @@ fn check_names_the_site_file_and_column_of_a_mismatch() {
 fn messages_from_a_site_quote_no_cell() {
     let faults: [fn(String) -> String; 4] = [
         |text| text + "5.1,20.1,short,SECRET\n",
-        |text| text + "5.1,20.1,short,cat,SECRET,SECRET\n",
+        |text| text + &"5.1,20.1,short,cat,SECRET,SECRET\n".repeat(2),
         |text| text.replace("mass,tail,coat,kind", "5.1,20.1,SECRET,cat"),
         |text| text.replace("mass,tail,coat,kind", "SECRET1,SECRET2,SECRET3,cat"),
     ];
@@ -77,4 +77,23 @@ fn private_sites_reveal_only_their_sizes() {
     assert!(record["sites"][0]["fingerprint"].is_null() && !record.to_string().contains("short"), "{record}");
     assert!(farms.path("run/nodes/worker1/ledger.json").exists());
     assert!(!farms.path("run/nodes/worker1/data.txt").exists());
+    assert!(record["sites"][0]["snapshot"].is_null(), "{record}");
+}
+
+#[test]
+fn a_table_may_grow_during_a_deployment_with_and_without_privacy() {
+    for more in [&["--local"][..], &["--local", PRIVATE, SCHEMA]] {
+        let farms = Farms::new();
+        let mut log =
+            std::fs::OpenOptions::new().append(true).open(farms.path("farms/east/train.csv")).unwrap();
+        let summary = std::thread::scope(|scope| {
+            let run = scope.spawn(|| farms.train("deploy", "run", more));
+            while !run.is_finished() {
+                std::io::Write::write_all(&mut log, b"5.1,20.1,short,cat\n").unwrap();
+                std::thread::sleep(std::time::Duration::from_millis(5));
+            }
+            run.join().unwrap()
+        });
+        assert_eq!(summary["evaluation"]["sites"].as_array().unwrap().len(), 2);
+    }
 }

@@ -27,7 +27,10 @@ fn sites_agree_on_the_schema_of_their_pooled_rows() {
     let pooled = "a,b,y\n1,yes,cat\n3,no,dog\n5,maybe,dog\n11,no,fox\n";
     let pooled = load(pooled, None, json!({"test_fraction": 0}), 1).unwrap();
     let schema = agreed("a,b,y\n1,yes,cat\n3,no,dog\n", "y;B;a\ndog;maybe;5\nfox;no;11\n").unwrap();
-    assert_eq!(Some(&schema), pooled.table_schema());
+    // Only the pooled file has one order of columns.
+    let mut expected = json!(pooled.table_schema());
+    expected["reading"].as_object_mut().unwrap().shift_remove("columns").unwrap();
+    assert_eq!(json!(schema), expected);
     assert_eq!(serde_json::from_value::<TableSchema>(json!(schema)).unwrap(), schema);
 }
 

@@ -97,6 +97,9 @@ pub(crate) fn reader_of(
 ) -> Result<(BuildData, Choice, DataOptions), OptionError> {
     let (build, mut choice, options): (_, _, DataOptions) = taken::<DataSet, _>(data, tables)?;
     let protection = Protection::of(data);
+    if protection.is_some() && super::dataset::table::log::has_windows(data) {
+        return Err(super::protection::overlapping_windows());
+    }
     protection.map_or(Ok(()), |protection| protection.check(data))?;
     if choice.name != "table" {
         ModelNeeds::take(&mut choice);
@@ -124,10 +127,15 @@ pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64
             *samples = long_tail(ratio, samples).map_err(|error| error.below("long_tail"))?;
         }
     }
-    if let Some(share) = options.validation {
+    // Validation windows place the interval of a forecast and the threshold of an alarm.
+    let is_calibrated = data.train.windows.is_some() && data.train.classes().is_none();
+    if let Some(share) = options.validation.or(is_calibrated.then_some(0.15)) {
         validation(share, data, seed, options.is_site && options.protection.is_none())?;
     }
     data.test.assign_blocks();
+    if !options.is_site {
+        data.scale_windows();
+    }
     Ok(())
 }
 
@@ -271,6 +279,13 @@ fn validation(share: f64, data: &mut DataSet, seed: u64, is_optional: bool) -> R
     if held.is_empty() && is_optional {
         return Ok(());
     }
+    if kept.is_empty() && data.train.windows.is_some() {
+        let hint = "shorten `window` or `horizon`, or record for longer".to_owned();
+        return Err(OptionError {
+            hint,
+            ..OptionError::new(key, "every training window overlaps a validation window", "")
+        });
+    }
     if held.is_empty() || kept.is_empty() {
         let message = format!(
             "a fraction of {share} of the records or groups takes {} of {len} training samples",
@@ -340,6 +355,14 @@ fn deal(
     }
     let mut held = Vec::new();
     if let Some(share) = options.test_share {
+        if data.train.windows.is_some() {
+            let message =
+                "the windows of a log overlap, so one shard would train on the test rows of another";
+            return Err(OptionError {
+                hint: "use `dataset.test_fraction`".to_owned(),
+                ..OptionError::new("test_share", message, "")
+            });
+        }
         let written = ["test", "test_rows", "test_fraction", "limit_test"]
             .into_iter()
             .filter(|key| plan.data.options.contains_key(*key));

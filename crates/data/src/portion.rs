@@ -5,7 +5,7 @@
 
 use super::dataset::table::TableSchema;
 use super::dataset::unit::Units;
-use super::dataset::{Average, DataSet, Names, Order, Samples};
+use super::dataset::{Average, DataSet, Names, Order, Samples, Windows};
 use super::shape::DataShape;
 use super::source::Partitioned;
 use hcddl_files::bytes;
@@ -15,6 +15,8 @@ use std::ops::Range;
 /// Format of the file, in its first four bytes. The encoding is positional: a new stored field of [`DataSet`] or [`Samples`]
 /// needs a new format, and a reader for this one.
 const PORTION_VERSION: u32 = 4;
+/// The same, followed by the windows of each split of a log.
+const WINDOWS_VERSION: u32 = 5;
 
 /// See the module.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -124,7 +126,8 @@ impl Portion {
             .collect();
         let metadata =
             Metadata { names, table: whole.table_schema().cloned(), units, blocks: data.test.blocks.clone() };
-        Self { version: PORTION_VERSION, data, shards: own, sizes: sizes.to_vec(), held, metadata }
+        let version = if data.train.windows.is_some() { WINDOWS_VERSION } else { PORTION_VERSION };
+        Self { version, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
 
     /// The shape of its samples.
@@ -144,7 +147,19 @@ impl Portion {
     /// # Errors
     /// [`bytes::BytesError`] never in practice: it is plain data.
     pub fn to_bytes(&self) -> Result<Vec<u8>, bytes::BytesError> {
-        bytes::to_bytes(self)
+        let splits = [&self.data.train, &self.data.test].into_iter().chain(&self.data.validation);
+        let windows: Vec<Windows> = splits.filter_map(Samples::windows).map(Windows::compacted).collect();
+        if windows.is_empty() { bytes::to_bytes(self) } else { bytes::to_bytes(&(self, windows)) }
+    }
+
+    fn with_windows((mut portion, windows): (Self, Vec<Windows>)) -> Self {
+        let DataSet { train, test, validation, .. } = &mut portion.data;
+        [train, test]
+            .into_iter()
+            .chain(validation)
+            .zip(windows)
+            .for_each(|(samples, own)| samples.windows = Some(Box::new(own)));
+        portion
     }
 
     /// Reads its file.
@@ -157,9 +172,10 @@ impl Portion {
             Some(1) => bytes::from_bytes(bytes, limit).map(Format1::migrate),
             Some(3) => bytes::from_bytes(bytes, limit).map(Format3::migrate),
             Some(PORTION_VERSION) | None => bytes::from_bytes(bytes, limit),
+            Some(WINDOWS_VERSION) => bytes::from_bytes(bytes, limit).map(Self::with_windows),
             Some(format) => {
                 return Err(format!(
-                    "has format {format}, and hcddl {} reads formats 1, 3 and {PORTION_VERSION}: it is from a newer release or \
+                    "has format {format}, and hcddl {} reads formats 1, 3, 4 and {WINDOWS_VERSION}: it is from a newer release or \
                      damaged; upgrade hcddl on this host, or deploy again",
                     env!("CARGO_PKG_VERSION")
                 ));

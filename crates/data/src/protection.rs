@@ -115,3 +115,12 @@ pub fn depends_on_others(key: &str, setting: &str, hint: &str) -> OptionError {
     );
     OptionError { hint: hint.to_owned(), ..OptionError::new(key, message, "") }
 }
+
+/// The refusal of a log.
+#[must_use]
+pub fn overlapping_windows() -> OptionError {
+    let message = "each row of a log is in many overlapping windows and in their scaling, which differential privacy does not account for";
+    let hint =
+        "use secure aggregation instead, or a table with one row for each window and a written `schema`";
+    OptionError { hint: hint.to_owned(), ..OptionError::new("", message, "") }
+}

@@ -136,6 +136,15 @@ pub trait CustomMetrics {
 /// Runs a training job on the samples of all nodes together.
 pub type PooledTrainer<'a> = Box<dyn Fn(&Train) -> Result<Trained, String> + 'a>;
 
+/// Some test windows of one device's log, for a figure.
+#[doc(hidden)]
+pub struct Excerpt {
+    pub site: String,
+    pub column: String,
+    pub names: &'static [&'static str],
+    pub rows: Vec<Vec<f64>>,
+}
+
 /// Evaluation beyond loss and accuracy.
 pub trait Scoring {
     /// What the model predicts.
@@ -180,6 +189,18 @@ pub trait Scoring {
     #[doc(hidden)]
     fn initial_threshold(&self) -> Option<f64> {
         None
+    }
+
+    /// The share of a log's validation windows that a forecast's interval holds, or that raise no alarm.
+    #[doc(hidden)]
+    fn quantile(&self) -> Option<f64> {
+        None
+    }
+
+    /// What a model with this threshold makes of the test windows of a few devices.
+    #[doc(hidden)]
+    fn excerpts(&self, _model: &[f32], _threshold: f64) -> Vec<Excerpt> {
+        Vec::new()
     }
 
     /// The name of a node's site, if it is one.
@@ -263,6 +284,11 @@ pub trait ReportedSizes {
 pub trait DataFingerprint {
     /// A digest of the samples.
     fn fingerprint(&self) -> Digest;
+    /// The rows that were read from each site's table.
+    #[doc(hidden)]
+    fn snapshots(&self) -> &[crate::data::table::Snapshot] {
+        &[]
+    }
     /// The memory of a mean sample.
     #[doc(hidden)]
     fn sample_bytes(&self) -> f64 {

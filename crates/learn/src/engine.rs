@@ -10,6 +10,7 @@ mod group_tests;
 mod halves;
 mod inverted;
 mod jobs;
+mod logs;
 mod notes;
 mod outputs;
 mod pretrained;

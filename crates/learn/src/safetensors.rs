@@ -107,6 +107,10 @@ pub const PRIVACY: &str = "privacy";
 #[doc(hidden)]
 pub const THRESHOLD: &str = "decision_threshold";
 
+/// The metadata key of the site that a model of a log was delivered to.
+#[doc(hidden)]
+pub const SITE: &str = "site";
+
 /// An entry of a file's metadata.
 #[doc(hidden)]
 #[must_use]

@@ -10,7 +10,7 @@ use crate::data::Samples;
 use crate::data::raw::{Preprocessing, Signature};
 use crate::description::{Description, invalid};
 use crate::model::{Network, Workspace, mlp, pretrained};
-use crate::safetensors::{THRESHOLD, metadata};
+use crate::safetensors::{SITE, THRESHOLD, metadata};
 use hcddl_domain::{Tables, math};
 
 /// A trained model.
@@ -21,7 +21,8 @@ pub struct SavedModel {
     pub network: Network,
     /// All weights in flat order, also those that were frozen.
     pub weights: Vec<f32>,
-    /// The probability from which the second of two classes is predicted, unless the likelier one is.
+    /// The probability from which the second of two classes is predicted, unless the likelier one is. For a log, the score from
+    /// which an alarm is raised, or the radius of the interval in units of the output.
     pub threshold: Option<f64>,
 }
 
@@ -31,9 +32,14 @@ impl SavedModel {
     /// # Errors
     /// The architecture is unknown, or does not fit the weights or the preprocessing.
     pub fn new(description: Description, bytes: &[u8], tables: &dyn Tables) -> Result<Self, ModelError> {
-        let Description { model, signature, .. } = description;
+        let Description { model, mut signature, .. } = description;
         if !signature.is_consistent() {
             return Err(invalid("its preprocessing does not fit its shapes"));
+        }
+        if let (Preprocessing::Table(schema), Some(site)) =
+            (&mut signature.preprocessing, metadata(bytes, SITE))
+        {
+            schema.set_site(&site).map_err(invalid)?;
         }
         let schema =
             if let Preprocessing::Table(schema) = &signature.preprocessing { Some(&**schema) } else { None };
@@ -49,8 +55,15 @@ impl SavedModel {
         if weights.iter().any(|weight| weight.is_nan()) {
             return Err(ModelError::Diverged);
         }
+        let is_deviation = signature.log().is_some() && !network.loss().wants_classes();
         let read = |text: String| {
-            text.parse().ok().filter(|value| (0.0..=1.0).contains(value) && signature.shape.output_len() == 2)
+            text.parse().ok().filter(|value| {
+                if is_deviation {
+                    *value > 0.0
+                } else {
+                    (0.0..=1.0).contains(value) && signature.shape.output_len() == 2
+                }
+            })
         };
         let threshold = metadata(bytes, THRESHOLD)
             .map(|text| read(text).ok_or_else(|| invalid("its decision threshold does not fit")))

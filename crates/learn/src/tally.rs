@@ -2,11 +2,15 @@
 //! can be evaluated together without sharing a sample. The metrics follow scikit-learn's definitions.
 
 mod clipped;
+mod deviation;
 mod threshold;
 mod uncertainty;
 
 #[doc(hidden)]
-pub use clipped::ClippedSums;
+pub use {
+    clipped::ClippedSums,
+    deviation::{REFERENCES, anomaly_score},
+};
 
 use crate::EvalPart;
 use hcddl_domain::math;
@@ -30,6 +34,13 @@ pub enum Task {
     NextToken,
     /// Something of which only the loss and perhaps an accuracy are known.
     Other,
+    /// This many columns of a log, with an interval.
+    Forecast(usize),
+    /// A score for each window of a log.
+    Anomalies {
+        /// Whether the true anomalies are known.
+        is_labelled: bool,
+    },
 }
 
 /// Which statistics to collect besides loss and accuracy.
@@ -61,6 +72,9 @@ pub struct Tally {
     variances: [f64; 2],
     #[serde(default)]
     errors: Option<uncertainty::Errors>,
+    /// The count and the absolute errors of each naive forecast.
+    #[serde(default)]
+    references: Vec<[f64; 2]>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -127,6 +141,12 @@ impl Tally {
         for (key, counts) in &other.histograms {
             self.histograms.entry(*key).or_default().iter_mut().zip(counts).for_each(|(to, n)| add(to, *n));
         }
+        self.references.resize(self.references.len().max(other.references.len()), [0.0; 2]);
+        self.references
+            .iter_mut()
+            .flatten()
+            .zip(other.references.iter().flatten())
+            .for_each(|(own, other)| *own += other);
         self.residuals.resize(self.residuals.len().max(other.residuals.len()), Residuals::default());
         self.residuals.iter_mut().zip(&other.residuals).for_each(|(own, other)| own.merge(other));
     }
@@ -198,6 +218,7 @@ impl Tally {
             && self.cells().all(|(truth, predicted, _)| truth.max(predicted) < classes)
             && self.histograms.keys().all(|key| (*key as usize) < classes * BINS)
             && self.residuals.len() <= targets
+            && self.references.len() <= REFERENCES.len()
     }
 
     /// A row for each true class and a column for each predicted one; empty if it was not collected.
@@ -268,6 +289,9 @@ impl Task {
         match self {
             Self::Classification(classes) => (classes.min(CLASSES_MAX), 0),
             Self::Regression(targets) => (0, targets),
+            // The references take the room of one more target.
+            Self::Forecast(targets) => (2, targets + 1),
+            Self::Anomalies { .. } => (2, 0),
             Self::NextToken | Self::Other => (0, 0),
         }
     }

@@ -7,6 +7,8 @@ use hcddl_plan::measure::outcome::Summary;
 
 /// The metrics in the order of their columns.
 pub(crate) const METRICS: [&str; 7] = ["accuracy", "auroc", "f1", "balanced_accuracy", "r2", "mae", "loss"];
+/// Further columns of the table of sites.
+const OF_LOGS: [&str; 4] = ["mae_no_change", "coverage", "alarm_rate", "false_alarm_rate"];
 /// Larger confusion matrices are left to summary.json.
 const CLASSES_SHOWN: usize = 20;
 
@@ -101,7 +103,32 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
             )
         })
     });
-    ignored.into_iter().chain(trivial).collect()
+    ignored
+        .filter(|_| details.quantile.is_none())
+        .into_iter()
+        .chain(trivial)
+        .chain(details.quantile.into_iter().flat_map(|share| of_log(&summary.metrics, share)))
+        .collect()
+}
+
+/// Warnings about a forecast that a naive one beats, and about a threshold that does not hold on the test windows.
+fn of_log(scores: &Values, share: f64) -> impl Iterator<Item = String> {
+    let naive = [("mae_no_change", "no change"), ("mae_yesterday", "same time yesterday")]
+        .into_iter()
+        .find_map(|(metric, name)| {
+            let (own, other) = (scores.get("mae")?, scores.get(metric)?);
+            (own >= other).then(|| {
+                format!("the forecast is no better than \"{name}\": mae {own:.4} against {other:.4}")
+            })
+        });
+    let coverage = scores.get("coverage").filter(|held| 1.0 - **held > 2.0 * (1.0 - share)).map(|held| {
+        format!("the interval holds {:.0} % of the test values, not {:.0} %: they are harder to predict than the validation rows", 100.0 * held, 100.0 * share)
+    });
+    let alarms = [("false_alarm_rate", "normal ", ""), ("alarm_rate", "", "they hold anomalies, or ")].into_iter().find_map(|(metric, which, or)| {
+        let rate = scores.get(metric).filter(|rate| **rate > 3.0 * (1.0 - share))?;
+        Some(format!("{:.1} % of the {which}test windows raise an alarm, not {:.2} %: {or}the training rows do not show all normal conditions", 100.0 * rate, 100.0 * (1.0 - share)))
+    });
+    naive.into_iter().chain(coverage).chain(alarms)
 }
 
 pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
@@ -113,12 +140,13 @@ pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
             sizes
                 .into_iter()
                 .chain(METRICS.map(|metric| cell(&site.metrics, metric)))
+                .chain(OF_LOGS.map(|metric| cell(&site.metrics, metric)))
                 .chain([share])
                 .collect(),
         )
     };
     let rows: Vec<_> = evaluation.sites.iter().filter(|site| site.test_samples > 0).map(row).collect();
-    let columns = [&["train", "test"][..], &METRICS, &["commits"]].concat();
+    let columns = [&["train", "test"][..], &METRICS, &OF_LOGS, &["commits"]].concat();
     let caption = if evaluation.are_own_models {
         "Each peer's own model on its test samples"
     } else {

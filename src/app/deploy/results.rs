@@ -34,6 +34,9 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
         super::peers::settle(dir, &session, learner.as_ref(), &mut gathered)?;
     }
     label_models(dir, &gathered.summary)?;
+    if !is_running {
+        write_series(dir, &session, &gathered.summary)?;
+    }
     note_generators(&gathered, cx);
     crate::app::diagnosis::of_deployment(cx, dir);
     // The data may be on the devices only.
@@ -83,4 +86,23 @@ pub fn clear_unless_begun(dir: &Path) -> std::io::Result<()> {
         if path.is_dir() { std::fs::remove_dir_all(path)? } else { std::fs::remove_file(path)? }
     }
     Ok(())
+}
+
+/// The figure of a log needs its rows, so there is none if these stay on the hosts.
+fn write_series(dir: &Path, session: &session::Session<'_>, summary: &Summary) -> anyhow::Result<()> {
+    let text = || {
+        summary
+            .evaluation
+            .as_ref()?
+            .quantile
+            .filter(|_| !session.plan.deploy.settings.has_data_on_hosts())?;
+        let learner =
+            session.learner().ok().filter(|learner| session.check_inputs(Some(learner.as_ref())).is_ok())?;
+        let model =
+            hcddl_learn::safetensors::load_trainable(&dir.join(file::MODEL), learner.as_ref()).ok()?;
+        hcddl_report::run::series::csv(learner.as_ref(), &model, summary)
+    };
+    text()
+        .map_or(Ok(()), |text| hcddl_files::atomic::replace(&dir.join(file::SERIES), text.as_bytes()))
+        .context("cannot write series.csv")
 }

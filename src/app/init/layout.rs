@@ -3,7 +3,7 @@
 use super::InitOptions;
 use crate::app::Usage;
 use hcddl_learn::data::folders::class_counts;
-use hcddl_learn::data::table::{files_in, tables_besides};
+use hcddl_learn::data::table::{expand, files_in, is_partition, split_pattern, tables_besides};
 use hcddl_learn::sites::subfolders;
 use std::path::{Path, PathBuf};
 
@@ -29,9 +29,19 @@ impl Layout {
     pub fn of(given: &Path, options: &InitOptions) -> Result<Self, Usage> {
         let path = existing("--data", given)?;
         let test = options.test.as_deref().map(|test| existing("--test", test)).transpose()?;
-        let has_output = options.label.is_some() || !options.targets.is_empty();
+        let has_output = options.label.is_some()
+            || !options.targets.is_empty()
+            || options.anomalies
+            || !options.forecast.is_empty();
         let kind = match (path.is_dir(), test) {
             (false, test) => Kind::Table { train: path.clone(), test },
+            (true, test) if is_one_table(&path, options) => Kind::Table { train: path.clone(), test },
+            (true, None) if names_files_of_sites(&path, options) => {
+                Kind::TableSites(subfolders(&path).map_or(0, |sites| sites.len()))
+            }
+            (true, Some(test)) if files_in(&path).is_ok_and(|(train, _)| train == path) => {
+                Kind::Table { train: path.clone(), test: Some(test) }
+            }
             (true, None) => of_folder(&path, has_output)?,
             (true, Some(_)) => return Err(Usage("--test needs a file as --data, not a folder".to_owned())),
         };
@@ -43,7 +53,7 @@ impl Layout {
         }
         if !layout.has_images() && !has_output {
             return Err(Usage(format!(
-                "name the column of `{given}` to predict: --label COLUMN for classes, or --target COLUMN for numbers"
+                "name the column of `{given}` to predict: --label COLUMN for classes, or --target COLUMN for numbers; a sensor log also takes --forecast COLUMN or --anomalies"
             )));
         }
         Ok(layout)
@@ -86,10 +96,31 @@ impl Layout {
 }
 
 fn existing(flag: &str, path: &Path) -> Result<PathBuf, Usage> {
-    let absolute = path.metadata().and_then(|_| std::path::absolute(path));
+    let absolute = split_pattern(path)
+        .map_or(path, |(folder, _)| folder)
+        .metadata()
+        .and_then(|_| std::path::absolute(path));
     absolute.map_err(|error| {
         Usage(format!("{flag}: cannot read `{}`: {error}; name a table or a folder", path.display()))
     })
+}
+
+/// Whether the subfolders are partitions of one table, or the days of one log, rather than sites.
+fn is_one_table(folder: &Path, options: &InitOptions) -> bool {
+    let below = subfolders(folder).unwrap_or_default();
+    let is_marked =
+        folder.join("_SUCCESS").exists() || folder.extension().is_some_and(|end| end == "parquet");
+    (is_marked || options.is_log()) && !below.is_empty() && below.values().all(|below| is_partition(below))
+}
+
+fn names_files_of_sites(folder: &Path, options: &InitOptions) -> bool {
+    let Some(train) = options.data_options.iter().find_map(|option| option.strip_prefix("train=")) else {
+        return false;
+    };
+    let has_files = |site: &PathBuf| {
+        expand(&site.join(train.trim_matches(['"', '\'']))).is_ok_and(|files| files[0].exists())
+    };
+    subfolders(folder).is_ok_and(|sites| !sites.is_empty() && sites.values().all(has_files))
 }
 
 /// Image folders often hold a table of metadata, so `has_output` decides which of the two is meant.
@@ -115,7 +146,8 @@ fn of_folder(folder: &Path, has_output: bool) -> Result<Kind, Usage> {
     };
     let kind = if has_output { tables().or_else(images) } else { images().or_else(tables) };
     kind.ok_or_else(|| {
-        let cause = own.err().filter(|_| has_output).map_or_else(|| format!("`{}` has no images in class folders", folder.display()), |error| error.to_string());
+        let of_site = below.values().filter(|site| expand(site).is_ok() && expand(folder).is_err()).find_map(|site| files_in(site).err());
+        let cause = of_site.or(own.err()).filter(|_| has_output).map_or_else(|| format!("`{}` has no images in class folders", folder.display()), |error| error.to_string());
         Usage(format!("{cause}; --data takes a table with --label, a folder with a subfolder of images per class, or a folder with a subfolder per site"))
     })
 }

@@ -2,6 +2,7 @@
 
 mod example;
 mod layout;
+mod logs;
 mod recipe;
 mod split;
 mod template;
@@ -42,6 +43,14 @@ pub struct InitOptions {
     pub group: Option<String>,
     /// A table's column that names each row's site. Each site becomes a client.
     pub site: Option<String>,
+    /// A log's columns to predict one `horizon` ahead.
+    pub forecast: Vec<String>,
+    /// A time such as `30min`, or a number of steps.
+    pub horizon: Option<String>,
+    /// Detects anomalies in a log. A `label` then only evaluates the detector.
+    pub anomalies: bool,
+    /// The time, or the number of steps, that a prediction reads. With `label`, it classifies windows of a log.
+    pub window: Option<String>,
     /// Further options of the dataset with YAML values, such as `missing=[-999]`.
     pub data_options: Vec<String>,
 }
@@ -84,8 +93,14 @@ pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
 }
 
 impl InitOptions {
+    fn is_log(&self) -> bool {
+        !self.forecast.is_empty() || self.anomalies || self.window.is_some()
+    }
+
     fn has_table_options(&self) -> bool {
         self.test.is_some()
+            || self.is_log()
+            || self.horizon.is_some()
             || [&self.label, &self.time, &self.group, &self.site].iter().any(|name| name.is_some())
             || !self.targets.is_empty()
             || !self.skip.is_empty()
@@ -117,9 +132,14 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         let draft = Scenario::text(template::scenario(&layout, options, None, recipe, false)?);
         session::load(&draft, &Overrides::default(), cx).map_err(without_place)
     };
-    let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images());
-    let mut found =
-        if layout.has_images() { window(&layout) } else { split::recognise(cx, &layout, &load(&draft)?) };
+    let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images() && !options.is_log());
+    let mut found = if layout.has_images() {
+        window(&layout)
+    } else if options.is_log() {
+        logs::recognise(cx, &layout, &load(&draft)?, options)?
+    } else {
+        split::recognise(cx, &layout, &load(&draft)?)
+    };
     draft.dataset.extend(found.clone());
     let session = load(&draft)?;
     let is_log =
@@ -129,6 +149,9 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     let clients = layout.sites().or(owners).unwrap_or((data.train.len() / 32).clamp(2, 4));
     let mut recipe = if layout.has_images() {
         Recipe::for_images(clients, &data)
+    } else if let Some(how) = data.train.windows().map(|windows| windows.windowing()) {
+        cx.note("windows", &how.describe());
+        Recipe::for_log(clients, &data, how)
     } else {
         Recipe::for_table(clients, &data, is_log)
     };

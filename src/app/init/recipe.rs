@@ -118,7 +118,7 @@ impl Recipe {
         recipe
     }
 
-    fn help_rare_classes(&mut self, data: &DataSet, has_validation: bool) {
+    pub fn help_rare_classes(&mut self, data: &DataSet, has_validation: bool) {
         let (names, labels) = (&data.names.classes, data.train.classes().unwrap_or_default());
         let mut counts = vec![0usize; names.len()];
         labels.iter().for_each(|class| counts[usize::from(*class)] += 1);

@@ -7,25 +7,32 @@ use crate::app::Context;
 use crate::app::session::Session;
 use hcddl_learn::data::readers::{listed, quoted};
 use hcddl_learn::data::table::inspect::{Dependence, Findings, inspect};
-use hcddl_learn::data::table::{TableOptions, files_in};
+use hcddl_learn::data::table::{TableOptions, expand, files_in};
 use hcddl_learn::sites::subfolders;
 
-/// Of the table, or of the largest site's. Loading the data reports what cannot be read here.
+/// The table, or those of the sites. Loading the data reports what cannot be read here.
+pub(super) fn tables(layout: &Layout, draft: &Session<'_>) -> Vec<TableOptions> {
+    let Ok(options) = TableOptions::from_choice(&draft.plan.learning.data) else { return Vec::new() };
+    let Kind::TableSites(_) = layout.kind else { return vec![options] };
+    let of_site = |site: std::path::PathBuf| {
+        let (train, test) = if options.train.as_os_str().is_empty() {
+            files_in(&site).ok()?
+        } else {
+            (site.join(&options.train), None)
+        };
+        let mut own = options.clone();
+        (own.train, own.test) = (train, options.test.as_ref().map(|test| site.join(test)).or(test));
+        Some(own)
+    };
+    subfolders(&layout.path).unwrap_or_default().into_values().filter_map(of_site).collect()
+}
+
+/// Of the largest table.
 fn findings(layout: &Layout, draft: &Session<'_>) -> Option<Findings> {
-    let mut options = TableOptions::from_choice(&draft.plan.learning.data).ok()?;
-    if let Kind::TableSites(_) = layout.kind {
-        let files = subfolders(&layout.path).ok()?.into_values().filter_map(|site| {
-            let (train, test) = if options.train.as_os_str().is_empty() {
-                files_in(&site).ok()?
-            } else {
-                (site.join(&options.train), None)
-            };
-            Some((train, options.test.as_ref().map(|test| site.join(test)).or(test)))
-        });
-        (options.train, options.test) =
-            files.max_by_key(|(train, _)| train.metadata().map_or(0, |file| file.len()))?;
-    }
-    inspect(&options).ok()
+    let bytes = |own: &TableOptions| -> u64 {
+        expand(&own.train).iter().flatten().flat_map(|file| file.metadata()).map(|file| file.len()).sum()
+    };
+    inspect(&tables(layout, draft).into_iter().max_by_key(bytes)?).ok()
 }
 
 /// The dataset's options that follow from its rows. Says what was recognised.

@@ -15,7 +15,9 @@ pub(super) fn scenario(
     recipe: &Recipe,
     has_owners: bool,
 ) -> Result<String, Usage> {
-    let name = layout.path.file_name().unwrap_or_default().to_string_lossy();
+    let named = hcddl_learn::data::table::split_pattern(&layout.path)
+        .map_or(layout.path.as_path(), |(folder, _)| folder);
+    let name = named.file_name().unwrap_or_default().to_string_lossy();
     let name = scalar(name.split('.').find(|part| !part.is_empty()).unwrap_or("own-data"));
     let clients = recipe.clients;
     let dataset = dataset(layout, options, base, recipe)?;
@@ -30,6 +32,7 @@ pub(super) fn scenario(
     };
     let (model, training, evaluation) =
         (&recipe.model, section(&recipe.training), section(&recipe.evaluation));
+    let space = if model.starts_with('\n') { "" } else { " " };
     Ok(format!(
         "\
 # Federated averaging (FedAvg) on one server and {clients} clients.
@@ -45,7 +48,7 @@ topology: flat({clients})
 dataset:
 {dataset}{division}
 
-model: {model}
+model:{space}{model}
 
 training:
 {training}
@@ -84,10 +87,21 @@ fn dataset(
     ] {
         entries.extend(name.as_ref().map(|name| (key, scalar(name))));
     }
-    for (key, names) in [("target", &options.targets), ("skip", &options.skip)] {
+    for (key, names) in
+        [("target", &options.targets), ("forecast", &options.forecast), ("skip", &options.skip)]
+    {
         let names: Vec<String> = names.iter().map(|name| scalar(name)).collect();
         entries.extend((!names.is_empty()).then(|| (key, format!("[{}]", names.join(", ")))));
     }
+    entries.extend(options.anomalies.then(|| ("anomalies", "true".to_owned())));
+    for (key, length) in [("horizon", &options.horizon), ("window", &options.window)] {
+        let is_plain =
+            |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '.');
+        entries.extend(
+            length.as_ref().map(|text| (key, if is_plain(text) { text.clone() } else { scalar(text) })),
+        );
+    }
+    entries.retain(|(key, _)| *key != "time" || recipe.dataset.iter().all(|(own, _)| own != key));
     let is_written = |start: &&str| options.data_options.iter().any(|option| option.starts_with(start));
     let is_overruled = |key: &str| match key {
         "bins" => ["schema=", "standardise="].iter().any(is_written),
@@ -101,8 +115,9 @@ fn dataset(
             || Usage(format!("--data-option: expected KEY=VALUE, such as day_first=true, found `{option}`"));
         let (key, value) = option.split_once('=').filter(|_| !option.contains('\n')).ok_or_else(invalid)?;
         entries.retain(|(known, _)| *known != key);
-        // A separator or a decimal mark would be YAML syntax.
-        let is_mark = matches!(value.as_bytes(), [byte] if !byte.is_ascii_alphanumeric());
+        // A separator, a decimal mark or a pattern would be YAML syntax.
+        let is_mark =
+            matches!(value.as_bytes(), [byte] if !byte.is_ascii_alphanumeric()) || value.starts_with('*');
         entries.push((key, if is_mark { scalar(value) } else { value.to_owned() }));
     }
     Ok(section(&entries))

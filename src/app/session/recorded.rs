@@ -32,7 +32,10 @@ pub fn of_run<'a>(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> Res
         defaults = defaults.resolve(&mut written(&base, &unchanged, cx)?, cx.registry)?.1;
     }
     let mut written = written(&base, overrides, cx)?;
-    let (plan, _) = defaults.resolve(&mut written, cx.registry)?;
+    let (mut plan, _) = defaults.resolve(&mut written, cx.registry)?;
+    if !overrides.sets.iter().any(|set| set.starts_with("data") || set.starts_with("sites")) {
+        provenance.fix_rows(&mut plan.learning.data);
+    }
     Session { plan, written, provenance, surveyed: OnceLock::new(), cx }
         .with_recorded_sites(dir, overrides.data_dir.as_deref())
 }
@@ -89,7 +92,7 @@ impl Session<'_> {
             fingerprints: fingerprints_with_code(&self.written, learner, self.cx.registry),
             defaults: defaults::resolved(&self.written, &self.plan, self.cx.registry),
         };
-        hcddl_files::json(&begun.running(vec![inputs]))
+        hcddl_files::json(&begun.reading(learner).running(vec![inputs]))
     }
 
     /// Compares the data with those that the run began with.

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 /// Consecutive parts of a test period whose errors count as independent.
 const PERIODS: usize = 8;
+/// Multiples of the golden ratio are spread evenly, and follow no cycle of a log.
+pub(super) const GOLDEN: f64 = 0.618_033_988_749_895;
 
 /// Which samples belong to about `share` of the units. If `may_adapt`, neither side stays empty while there are two units.
 pub(crate) fn drawn(keys: &[u64], share: f64, (seed, purpose): (u64, &str), may_adapt: bool) -> Vec<bool> {
@@ -30,6 +32,26 @@ pub(crate) fn latest(times: &[f64], owners: &[u32], share: f64) -> Vec<bool> {
     times.iter().enumerate().map(is_held).collect()
 }
 
+/// A `share` of `len` windows, in a log that is so many `spans` of a window long.
+///
+/// The latest windows show how a model copes with drift, but may all be from one quiet weekend. So half of the share lies in earlier
+/// blocks, if the log can spare the training windows that overlap them.
+pub(super) fn validation_blocks(
+    len: usize,
+    share: f64,
+    spans: f64,
+) -> impl Iterator<Item = std::ops::Range<usize>> {
+    let (count, blocks) = ((share * len as f64).round() as usize, ((spans / 25.0) as usize).min(12));
+    let blocks = if blocks < 3 { 0 } else { blocks };
+    let each = count / 2 / blocks.max(1);
+    let latest = len - count + each * blocks;
+    let start = move |block: usize| {
+        block * (latest / blocks)
+            + (((block + 1) as f64 * GOLDEN).fract() * (latest / blocks - each) as f64) as usize
+    };
+    (0..blocks).map(move |block| start(block)..start(block) + each).chain(std::iter::once(latest..len))
+}
+
 impl Samples {
     /// Splits positions in `indexes` into about `share` and the others; `None` if samples have neither units nor times.
     pub(crate) fn hold_out(
@@ -39,6 +61,9 @@ impl Samples {
         seed: u64,
         purpose: &str,
     ) -> Option<(Vec<u32>, Vec<u32>)> {
+        if let Some(windows) = self.windows().filter(|_| self.units.is_none()) {
+            return Some(windows.hold_out(share));
+        }
         let is_held = if self.times.is_empty() {
             let units = self.units.as_ref()?;
             drawn(&picked(&units.keys, indexes), share, (seed, purpose), units.are_public)
@@ -58,6 +83,9 @@ impl Samples {
         self.blocks = match &self.units {
             Some(units) if self.by_unit(&self.indexes()).len() < self.len() => {
                 units.keys.iter().map(|key| *key as u8).collect()
+            }
+            _ if self.windows.is_some() => {
+                (0..self.len()).map(|index| (index * PERIODS / self.len()) as u8).collect()
             }
             _ => self.times.iter().map(period).collect(),
         };

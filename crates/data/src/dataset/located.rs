@@ -18,3 +18,9 @@ pub fn during<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<PathBuf>) {
 pub(super) fn note(path: &Path) {
     LOCATED.with_borrow_mut(|paths| paths.as_mut().map(|paths| paths.insert(path.to_owned())));
 }
+
+pub(super) fn unnoted<T>(work: impl FnOnce() -> T) -> T {
+    let (before, result) = (LOCATED.take(), work());
+    LOCATED.set(before);
+    result
+}

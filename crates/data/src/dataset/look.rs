@@ -73,6 +73,16 @@ impl DataSet {
                 counted.len()
             );
         }
+        if samples.windows.is_some() {
+            let classes =
+                samples.classes().map(|classes| format!("; {}", counted(&counts(classes, self.classes()))));
+            return format!(
+                "{} windows as {}{}",
+                samples.len(),
+                self.shape.input,
+                classes.unwrap_or_default()
+            );
+        }
         let mut text = format!("{} of {}", samples.len(), self.shape.input);
         if self.shape.sequence {
             let steps = || (0..samples.len()).map(|i| samples.steps(i));
@@ -135,7 +145,7 @@ impl DataSet {
 
     /// Test samples that are among those that are trained on. Sequences are cut out of one text, so they may well be alike.
     fn repeated(&self, dealt: &[&[u32]]) -> usize {
-        if self.shape.sequence {
+        if self.shape.sequence || self.test.windows.is_some() {
             return 0;
         }
         let mut tested: Vec<u64> = (0..self.test.len()).map(|i| mark(&self.test, i)).collect();

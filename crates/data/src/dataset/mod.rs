@@ -37,6 +37,8 @@ pub(crate) mod unit;
 pub(crate) use files::of_set;
 pub use normalise::{Normalise, Scale};
 pub use overview::{Overview, Places};
+#[doc(hidden)]
+pub use samples::windows::{Forecast, Windows};
 pub use samples::{Features, Labels, Owners, Samples};
 pub use sources::{File, Source, source, sources};
 

@@ -1,6 +1,7 @@
 //! Samples in memory, and how batches are made of them.
 
 mod fingerprint;
+pub(crate) mod windows;
 
 use super::holdout::picked;
 use super::{Places, Scale};
@@ -33,6 +34,8 @@ pub struct Samples {
     /// See [`Samples::block`].
     #[serde(skip)]
     pub(crate) blocks: Vec<u8>,
+    #[serde(skip)]
+    pub(crate) windows: Option<Box<windows::Windows>>,
 }
 
 /// Input values of all rows.
@@ -94,6 +97,7 @@ impl Samples {
             units: None,
             times: Vec::new(),
             blocks: Vec::new(),
+            windows: None,
         };
         assert_eq!(samples.values(), samples.len() * row_len, "features and labels do not match");
         samples
@@ -117,6 +121,7 @@ impl Samples {
             units: None,
             times: Vec::new(),
             blocks: Vec::new(),
+            windows: None,
         };
         assert_eq!(samples.values(), rows * row_len, "features and sequences do not match");
         let labels = match &samples.targets {
@@ -186,7 +191,9 @@ impl Samples {
         match (&self.starts, &self.targets) {
             (Some(starts), _) => starts.len() - 1,
             (None, Labels::Classes(labels) | Labels::Tags(labels)) => labels.len(),
-            (None, Labels::Values { values, len }) => values.len() / len,
+            (None, Labels::Values { values, len }) => {
+                self.windows().map_or(values.len() / len, windows::Windows::len)
+            }
         }
     }
 
@@ -196,7 +203,7 @@ impl Samples {
         self.len() == 0
     }
 
-    /// Input values of all rows.
+    /// Input values of all rows. The windows of a log have none until [`Samples::gather`] makes them.
     #[must_use]
     pub fn features(&self) -> &Features {
         &self.features
@@ -282,6 +289,9 @@ impl Samples {
     /// # Panics
     /// If an index is out of range.
     pub fn gather(&self, isa: Isa, indexes: impl ExactSizeIterator<Item = usize> + Clone, to: &mut Batch) {
+        if let Some(windows) = &self.windows {
+            return windows.gather(&indexes.collect::<Vec<_>>(), self.row_len, to);
+        }
         // They lie anywhere: asked for together, they come together.
         indexes.clone().for_each(|index| self.prefetch(self.rows(index).start));
         to.samples = indexes.len();
@@ -364,8 +374,9 @@ impl Samples {
     /// If an index is out of range.
     #[must_use]
     pub fn select(&self, indexes: &[u32]) -> Self {
+        let stored = if self.windows.is_some() { &[] } else { indexes };
         let rows = |row_len: usize| {
-            let rows = indexes.iter().flat_map(|i| self.rows(*i as usize));
+            let rows = stored.iter().flat_map(|i| self.rows(*i as usize));
             rows.flat_map(move |row| row * row_len..(row + 1) * row_len)
         };
         let features = match &self.features {
@@ -413,6 +424,7 @@ impl Samples {
             units: self.units.as_ref().map(|units| units.select(indexes)),
             times: picked(&self.times, indexes),
             blocks: picked(&self.blocks, indexes),
+            windows: self.windows().map(|windows| Box::new(windows.select(indexes))),
         }
     }
 

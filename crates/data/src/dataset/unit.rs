@@ -68,6 +68,9 @@ impl Samples {
     /// Makes each sample a unit, unless its reader has formed units.
     pub(crate) fn ensure_units(&mut self) -> &mut Units {
         let units = self.units.take().unwrap_or_else(|| {
+            if self.windows.is_some() {
+                return Units { keys: (0..self.len() as u64).collect(), ..Units::default() };
+            }
             let mut records = RecordKeys::default();
             Units {
                 keys: (0..self.len()).map(|index| records.key(&self.content(index))).collect(),

@@ -1,6 +1,7 @@
 //! What every process knows about all sites: the schema and each site's size, but no sample.
 
 use super::{SiteSchema, at_site, refusal};
+use crate::dataset::table::{Moments, Snapshot};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale, documents};
 use crate::shape::DataShape;
 use crate::source::DataSource;
@@ -25,6 +26,10 @@ pub struct SiteRecord {
     /// Number of training units, where DP-SGD protects several samples together.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     units: Option<u32>,
+    /// The rows of its files that the run reads; withheld like the fingerprint.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<Snapshot>,
 }
 
 impl SiteRecord {
@@ -35,6 +40,7 @@ impl SiteRecord {
             test: data.test.len() as u32,
             has_validation: data.validation.is_some(),
             units: Self::units_of(data),
+            snapshot: data.snapshots().first().cloned(),
             fingerprint: Some(data.fingerprint().to_string()),
         }
     }
@@ -64,6 +70,9 @@ pub struct Description {
     shape: DataShape,
     scale: Option<Scale>,
     warnings: Vec<String>,
+    /// Of the training windows of a log.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    moments: Vec<Moments>,
 }
 
 impl Description {
@@ -74,13 +83,20 @@ impl Description {
             Features::Bytes { scale, .. } => Some(scale.clone()),
             Features::Floats(_) | Features::Tokens(_) => None,
         };
-        Self { record: SiteRecord::of(name, data), shape: data.shape, scale, warnings: data.notes.clone() }
+        Self {
+            record: SiteRecord::of(name, data),
+            shape: data.shape,
+            scale,
+            warnings: data.notes.clone(),
+            moments: data.train.windows().map(|windows| windows.moments(None)).unwrap_or_default(),
+        }
     }
 
     /// Drops what depends on the values of single samples, which no privacy budget accounts for.
     #[must_use]
     pub fn private(mut self) -> Self {
-        self.record.fingerprint = None;
+        (self.record.fingerprint, self.record.snapshot) = (None, None);
+        self.moments.clear();
         self.warnings.clear();
         self
     }
@@ -104,9 +120,20 @@ impl Federation {
     ///
     /// # Errors
     /// When their samples differ in shape, or none has test samples.
-    pub fn new(schema: SiteSchema, sites: Vec<Description>) -> Result<Self, OptionError> {
+    pub fn new(mut schema: SiteSchema, sites: Vec<Description>) -> Result<Self, OptionError> {
         if sites.iter().all(|site| site.record.test == 0) {
-            return Err(refusal("", "no site has test samples", "add a test file, or set `test_fraction`"));
+            let cause =
+                sites.first().filter(|site| !site.moments.is_empty()).and_then(|site| site.warnings.last());
+            return Err(refusal(
+                "",
+                "no site has test samples",
+                cause.map_or("add a test file, or set `test_fraction`", String::as_str),
+            ));
+        }
+        if let SiteSchema::Table(agreed) = &mut schema {
+            agreed.schema.set_scales(
+                sites.iter().map(|site| (site.record.name.clone(), site.moments.clone())).collect(),
+            );
         }
         let first = &sites[0];
         if let Some(other) = sites.iter().find(|site| site.shape != first.shape) {
@@ -146,11 +173,16 @@ impl Federation {
     ///
     /// # Errors
     /// When `own` is not what that site described.
-    pub fn sources(&self, shard: u32, own: DataSet) -> Result<(Arc<DataSet>, Vec<DataSource>), OptionError> {
+    pub fn sources(
+        &self,
+        shard: u32,
+        mut own: DataSet,
+    ) -> Result<(Arc<DataSet>, Vec<DataSource>), OptionError> {
         if !self.sites.get(shard as usize).is_some_and(|site| site.matches(&own)) {
             let message = "this site's data has changed since the run began";
             return Err(refusal("", message, "restore the original data, or start a new run"));
         }
+        own.windows_mut().for_each(|windows| windows.set_site(shard));
         let owners = vec![shard; own.train.len()];
         let (data, mut sources) = self.sources_over(self.annotate(own, owners));
         sources[shard as usize] = DataSource::new(Arc::clone(&data));
@@ -173,7 +205,9 @@ impl Federation {
         data.train = data.train.owned_by(Owners { of: owners, names });
         data.notes.clone_from(&self.warnings);
         match &self.schema {
-            SiteSchema::Table(agreed) => data.with_table(agreed.schema.clone(), agreed.decisions.clone()),
+            SiteSchema::Table(agreed) => data
+                .with_table(agreed.schema.clone(), agreed.decisions.clone())
+                .with_snapshots(self.sites.iter().filter_map(|site| site.snapshot.clone()).collect()),
             SiteSchema::Images(_) | SiteSchema::Documents(_) => data,
         }
     }

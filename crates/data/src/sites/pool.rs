@@ -3,7 +3,7 @@
 use super::layout::{assign, name_of, subfolders};
 use super::{Description, Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
 use crate::dataset::unit::Units;
-use crate::dataset::{DataSet, Features, Labels, Samples};
+use crate::dataset::{DataSet, Features, Labels, Samples, Windows};
 use crate::source::Partitioned;
 use hcddl_domain::OptionError;
 use std::path::{Path, PathBuf};
@@ -31,9 +31,9 @@ pub fn pool(sites: &Sites, reader: &SiteReader<'_>) -> Result<Partitioned, Optio
 
 fn agree(folders: &[PathBuf], reader: &SiteReader<'_>) -> Result<(Federation, Vec<DataSet>), OptionError> {
     let (mut opened, mut summaries) = (Vec::new(), Vec::new());
-    for folder in folders {
+    for (shard, folder) in folders.iter().enumerate() {
         let name = name_of(folder);
-        let site = reader.open(folder).map_err(|error| at_site(&name, error))?;
+        let site = reader.open_as(folder, reader.recorded(shard)).map_err(|error| at_site(&name, error))?;
         summaries.extend(reader.needs_summaries().then(|| (name.clone(), reader.summarise(&site))));
         opened.push((name, site));
     }
@@ -58,22 +58,30 @@ fn find(
         refusal("sites", "this needs the samples of the run, which stayed on the sites' hosts", hint)
     })?;
     let (mut sets, mut cause) = (Vec::new(), String::new());
-    for folder in subfolders(dir).map_err(|error| error.below("sites"))?.values() {
+    let folders = subfolders(dir).map_err(|error| error.below("sites"))?;
+    for folder in folders.values() {
         match reader.open(folder).and_then(|site| reader.load(&site, &federation.schema)) {
             Ok(data) => sets.push(data),
             Err(error) => cause = format!(" ({})", error.message),
         }
     }
     let take = |site: &SiteRecord| {
-        let found = sets.iter().position(|data| site.matches(data)).ok_or_else(|| {
-            let (dir, name) = (dir.display(), &site.name);
-            refusal(
-                "sites",
-                format!("no subfolder of `{dir}` holds the samples of the site `{name}`{cause}"),
-                hint,
-            )
-        })?;
-        Ok(sets.remove(found))
+        // A log may have grown since.
+        let as_it_was = |folder: &PathBuf| {
+            let opened = reader.open_as(folder, Some(site.snapshot.as_ref()?)).ok()?;
+            reader.load(&opened, &federation.schema).ok().filter(|data| site.matches(data))
+        };
+        let found = sets.iter().position(|data| site.matches(data)).map(|at| sets.remove(at));
+        found
+            .or_else(|| folders.get(&site.name).into_iter().chain(folders.values()).find_map(as_it_was))
+            .ok_or_else(|| {
+                let (dir, name) = (dir.display(), &site.name);
+                refusal(
+                    "sites",
+                    format!("no subfolder of `{dir}` holds the samples of the site `{name}`{cause}"),
+                    hint,
+                )
+            })
     };
     federation.sites.iter().map(take).collect()
 }
@@ -89,6 +97,7 @@ fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
         if let Some(units) = data.validation.as_mut().map(Samples::ensure_units) {
             units.sites = vec![site; units.keys.len()];
         }
+        data.windows_mut().for_each(|windows| windows.set_site(site));
         train.push(data.train);
         test.push(data.test);
         validation.extend(data.validation);
@@ -118,12 +127,17 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let (mut starts, mut blocks) = (vec![0], Vec::new());
     let mut units: Option<Units> = None;
     let has_blocks = parts.iter().any(|part| !part.blocks.is_empty());
-    for part in parts {
+    let mut windows: Option<Box<Windows>> = None;
+    for mut part in parts {
         blocks.extend((0..part.len()).filter(|_| has_blocks).map(|at| part.block(at).unwrap_or(at as u8)));
         if let Some(own) = &part.units {
             let all = units.get_or_insert_with(|| own.select(&[]));
             all.keys.extend(&own.keys);
             all.sites.extend(&own.sites);
+        }
+        match (&mut windows, part.windows.take()) {
+            (Some(all), Some(own)) => all.append(*own),
+            (all, own) => *all = own,
         }
         if empty.shape.sequence {
             let offset = starts[starts.len() - 1];
@@ -147,9 +161,10 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
             _ => unreachable!("one schema gives one kind of labels"),
         }
     }
-    let mut all = match empty.shape.sequence {
-        true => Samples::sequences(features, labels, 1, starts),
-        false => Samples::new(features, labels, empty.shape.row_len()),
+    let mut all = match windows {
+        Some(windows) => Samples::of_windows(*windows),
+        None if empty.shape.sequence => Samples::sequences(features, labels, 1, starts),
+        None => Samples::new(features, labels, empty.shape.row_len()),
     };
     (all.units, all.blocks) = (units, blocks);
     all

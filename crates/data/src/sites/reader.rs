@@ -64,6 +64,7 @@ pub struct SiteReader<'a> {
     choice: Choice,
     common: DataOptions,
     table: Option<TableOptions>,
+    snapshots: Vec<table::Snapshot>,
     documents: Option<documents::Options>,
     /// Loaded once for all sites.
     encoder: OnceLock<Result<Encoder, OptionError>>,
@@ -88,7 +89,7 @@ impl<'a> SiteReader<'a> {
         let (build, choice, shared) = reader_of(data, tables)?;
         check_options(&choice)?;
         let table = (choice.name == "table").then(|| TableOptions::from_choice(&choice)).transpose();
-        let table = table.map_err(|error| error.or_options(&common::<DataSet>()))?;
+        let mut table = table.map_err(|error| error.or_options(&common::<DataSet>()))?;
         let documents =
             (choice.name == documents::NAME).then(|| documents::Options::from_choice(&choice)).transpose();
         let documents = documents.map_err(|error| error.or_options(&common::<DataSet>()))?;
@@ -96,6 +97,10 @@ impl<'a> SiteReader<'a> {
             build,
             choice,
             common: DataOptions { is_site: true, ..shared },
+            snapshots: table
+                .as_mut()
+                .map(|table| std::mem::take(&mut table.needs.snapshots))
+                .unwrap_or_default(),
             table,
             documents,
             encoder: OnceLock::new(),
@@ -131,6 +136,20 @@ impl<'a> SiteReader<'a> {
     /// # Errors
     /// When they are missing or damaged.
     pub fn open(&self, folder: &Path) -> Result<Site, OptionError> {
+        self.open_as(folder, None)
+    }
+
+    /// The rows that a simulation began with at the site of a shard.
+    pub(super) fn recorded(&self, shard: usize) -> Option<&table::Snapshot> {
+        self.snapshots.get(shard)
+    }
+
+    /// As [`SiteReader::open`], without the rows that were added since a snapshot.
+    ///
+    /// # Errors
+    /// Likewise.
+    #[doc(hidden)]
+    pub fn open_as(&self, folder: &Path, snapshot: Option<&table::Snapshot>) -> Result<Site, OptionError> {
         let has_columns = self.limits.as_ref().is_some_and(|limits| limits.columns.is_some());
         table::Refusal::unless(
             self.table.is_some() || !has_columns,
@@ -147,10 +166,12 @@ impl<'a> SiteReader<'a> {
             let counts = folders::class_counts(&directory)?;
             return Ok(Site::Images(directory, counts));
         };
+        options.needs.snapshots.extend(snapshot.cloned());
         options.test = options.test.map(|test| folder.join(test));
         if options.train.as_os_str().is_empty() {
             let (train, test) = table::files_in(folder).map_err(|error| self.error(error))?;
-            (options.train, options.test) = (train, options.test.or(test));
+            let former = table::former_table(folder).filter(|_| options.needs.is_former && train == folder);
+            (options.train, options.test) = (former.unwrap_or(train), options.test.or(test));
         } else {
             options.train = folder.join(&options.train);
         }

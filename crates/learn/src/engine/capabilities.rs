@@ -83,7 +83,14 @@ impl DataFingerprint for Engine {
         self.data.fingerprint()
     }
 
+    fn snapshots(&self) -> &[crate::data::table::Snapshot] {
+        self.data.snapshots()
+    }
+
     fn sample_bytes(&self) -> f64 {
+        if let Some(windows) = self.data.train.windows() {
+            return windows.bytes_each();
+        }
         let value =
             if matches!(self.data.train.features(), crate::data::Features::Bytes { .. }) { 1 } else { 4 };
         (value * self.data.shape.row_len()) as f64 * self.data.train.mean_steps()

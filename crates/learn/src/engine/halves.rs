@@ -38,6 +38,18 @@ pub(super) fn of(
         let message = "`clip_norm`, `proximal_mu` and `privacy` need the whole gradient, which no node has in split learning";
         return Err(LearnError::at("split", OptionError::new("", message, "none of them")));
     }
+    if network.layers().skip(1).any(|layer| layer.custom_loss().is_some()) {
+        return Err(LearnError::at(
+            "split",
+            OptionError::new("", "the model computes its own loss", "another model, such as mlp"),
+        ));
+    }
+    if how == Split::Columns && crate::data::table::log::has_windows(&plan.data) {
+        return Err(LearnError::at(
+            "split",
+            OptionError::new("", "the windows of a log cannot be divided by their inputs", "another split"),
+        ));
+    }
     match how {
         Split::Turns(at) | Split::Together(at) => Halves::new(network, at).map(Parted::Halves),
         Split::UShaped(at, last) => {

@@ -2,8 +2,9 @@
 
 use super::{EVAL_BATCH_SAMPLES, Engine};
 use crate::batch::{IGNORE, Targets};
-use crate::capability::{PooledTrainer, Scoring};
+use crate::capability::{Excerpt, PooledTrainer, Scoring};
 use crate::data::Samples;
+use crate::data::table::log::LogTask;
 use crate::model::Output;
 use crate::tally::{ClippedSums, Statistics, Tally, Task};
 use crate::{Learner, Operations, Split};
@@ -27,6 +28,9 @@ impl Engine {
         part: usize,
         wanted: Statistics,
     ) -> Tally {
+        if let Some(tally) = self.tally_of_windows(model, samples, part, wanted) {
+            return tally;
+        }
         let mut tally = Tally::default();
         let block =
             |at: usize| samples.0.block(samples.1.map_or(Some(at), |own| Some(*own.get(at)? as usize))?);
@@ -95,8 +99,24 @@ impl Scoring for Engine {
             _ if self.network.is_generative() => Task::NextToken,
             Output::Classes(classes) | Output::Tags(classes) => Task::Classification(classes),
             Output::Probabilities(_) => Task::Classification(2),
-            Output::Numbers(targets) => Task::Regression(targets),
+            Output::Numbers(targets) => match self.log_task() {
+                Some(LogTask::Anomalies { label, .. }) => Task::Anomalies { is_labelled: label.is_some() },
+                Some(_) => Task::Forecast(targets),
+                None => Task::Regression(targets),
+            },
         }
+    }
+
+    fn quantile(&self) -> Option<f64> {
+        match self.log_task()? {
+            LogTask::Forecast { coverage, .. } => Some(*coverage),
+            LogTask::Anomalies { false_alarm_rate, .. } => Some(1.0 - false_alarm_rate),
+            LogTask::Classes => None,
+        }
+    }
+
+    fn excerpts(&self, model: &[f32], threshold: f64) -> Vec<Excerpt> {
+        self.log_excerpts(model, threshold)
     }
 
     fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally {
@@ -185,7 +205,7 @@ impl Scoring for Engine {
     }
 
     fn initial_threshold(&self) -> Option<f64> {
-        self.start.threshold
+        self.start.threshold.filter(|_| self.log_task().is_none())
     }
 
     fn pooled(&self) -> Option<PooledTrainer<'_>> {

@@ -166,6 +166,8 @@ impl LearningPlan {
             }
         }
         needs.has_embeddings = mlp::embedding(&model).is_some();
+        needs.is_dense = crate::data::table::log::has_windows(&data)
+            && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
         if data.name == "table" {
             needs.put(&mut data);
         }

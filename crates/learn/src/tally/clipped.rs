@@ -69,7 +69,9 @@ impl ClippedSums {
             0.0,
             match self.task {
                 Task::Classification(classes) => math::ln(classes as f64) + 3.0,
-                Task::Regression(_) => DEVIATIONS_MAX * DEVIATIONS_MAX,
+                Task::Regression(_) | Task::Forecast(_) | Task::Anomalies { .. } => {
+                    DEVIATIONS_MAX * DEVIATIONS_MAX
+                }
                 Task::NextToken | Task::Other => 12.0,
             },
         )

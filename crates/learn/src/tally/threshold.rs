@@ -6,9 +6,13 @@ use hcddl_domain::math;
 /// Beyond these log-odds, an f32 cannot tell a probability from its neighbours.
 const LOG_ODDS_MAX: f64 = 10.0;
 
-fn probability(edge: usize) -> f64 {
+pub(super) fn log_odds(edge: usize) -> f64 {
     let signed = edge as f64 / (BINS / 2) as f64 - 1.0;
-    1.0 / (1.0 + math::exp(-2.0 * signed / (1.0 - signed.abs())))
+    2.0 * signed / (1.0 - signed.abs())
+}
+
+fn probability(edge: usize) -> f64 {
+    1.0 / (1.0 + math::exp(-log_odds(edge)))
 }
 
 impl Tally {

@@ -1,10 +1,14 @@
 //! Turns tallies into named metrics, overall and for each site.
 
+mod logs;
 mod summary;
 
-#[doc(hidden)]
-pub use hcddl_learn::safetensors::THRESHOLD;
 pub use summary::{EvaluationSummary, SiteSummary};
+#[doc(hidden)]
+pub use {
+    hcddl_learn::safetensors::THRESHOLD,
+    logs::{INTERVAL, threshold_in},
+};
 
 use super::metrics::{Metric, Values};
 use crate::plan::Plan;
@@ -40,7 +44,9 @@ pub fn is_score(name: &str) -> bool {
         .into_iter()
         .find_map(|prefix| name.strip_prefix(prefix))
         .unwrap_or(name);
-    DETAILED.contains(&base) || ["accuracy", "reward", "loss", "backdoor", THRESHOLD].contains(&base)
+    DETAILED.contains(&base)
+        || logs::SCORES.contains(&base)
+        || ["accuracy", "reward", "loss", "backdoor", THRESHOLD].contains(&base)
 }
 
 /// Everything that leaves a site when it evaluates a model.
@@ -61,10 +67,19 @@ pub type SiteReports = BTreeMap<NodeId, SiteReport>;
 pub(crate) fn misfit(metric: &str, learner: &dyn Learner) -> Option<String> {
     let task = learner.capabilities().scoring.map(|scoring| scoring.task());
     Some(match (task, matches!(metric, "mae" | "r2")) {
-        (Some(Task::Regression(_)), true) | (Some(Task::Classification(..=CLASSES_MAX)), false) => {
+        (Some(Task::Regression(_) | Task::Forecast(_)), true)
+        | (Some(Task::Classification(..=CLASSES_MAX) | Task::Anomalies { is_labelled: true }), false) => {
             return None;
         }
-        (Some(Task::Regression(_)), false) => format!("`{metric}` needs classes, and this is a regression"),
+        (Some(Task::Anomalies { .. }), false) => {
+            format!("`{metric}` needs the known anomalies in `dataset.label`")
+        }
+        (Some(Task::Anomalies { .. }), true) => {
+            format!("`{metric}` needs a regression, and this model detects anomalies")
+        }
+        (Some(Task::Regression(_) | Task::Forecast(_)), false) => {
+            format!("`{metric}` needs classes, and this is a regression")
+        }
         (Some(Task::Classification(_)), true) => {
             format!("`{metric}` needs a regression, and this model predicts classes")
         }
@@ -78,6 +93,7 @@ pub(crate) fn misfit(metric: &str, learner: &dyn Learner) -> Option<String> {
 
 /// Computes the metrics that a plan asks for and its learner supports.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct Scorer<'a> {
     plan: &'a Plan,
     learner: &'a dyn Learner,
@@ -96,7 +112,7 @@ impl<'a> Scorer<'a> {
     /// A scorer of a model with the decision threshold among these values, if there is one.
     #[must_use]
     pub fn deciding(self, values: &Values) -> Self {
-        Self { threshold: values.get(THRESHOLD).copied(), ..self }
+        Self { threshold: threshold_in(values), ..self }
     }
 
     fn threshold_metric(&self) -> Option<ThresholdMetric> {
@@ -104,11 +120,12 @@ impl<'a> Scorer<'a> {
             .extension()
             .selection
             .threshold
-            .filter(|_| self.classes() == 2 && self.learner.has_validation())
+            .filter(|_| self.task == Some(Task::Classification(2)) && self.learner.has_validation())
     }
 
     /// Adds the decision threshold of a version to its values. The initial model keeps that of its file.
     pub fn choose_threshold(&self, version: Version, validation: &Tally, values: &mut Values) {
+        values.extend(self.calibrate(validation));
         let Some(metric) = self.threshold_metric().filter(|_| validation.sums().count > 0) else { return };
         let inherited = self
             .learner
@@ -129,6 +146,9 @@ impl<'a> Scorer<'a> {
 
     fn decided<'t>(&self, tally: &'t Tally) -> Cow<'t, Tally> {
         self.threshold
+            .map(
+                |threshold| if self.quantile().is_some() { threshold / (1.0 + threshold) } else { threshold },
+            )
             .and_then(|threshold| tally.at_threshold(threshold))
             .map_or(Cow::Borrowed(tally), Cow::Owned)
     }
@@ -136,7 +156,7 @@ impl<'a> Scorer<'a> {
     /// What must be collected on the validation samples.
     pub fn validation_statistics(&self) -> Statistics {
         let mut wanted = Statistics::default();
-        wanted.histograms = self.threshold_metric().is_some();
+        wanted.histograms = self.threshold_metric().is_some() || self.quantile().is_some();
         wanted
     }
 
@@ -161,7 +181,11 @@ impl<'a> Scorer<'a> {
     }
 
     fn classes(&self) -> usize {
-        if let Some(Task::Classification(classes)) = self.task { classes } else { 0 }
+        match self.task {
+            Some(Task::Classification(classes)) => classes,
+            Some(Task::Anomalies { is_labelled: true }) => 2,
+            _ => 0,
+        }
     }
 
     pub fn values(&self, tally: &Tally) -> Values {
@@ -181,7 +205,10 @@ impl<'a> Scorer<'a> {
             values.extend(named([loss.max(0.0), score.clamp(0.0, 1.0)], ""));
             values.extend(named(deviations, "_noise_std"));
         }
-        for metric in self.metrics.iter().filter(|_| !loss_sum.is_nan()) {
+        values.extend(self.log_values(&tally).filter(|_| !loss_sum.is_nan()));
+        // Without a single anomaly, F1 would be 0 for any detector.
+        let has_none = matches!(self.task, Some(Task::Anomalies { .. })) && tally.auroc().is_none();
+        for metric in self.metrics.iter().filter(|_| !loss_sum.is_nan() && !has_none) {
             let value = match *metric {
                 "auroc" => tally.auroc(),
                 "f1" => tally.f1(self.classes()),
@@ -222,6 +249,7 @@ impl<'a> Scorer<'a> {
             version,
             classes,
             confusion_matrix,
+            quantile: self.quantile(),
             positive: (count == 2)
                 .then(|| self.learner.names().classes.pop().unwrap_or_else(|| "1".to_owned())),
             intervals: scores
@@ -279,7 +307,7 @@ impl<'a> Scorer<'a> {
         {
             if !metric.ends_with("_noise_std") {
                 let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
-                *worst = if matches!(metric.as_str(), "loss" | "mae") {
+                *worst = if metric == "loss" || metric.starts_with("mae") || metric.ends_with("alarm_rate") {
                     worst.max(*value)
                 } else {
                     worst.min(*value)
@@ -304,7 +332,7 @@ impl<'a> Scorer<'a> {
             .collect();
         for site in &mut summary.sites {
             if let Some(report) = by_name.get(site.node.as_str()) {
-                site.alone = self.defined_values(&report.test);
+                site.alone = self.of_baseline(&report.validation).defined_values(&report.test);
             }
         }
     }

@@ -137,7 +137,7 @@ impl Summary {
     pub fn label_model(&self, name: &str, file: &[u8]) -> Option<Vec<u8>> {
         let threshold = match name {
             "best.safetensors" => self.evaluation.as_ref().and_then(|details| details.best_threshold),
-            _ => self.metrics.get(THRESHOLD).copied(),
+            _ => super::evaluation::threshold_in(&self.metrics),
         };
         let decided = threshold.and_then(|threshold| with_metadata(file, THRESHOLD, &threshold.to_string()));
         let mut label = Value::Null;

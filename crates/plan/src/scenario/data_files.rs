@@ -45,7 +45,16 @@ const OWN_FILES: [&str; 5] = ["train", "test", "validation", "file", "directory"
 pub(super) fn own_files(data: &Pick<DataSet>, folder: &Path) -> Option<Pick<DataSet>> {
     map_own_files(data, |name| {
         let path = folder.join(name);
-        Some(path.exists().then(|| std::path::absolute(path).ok())??.to_string_lossy().into_owned())
+        let has_matches = || {
+            hcddl_learn::data::table::split_pattern(&path).is_some()
+                && hcddl_learn::data::table::expand(&path).is_ok()
+        };
+        Some(
+            (path.exists() || has_matches())
+                .then(|| std::path::absolute(path).ok())??
+                .to_string_lossy()
+                .into_owned(),
+        )
     })
 }
 

@@ -1,5 +1,7 @@
 //! A model's predictions as a table.
 
+mod logs;
+
 use hcddl_learn::data::raw::Inputs;
 use hcddl_learn::saved::SavedModel;
 use hcddl_runtime::record::cell::escape;
@@ -12,6 +14,7 @@ pub struct Predictions {
     /// The file or text that each row is about, if any, then the class or the generated text as `prediction`.
     pub text: Vec<(String, Vec<String>)>,
     /// `probability_CLASS` for each class. Regression has `prediction`, or `prediction_TARGET` for each of several targets.
+    /// A forecast adds `lower` and `upper`, and anomalies have a `score`. A row without a prediction has NaN.
     pub numbers: Vec<(String, Vec<f64>)>,
     /// The input's own columns that identify a table's rows. They are written last.
     pub identifiers: Vec<(String, Vec<String>)>,
@@ -51,18 +54,42 @@ impl Predictions {
             (false, 1) => "prediction".to_owned(),
             (false, _) => format!("prediction_{name}"),
         };
-        let is_taken = |name: &str| name.starts_with("prediction") || name.starts_with("probability_");
+        let mut all = Self {
+            text,
+            numbers: names.iter().map(heading).zip(outputs).collect(),
+            identifiers: Vec::new(),
+            labelled,
+            accuracy,
+        };
+        if let Some(log) = model.signature.log().filter(|_| !model.is_classifier()) {
+            all.decode(log, &inputs.places, model.threshold);
+        }
+        for row in (0..inputs.places.len()).filter(|row| inputs.places[*row].1.is_none()) {
+            all.text.iter_mut().for_each(|(_, cells)| cells[row].clear());
+            all.numbers.iter_mut().for_each(|(_, cells)| cells[row] = f64::NAN);
+        }
+        let is_taken = |name: &str| {
+            name.starts_with("prediction")
+                || name.starts_with("probability_")
+                || all.numbers.iter().any(|own| own.0 == name)
+                || all.text.iter().any(|own| own.0 == name)
+        };
         let identifiers = inputs
             .identifiers
             .into_iter()
             .map(|(name, cells)| (if is_taken(&name) { format!("input_{name}") } else { name }, cells));
-        Self {
-            text,
-            numbers: names.iter().map(heading).zip(outputs).collect(),
-            identifiers: identifiers.collect(),
-            labelled,
-            accuracy,
+        Self { identifiers: identifiers.collect(), ..all }
+    }
+
+    /// Sorts the rows by their positions.
+    #[doc(hidden)]
+    pub fn arrange(&mut self, positions: &[u64]) {
+        let mut order = Vec::from_iter(0..positions.len());
+        order.sort_unstable_by_key(|row| positions[*row]);
+        for (_, cells) in self.text.iter_mut().chain(&mut self.identifiers) {
+            *cells = order.iter().map(|row| std::mem::take(&mut cells[*row])).collect();
         }
+        self.numbers.iter_mut().for_each(|(_, cells)| *cells = order.iter().map(|row| cells[*row]).collect());
     }
 
     /// Appends the predictions for the next rows of the same input.
@@ -125,7 +152,9 @@ impl Predictions {
                 escape(column.get(row).map_or("", String::as_str)).to_string()
             };
             // Unlike `Display`, `Debug` writes tiny probabilities with an exponent.
-            let numbers = self.numbers.iter().map(|(_, column)| format!("{:?}", column[row]));
+            let numbers = self.numbers.iter().map(|(_, column)| {
+                if column[row].is_nan() { String::new() } else { format!("{:?}", column[row]) }
+            });
             csv.write_record(
                 self.text.iter().map(text).chain(numbers).chain(self.identifiers.iter().map(text)),
             )?;

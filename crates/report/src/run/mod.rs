@@ -5,6 +5,7 @@
 //! | `results` | how it ended; learning curves |
 //! | `evaluation` | results by site and class; baselines |
 //! | `episode` | what the final policy does in its environment |
+//! | `series` | forecasts and anomalies of a log |
 //! | `side_by_side` | several runs in the same figures |
 //! | `time` | where each node's time went; who did what when |
 //! | `path` | the critical path over commits, and what lies on it |
@@ -24,6 +25,8 @@ pub mod inverted;
 pub mod path;
 pub mod peers;
 mod results;
+#[doc(hidden)]
+pub mod series;
 mod side_by_side;
 mod spent;
 mod time;
@@ -58,6 +61,7 @@ pub fn part(
     let mut cx = Cx { run, carbon, prefix, sheets: Vec::new() };
     let mut sections = vec![results::section(&mut cx)?];
     sections.extend(episode::section(&mut cx)?);
+    sections.extend(series::section(&mut cx)?);
     let others: [fn(&mut Cx<'_>) -> Option<Section>; 10] = [
         evaluation::section,
         evaluation::baselines,

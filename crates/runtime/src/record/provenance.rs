@@ -4,6 +4,7 @@ use super::rundir::file;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
+use hcddl_learn::data::table::{ModelNeeds, Snapshot};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
@@ -37,6 +38,9 @@ pub struct Provenance {
     continued_by: Vec<String>,
     /// One for a run; one per combination of levels for a study.
     scenarios: Vec<Inputs>,
+    /// The rows of a run's tables at its start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    snapshots: Vec<Snapshot>,
 }
 
 /// What a scenario leaves unsaid.
@@ -112,6 +116,7 @@ impl Provenance {
             revision,
             continued_by: Vec::new(),
             scenarios: Vec::new(),
+            snapshots: Vec::new(),
         }
     }
 
@@ -203,6 +208,24 @@ impl Provenance {
             }
         }
         Ok(())
+    }
+
+    /// Notes the rows that a learner has read, unless the run began earlier.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reading(mut self, learner: Option<&dyn Learner>) -> Self {
+        let data =
+            learner.and_then(|learner| learner.capabilities().data).filter(|_| self.scenarios.is_empty());
+        self.snapshots.extend(data.into_iter().flat_map(|data| data.snapshots()).cloned());
+        self
+    }
+
+    /// Makes a dataset leave out the rows that were added since the run began.
+    #[doc(hidden)]
+    pub fn fix_rows(&self, data: &mut hcddl_domain::Choice) {
+        if data.name == "table" {
+            ModelNeeds { snapshots: self.snapshots.clone(), ..ModelNeeds::take(data) }.put(data);
+        }
     }
 
     /// Whether both ran with the same defaults and data.

@@ -37,6 +37,8 @@ pub mod file {
     pub const NAMES: &str = "names.json";
     /// The best model by the validation split, where there is one.
     pub const BEST: &str = "best.safetensors";
+    /// Forecasts or scores of some test windows of a log.
+    pub const SERIES: &str = "series.csv";
     /// The bodies of an episode that the final model has played, step after step.
     pub const EPISODE: &str = "episode.csv";
     /// A folder with every model that was evaluated, if the scenario wants them kept.

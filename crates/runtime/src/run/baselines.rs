@@ -84,7 +84,11 @@ impl Baseline {
 
     /// Trains and evaluates a site's own model, which never leaves it.
     pub fn at_site(self, evaluator: &Evaluator, node: NodeId) -> Option<SiteReport> {
-        Some(evaluator.site(node, &self.alone(evaluator.learner.as_ref(), node, &|| true)?))
+        let model = self.alone(evaluator.learner.as_ref(), node, &|| true)?;
+        Some(SiteReport {
+            validation: evaluator.calibration(Some(node), &model),
+            ..evaluator.site(node, &model)
+        })
     }
 }
 
@@ -108,24 +112,30 @@ pub fn simulate(
         pool.start(move || {
             let model =
                 baseline.alone(evaluator.learner.as_ref(), node, &|| !interrupt.load(Ordering::Relaxed))?;
-            Some((evaluator.site(node, &model).test, evaluator.split(&model, Split::Test)))
+            Some((
+                evaluator.site(node, &model).test,
+                evaluator.split(&model, Split::Test),
+                evaluator.calibration(Some(node), &model),
+            ))
         })
     };
     let alone: Vec<_> = baselines.iter().map(start).collect();
     let pooled = pooled(learner.as_ref(), &baselines, &|| !interrupt.load(Ordering::Relaxed));
+    let pooled = pooled.map(|model| (scorer.of_baseline(&evaluator.calibration(None, &model)), model));
     let Some(common) = mean(models) else { return };
     summary.sites.clear();
     for ((node, _), alone) in baselines.into_iter().zip(alone) {
         let mut site = scorer.site(node, &evaluator.site(node, &common));
-        if let Some((own, overall)) = pool.wait(alone) {
+        if let Some((own, overall, validation)) = pool.wait(alone) {
+            let scorer = scorer.of_baseline(&validation);
             (site.alone, site.alone_overall) = (scorer.defined_values(&own), scorer.defined_values(&overall));
         }
-        if let Some(model) = &pooled {
+        if let Some((scorer, model)) = &pooled {
             site.pooled = scorer.defined_values(&evaluator.site(node, model).test);
         }
         summary.sites.push(site);
     }
-    if let Some(model) = &pooled {
+    if let Some((scorer, model)) = &pooled {
         summary.pooled = scorer.defined_values(&evaluator.split(model, Split::Test));
     }
 }

@@ -76,13 +76,28 @@ impl Evaluator {
         model: &Params,
     ) -> (Values, Option<EvaluationSummary>) {
         let scorer = Scorer::new(plan, self.learner.as_ref());
+        let threshold: Values = scorer.calibrate(&self.calibration(None, model)).into_iter().collect();
+        let scorer = scorer.deciding(&threshold);
         if plan.learning.sites.is_none() {
             let tally = self.split(model, Split::Test);
-            return (scorer.values(&tally), scorer.details(version, &tally));
+            return (
+                scorer.values(&tally).into_iter().chain(threshold).collect(),
+                scorer.details(version, &tally),
+            );
         }
         let (values, summary) =
             scorer.combine(version, &clients(plan).map(|node| (node, self.site(node, model))).collect());
-        (values, Some(summary))
+        (values.into_iter().chain(threshold).collect(), Some(summary))
+    }
+
+    /// The validation tally of a site, or of all, if the model of a log needs one for its threshold.
+    pub(super) fn calibration(&self, site: Option<NodeId>, model: &Params) -> Tally {
+        let scoring = self.learner.capabilities().scoring.filter(|scoring| scoring.quantile().is_some());
+        let tally = scoring.zip(model.values()).map(|(scoring, values)| match site {
+            Some(site) => scoring.validate(values, site, self.for_validation),
+            None => self.split(model, Split::Validation),
+        });
+        tally.filter(|tally| tally.sums().count >= DETAILED_SAMPLES_MIN).unwrap_or_default()
     }
 
     pub fn is_noisy(&self) -> bool {

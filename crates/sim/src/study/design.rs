@@ -58,6 +58,7 @@ pub struct Study<'a> {
     provenance: Provenance,
     /// Where runs in progress are shown.
     pub(super) live: std::sync::OnceLock<std::path::PathBuf>,
+    pub(super) rows: super::rows::FixedRows,
     trial: Option<Trial>,
     registry: &'a Registry,
 }
@@ -136,6 +137,7 @@ impl<'a> Study<'a> {
             live: std::sync::OnceLock::new(),
             provenance: Provenance::current(),
             trial: Trial::of(&written)?,
+            rows: Default::default(),
             written,
             registry,
         };
@@ -166,7 +168,7 @@ impl<'a> Study<'a> {
                 prints.extend(prints.first().cloned());
                 seeded.insert(class);
             } else if class == next {
-                let learner = written.learner(&plan, self.registry).or_else(|error| {
+                let learner = self.rows.learner(&written, &plan, self.registry).or_else(|error| {
                     let error = refusal.insert(self.at(&cell, error)).clone();
                     self.former_learner(&written, &plan).ok_or(error)
                 })?;

@@ -50,7 +50,7 @@ impl Learners {
         plan: &Plan,
     ) -> Result<Arc<dyn Learner>, UserError> {
         let make = || {
-            let learner = written.learner(plan, study.registry())?;
+            let learner = study.rows.learner(written, plan, study.registry())?;
             learner.offer_runs(self.threads);
             Ok(learner)
         };

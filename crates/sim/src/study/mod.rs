@@ -21,6 +21,7 @@ pub mod memory;
 pub mod merge;
 pub mod outcome;
 pub mod queue;
+mod rows;
 pub mod summary;
 pub mod tables;
 #[doc(hidden)]

@@ -74,6 +74,7 @@ impl Fields {
         });
         Ok(Inputs {
             identifiers: Vec::new(),
+            places: Vec::new(),
             samples: rows.into_samples(true),
             keys: vec![(
                 "text".to_owned(),

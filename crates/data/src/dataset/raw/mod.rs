@@ -6,7 +6,7 @@ mod text;
 
 use super::documents::{self, Fields};
 use super::images::CROPS;
-use super::table::{Encoded, TableSchema};
+use super::table::{Decoding, Encoded, TableSchema};
 use super::{DataSet, Features, Labels, Names, Samples, Scale};
 use crate::shape::{DataShape, Input};
 use hcddl_domain::{Choice, OptionError};
@@ -97,11 +97,30 @@ pub struct Inputs {
     pub labels: Vec<Option<u16>>,
     /// What was skipped or not recognised.
     pub warnings: Vec<String>,
+    /// For a table, the position of each row in it, and its decoding unless it gets no prediction.
+    pub places: Vec<(u64, Option<Decoding>)>,
 }
 
 impl Inputs {
     fn new(samples: Samples) -> Self {
-        Self { samples, keys: Vec::new(), identifiers: Vec::new(), labels: Vec::new(), warnings: Vec::new() }
+        Self {
+            samples,
+            keys: Vec::new(),
+            identifiers: Vec::new(),
+            labels: Vec::new(),
+            warnings: Vec::new(),
+            places: Vec::new(),
+        }
+    }
+
+    fn of_table(schema: &TableSchema, part: Encoded) -> Self {
+        Self {
+            labels: part.classes.unwrap_or_default(),
+            identifiers: part.identifiers,
+            warnings: part.warnings,
+            places: part.places,
+            ..Self::new(Samples::new(Features::Floats(part.features), unlabelled(part.rows), schema.width()))
+        }
     }
 }
 
@@ -161,7 +180,7 @@ impl Signature {
         };
         let (len, outputs) = (sides.into_iter().fold(1, usize::saturating_mul), self.shape.output_len());
         let fits = match &self.preprocessing {
-            Preprocessing::Table(schema) => schema.shape() == self.shape,
+            Preprocessing::Table(schema) => schema.has_valid_windows() && schema.shape() == self.shape,
             Preprocessing::Documents(_) => self.shape.sequence && vocabulary.is_some(),
             Preprocessing::Pixels(Pixels { centre_crop: Some(fraction), .. })
                 if !CROPS.contains(fraction) =>
@@ -185,11 +204,13 @@ impl Signature {
     /// The name of each class or regression output, or else its number.
     #[must_use]
     pub fn output_names(&self) -> Vec<String> {
+        let forecast = self.log().map_or(&[][..], |(_, how)| how.targets());
         match &self.preprocessing {
             _ if !self.names.classes.is_empty() => self.names.classes.clone(),
             Preprocessing::Table(schema) if !schema.targets.is_empty() => {
                 schema.targets.iter().map(|target| target.name.clone()).collect()
             }
+            _ if !forecast.is_empty() => forecast.iter().map(|(name, _)| name.clone()).collect(),
             _ => (0..self.shape.output_len()).map(|class| class.to_string()).collect(),
         }
     }
@@ -212,6 +233,37 @@ impl Signature {
         50 * (20_000 / (self.shape.row_len() + self.shape.output_len())).clamp(1, 100)
     }
 
+    /// The schema and the windows of a model that reads a log.
+    #[must_use]
+    pub fn log(&self) -> Option<(&TableSchema, &super::table::log::Windowing)> {
+        let Preprocessing::Table(schema) = &self.preprocessing else { return None };
+        Some((schema, schema.windowing()?))
+    }
+
+    /// Encodes the lines of a table as they arrive.
+    ///
+    /// # Errors
+    /// As [`Signature::encode`].
+    pub fn follow(
+        &self,
+        name: &Path,
+        input: Box<dyn std::io::BufRead + Send>,
+        visit: Visit<'_>,
+    ) -> Result<Inputs, OptionError> {
+        let Preprocessing::Table(schema) = &self.preprocessing else {
+            return Err(OptionError::new(
+                "",
+                "only a model of a table or a log reads a stream of lines",
+                "a file",
+            ));
+        };
+        let inputs = |part| Inputs::of_table(schema, part);
+        schema
+            .encode_stream(name, input, &mut |part| visit(inputs(part)))
+            .map(inputs)
+            .map_err(super::table::TableError::into_option_error)
+    }
+
     /// Reads and encodes a file, or a folder of images. Tables and images come in parts, of which the last is returned.
     ///
     /// # Errors
@@ -221,20 +273,13 @@ impl Signature {
         let is_image = path.is_dir() || super::images::is_image(path);
         let unfit = |allowed: &str| Err(super::files::wrong(path, "is not what this model reads", allowed));
         match &self.preprocessing {
-            Preprocessing::Table(_) if is_array || is_image => {
+            Preprocessing::Table(_)
+                if is_array || is_image && (!path.is_dir() || super::table::expand(path).is_err()) =>
+            {
                 unfit("a table with the columns of the training data")
             }
             Preprocessing::Table(schema) => {
-                let inputs = |part: Encoded| Inputs {
-                    labels: part.classes.unwrap_or_default(),
-                    identifiers: part.identifiers,
-                    warnings: part.warnings,
-                    ..Inputs::new(Samples::new(
-                        Features::Floats(part.features),
-                        unlabelled(part.rows),
-                        schema.width(),
-                    ))
-                };
+                let inputs = |part| Inputs::of_table(schema, part);
                 let last = schema.encode_in_parts(path, self.part_len(), &mut |part| visit(inputs(part)));
                 last.map(inputs).map_err(super::table::TableError::into_option_error)
             }

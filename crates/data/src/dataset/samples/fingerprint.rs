@@ -28,12 +28,16 @@ impl Samples {
         };
         let starts = of_integers(self.starts.as_deref().unwrap_or_default());
         let owners = of_integers(self.owners.as_ref().map_or(&[][..], |owners| &owners.of[..]));
-        combined([features, labels, starts, owners].into_iter())
+        combined(
+            [features, labels, starts, owners]
+                .into_iter()
+                .chain(self.windows.iter().flat_map(|windows| windows.digests())),
+        )
     }
 }
 
 /// In chunks, to avoid a copy of a large corpus.
-fn of_integers<T: Copy + Into<u32>>(values: &[T]) -> Digest {
+pub(super) fn of_integers<T: Copy + Into<u32>>(values: &[T]) -> Digest {
     combined(values.chunks(1 << 14).map(|chunk| {
         of_bytes(&chunk.iter().flat_map(|value| u32::to_le_bytes((*value).into())).collect::<Vec<u8>>())
     }))

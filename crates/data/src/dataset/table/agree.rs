@@ -57,6 +57,12 @@ pub fn agree(sites: &[(&str, &Summary)], options: &TableOptions) -> Result<Agree
     }
     if !options.needs.is_former && !options.isolates_rows {
         agreement.schema.record_notations(&columns);
+        let mut layouts = sites.iter().map(|site| match &site.summary.log {
+            Some(log) => log.columns.clone(),
+            None => site.summary.columns.iter().map(|column| column.name.clone()).collect(),
+        });
+        agreement.schema.reading.columns =
+            layouts.next().filter(|first| layouts.all(|other| other == *first)).unwrap_or_default();
     }
     agreement.schema.validate(if options.schema.is_some() { "schema" } else { "" })?;
     Ok(agreement)
@@ -104,10 +110,20 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
     for (name, column) in &options.columns {
         assign("columns", name, Role::Feature(Some(column.settings())))?;
     }
-    if let Some(role @ Role::Feature(None)) =
-        options.time.as_ref().and_then(|name| roles.get_mut(lookup.column(&name.text())?))
-    {
-        *role = Role::Time;
+    let implied = [
+        (texts(options.time.as_ref()), Role::Time),
+        (texts(options.forecast.as_ref()), Role::Feature(Some(ColumnSettings::default()))),
+        (
+            options.label.iter().map(Scalar::text).collect(),
+            Role::Unused("the known anomalies, for evaluation only"),
+        ),
+    ];
+    for (names, role) in implied {
+        for at in names.iter().filter_map(|name| lookup.column(name)) {
+            if matches!(roles[at], Role::Feature(None)) {
+                roles[at] = role.clone();
+            }
+        }
     }
     Ok((roles, outputs))
 }
@@ -224,7 +240,7 @@ impl Agreement {
                 "no column is left as a feature: all are skipped, constant, identifiers or free text";
             return Err(TableError::new("", message, "keep a column by setting its type under `columns`"));
         }
-        Ok(())
+        self.add_windows(sites, options)
     }
 
     /// Other rows, or another seed, draw test rows that the initial model may have been trained on.
@@ -294,9 +310,19 @@ impl Agreement {
     }
 
     /// Returns the decision in words.
-    fn keep(&mut self, column: &Merged<'_>, (feature, encoding): (Feature, Encoding)) -> Result<String> {
+    fn keep(
+        &mut self,
+        column: &Merged<'_>,
+        options: &TableOptions,
+        (feature, encoding): (Feature, Encoding),
+    ) -> Result<String> {
         column.require_everywhere()?;
-        self.warnings.extend(column.other_units().filter(|_| feature.kind == Kind::Numeric));
+        self.warnings.extend(
+            column.other_units().filter(|_| feature.kind == Kind::Numeric && !options.scales_sites()),
+        );
+        if options.is_log() {
+            return Ok(self.add_channel(feature, options));
+        }
         if encoding.trend == Some(false) && is_birth_name(column.name) {
             self.warnings.push(format!("{} tells the model no age, because dates give only cycles; set `trend: true` for it under `columns`", quoted(column.name)));
         }
@@ -324,7 +350,7 @@ impl Agreement {
                     "remove the column's settings, or start from a new model",
                 ));
             }
-            return self.keep(column, inherited);
+            return self.keep(column, options, inherited);
         }
         let content = column.content()?;
         let is_text = matches!(content, Content::Identifier | Content::Mixed) && column.is_prose();
@@ -333,6 +359,7 @@ impl Agreement {
         {
             return self.keep(
                 column,
+                options,
                 (
                     Feature::new(column.name.to_owned(), Kind::Categorical),
                     Encoding { words, ..Encoding::default() },
@@ -343,9 +370,9 @@ impl Agreement {
             self.schema.reading.identifiers.push(column.name.to_owned());
         }
         let reason = match content {
-            Content::Values(kind) if settings.is_some() || !column.is_constant(kind) => {
+            Content::Values(kind) if settings.is_some() || !column.is_constant(kind, options.is_log()) => {
                 let derived = column.feature(kind, settings, options, &mut self.warnings);
-                return self.keep(column, derived);
+                return self.keep(column, options, derived);
             }
             _ if settings.is_some() => {
                 return Err(TableError::new(
@@ -355,7 +382,9 @@ impl Agreement {
                 ));
             }
             Content::Empty => return Ok("left out: it is empty".to_owned()),
-            Content::Values(_) if min_count <= 1 => return Ok("left out: it is constant".to_owned()),
+            Content::Values(_) if min_count <= 1 && !options.anomalies => {
+                return Ok("left out: it is constant".to_owned());
+            }
             Content::Values(_) => "it is constant, or its values are too rare to reveal",
             Content::Identifier => "it looks like an identifier or free text",
             Content::Mixed => "it mixes numbers or dates with text",

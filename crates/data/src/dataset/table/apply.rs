@@ -1,16 +1,24 @@
 //! Reads a new file under a trained model's schema.
 
-use super::encode::{Encoder, Quoting, scaled};
+mod batcher;
+
+pub(super) use batcher::Batcher;
+
+use super::encode::Encoder;
 use super::error::{Result, TableError, quoted};
 use super::file::TableFile;
+use super::format::stream::{Input, Stream};
 use super::names::{is_identifier_name, is_subject_name};
 use super::number::Decimal;
 use super::options::Format;
-use super::outputs::Outputs;
 use super::schema::TableSchema;
-use super::vocabulary::Lookup;
 use hcddl_domain::OptionError;
 use std::path::Path;
+
+type Visit<'a> = &'a mut dyn FnMut(Encoded) -> bool;
+
+/// An offset and a factor for each of a model's outputs, where these depend on the row.
+pub type Decoding = Vec<[f64; 2]>;
 
 /// The rows of a file as a model's inputs.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +36,8 @@ pub struct Encoded {
     pub identifiers: Vec<(String, Vec<String>)>,
     /// What was assumed or could not be read. These may quote cells.
     pub warnings: Vec<String>,
+    /// The position of each row in the file, and its decoding unless it gets no prediction.
+    pub(crate) places: Vec<(u64, Option<Decoding>)>,
 }
 
 impl TableSchema {
@@ -36,71 +46,60 @@ impl TableSchema {
     /// # Errors
     /// [`TableError`] if the file cannot be read, lacks a feature or does not fit in memory.
     pub fn encode(&self, file: &Path) -> Result<Encoded> {
-        self.encode_in_parts(file, usize::MAX, &mut |_| true)
+        let encoded = self.encode_in_parts(file, usize::MAX, &mut |_| true)?;
+        match encoded
+            .places
+            .iter()
+            .zip(0..)
+            .position(|((position, decoding), row)| *position != row || decoding.is_none())
+        {
+            Some(row) => Err(TableError::file(
+                file,
+                format!("has no inputs for its data row {}", row + 1),
+                "`predict` leaves such rows empty",
+            )),
+            None => Ok(encoded),
+        }
     }
 
     /// Hands over each full part of so many rows until `visit` declines, and returns the rest with the warnings.
-    pub(crate) fn encode_in_parts(
-        &self,
-        file: &Path,
-        rows: usize,
-        visit: &mut dyn FnMut(Encoded) -> bool,
-    ) -> Result<Encoded> {
+    pub(crate) fn encode_in_parts(&self, path: &Path, rows: usize, visit: Visit<'_>) -> Result<Encoded> {
         // Options such as `separator` describe the training file, and this one may have been saved differently.
-        let file = self
-            .open(file, &self.reading.format)
-            .or_else(|error| self.open(file, &Format::default()).map_err(|_| error))?;
-        let columns: Option<Vec<usize>> = self.outputs().map(|name| file.columns.find(name)).collect();
-        let identifiers = self.identifiers(&file);
-        let empty = Encoded {
-            rows: 0,
-            features: Vec::new(),
-            classes: (columns.is_some() && self.label.is_some()).then(Vec::new),
-            targets: (columns.is_some() && self.label.is_none()).then(Vec::new),
-            identifiers: identifiers.iter().map(|at| (file.header.names[*at].clone(), Vec::new())).collect(),
-            warnings: Vec::new(),
-        };
-        let mut outputs = Outputs::new(&file, columns.unwrap_or_default(), &self.reading, &self.classes);
-        let (mut encoder, known, mut part) =
-            (Encoder::new(self, &file)?, Lookup::new(&self.classes), empty.clone());
-        let irregular = file.rows(|record| {
-            if part.rows == rows {
-                encoder.check()?;
-                if !visit(std::mem::replace(&mut part, empty.clone())) {
-                    return Err(TableError::file(&file.path, "was not read to its end", ""));
-                }
-            }
-            part.rows += 1;
-            if part.rows.is_power_of_two() && rows == usize::MAX {
-                crate::memory::ensure(8 * part.features.len() as u64, &format!("`{}`", file.name()))?;
-            }
-            encoder.push(record, &mut part.features);
-            for ((_, cells), at) in part.identifiers.iter_mut().zip(&identifiers) {
-                cells.push(record.cell(*at).to_string());
-            }
-            if let Some(classes) = &mut part.classes {
-                classes.push(outputs.label(record).and_then(|label| Some(known.find(label)? as u16)));
-            }
-            if let Some(targets) = &mut part.targets {
-                targets.extend(self.targets.iter().enumerate().map(|(number, target)| {
-                    outputs
-                        .target(record, number)
-                        .ok()
-                        .flatten()
-                        .map_or(f32::NAN, |value| scaled(value, target.mean, target.std))
-                }));
-            }
-            Ok(())
-        })?;
-        if part.rows == 0 {
-            return Err(TableError::file(
-                &file.path,
-                "has no data rows",
-                "name a file with at least one row",
-            ));
+        let detected = Format { bad_lines: self.reading.format.bad_lines, ..Format::default() };
+        let (file, is_long) = self
+            .open(path, &self.reading.format)
+            .or_else(|error| self.open(path, &detected).map_err(|_| error))?;
+        self.encode_rows((&file, is_long), Batcher::new(self, &file, Some(rows), visit))
+    }
+
+    /// Hands over each line as it arrives, with any new warnings.
+    pub(crate) fn encode_stream(&self, name: &Path, input: Input, visit: Visit<'_>) -> Result<Encoded> {
+        let format = Format { is_input: true, bad_lines: Some(1.0), ..self.reading.format.clone() };
+        let (file, is_long) = self.widen(
+            TableFile::unread(name, Box::new(Stream::new(name, input, self)?), &format),
+            &format,
+            true,
+        )?;
+        self.encode_rows((&file, is_long), Batcher::new(self, &file, None, visit))
+    }
+
+    fn encode_rows(&self, (file, is_long): (&TableFile, bool), mut to: Batcher<'_>) -> Result<Encoded> {
+        if let Some(how) = self.windowing() {
+            let warnings = self.encode_windows(how, (file, is_long), &mut to)?;
+            return to.finish(warnings);
         }
-        part.warnings = [file.warnings(&irregular), encoder.finish(Quoting::Cells)?].concat();
-        Ok(part)
+        let (mut encoder, mut rows) = (Encoder::new(self, file)?, 0);
+        let irregular = file.rows(|record| {
+            encoder.push(record, to.features());
+            rows += 1;
+            let torn =
+                || file.about(&format!("torn or damaged lines get no prediction (row {})", record.row));
+            to.finish_row(rows - 1, record, (!record.is_torn).then(Vec::new), &encoder, || {
+                record.is_torn.then(torn).into_iter().collect()
+            })
+        })?;
+        let warnings = [file.warnings(&irregular), to.cell_warnings(&encoder)?].concat();
+        to.finish(warnings)
     }
 
     /// The columns that say what a row is about.
@@ -122,6 +121,10 @@ impl TableSchema {
     /// The option is not one of those that say how cells are written.
     #[doc(hidden)]
     pub fn set_notation(&mut self, option: &str) -> Result<(), OptionError> {
+        let bad_lines = option
+            .strip_prefix("bad_lines=")
+            .and_then(|share| share.parse().ok())
+            .filter(|share| (0.0..=1.0).contains(share));
         match option {
             "decimal=." => self.reading.format.decimal = Some(Decimal::Point),
             "decimal=," => self.reading.format.decimal = Some(Decimal::Comma),
@@ -129,24 +132,35 @@ impl TableSchema {
                 self.features
                     .iter_mut()
                     .for_each(|feature| feature.day_first = Some(option.ends_with("true")));
+                self.windowing.iter_mut().for_each(|how| how.time.day_first = Some(option.ends_with("true")));
             }
+            _ if bad_lines.is_some() => self.reading.format.bad_lines = bad_lines,
             _ => {
-                let allowed = "`decimal=.`, `decimal=,`, `day_first=true`, `day_first=false`";
+                let allowed =
+                    "`decimal=.`, `decimal=,`, `day_first=true`, `day_first=false`, `bad_lines=SHARE`";
                 return Err(OptionError::new("", format!("unknown option {}", quoted(option)), allowed));
             }
         }
         Ok(())
     }
 
-    fn open(&self, path: &Path, format: &Format) -> Result<TableFile> {
-        let wanted: Vec<&str> = self.features.iter().map(|feature| feature.name.as_str()).collect();
+    fn open(&self, path: &Path, format: &Format) -> Result<(TableFile, bool)> {
+        let required: Vec<String> = self.required().collect();
+        let wanted: Vec<&str> = required.iter().map(String::as_str).collect();
         let header = self.reading.unnamed_columns.map(|_| false).or(format.header);
-        let mut file = TableFile::open(
-            path,
-            &Format { header, is_input: true, is_former: !self.reading.is_exact, ..format.clone() },
-            &wanted,
-        )?;
+        let format = Format {
+            header,
+            is_input: true,
+            is_log: self.windowing.is_some(),
+            is_former: !self.reading.is_exact,
+            ..format.clone()
+        };
+        let mut file = TableFile::open(path, &format, &wanted)?;
         let found = file.header.names.len();
+        // After a rotation, a log may have no header.
+        if self.windowing.is_some() && !file.has_names() && found == self.reading.columns.len() {
+            file.rename(self.reading.columns.clone());
+        }
         if let Some(expected) =
             self.reading.unnamed_columns.filter(|expected| !file.has_names() && found != *expected)
         {
@@ -158,7 +172,8 @@ impl TableSchema {
             }
             file.number_without(&outputs);
         }
-        wanted.iter().try_for_each(|name| file.require(name).map(drop))?;
-        Ok(file)
+        let (file, is_long) = self.widen(file, &format, false)?;
+        self.features.iter().try_for_each(|feature| file.require(&feature.name).map(drop))?;
+        Ok((file, is_long))
     }
 }

@@ -125,9 +125,17 @@ pub struct Record {
     pub typed: Vec<Cell<'static>>,
     /// The row's number as an editor shows it.
     pub row: u64,
+    /// The line was cut short or run together with the next, and has no usable cells.
+    pub is_torn: bool,
+    /// In a log of the long layout, the column that the row has a value for.
+    pub sensor: usize,
 }
 
 impl Record {
+    pub(super) fn torn(row: u64) -> Self {
+        Self { row, is_torn: true, ..Self::default() }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.text.len()
     }

@@ -4,6 +4,7 @@ use super::cell::{Cell, Missing, Record};
 use super::encoding::Encoding;
 use super::error::{Result, Tally, quoted};
 use super::file::TableFile;
+use super::log::Layout;
 use super::read::ValueReader;
 use super::schema::{Feature, Kind, TableSchema};
 use super::vocabulary::{Lookup, is_digits};
@@ -32,6 +33,7 @@ pub(super) struct Encoder<'a> {
     file: &'a TableFile,
     columns: Vec<Column<'a>>,
     missing: Missing,
+    buffer: Vec<f32>,
 }
 
 struct Column<'a> {
@@ -70,7 +72,12 @@ impl<'a> Encoder<'a> {
                 reader: ValueReader::new(schema, feature, file, at),
                 categories: Lookup::new(&feature.categories),
                 ramps: encoding.ramps().collect(),
-                usual: usual(feature, encoding),
+                // Unusual values are what a detector is for.
+                usual: if schema.windowing().is_some_and(|how| how.layout == Layout::Summary) {
+                    [f64::MIN, f64::MAX]
+                } else {
+                    usual(feature, encoding)
+                },
                 buffer: String::new(),
                 unknown: Tally::default(),
                 padded: Tally::default(),
@@ -78,7 +85,7 @@ impl<'a> Encoder<'a> {
             })
         };
         let columns = schema.features.iter().map(column).collect::<Result<_>>()?;
-        Ok(Self { file, columns, missing: Missing::new(&schema.reading.missing) })
+        Ok(Self { file, columns, missing: Missing::new(&schema.reading.missing), buffer: Vec::new() })
     }
 
     /// Appends the inputs of a row.
@@ -86,11 +93,25 @@ impl<'a> Encoder<'a> {
         for column in &mut self.columns {
             let cell = record.cell(column.at);
             match (column.feature.kind, column.encoding.words) {
-                (Kind::Categorical, 0) => column.push_category(cell, record.row, &self.missing, to),
+                (Kind::Categorical, 0) => _ = column.push_category(cell, record.row, &self.missing, to),
                 (Kind::Categorical, inputs) => words::push(&cell.to_string(), inputs, to),
-                _ => column.push_value(cell, record.row, &self.missing, to),
+                _ => _ = column.push_value(cell, record.row, &self.missing, to),
             }
         }
+    }
+
+    /// The channels of a log's row, and which of them it has a reading for.
+    pub fn read(&mut self, record: &Record, values: &mut [f32], are_present: &mut [bool]) {
+        self.buffer.clear();
+        for column in &mut self.columns {
+            let (cell, start) = (record.cell(column.at), self.buffer.len());
+            let is_present = match column.feature.kind {
+                Kind::Categorical => column.push_category(cell, record.row, &self.missing, &mut self.buffer),
+                _ => column.push_value(cell, record.row, &self.missing, &mut self.buffer),
+            };
+            are_present[start..self.buffer.len()].fill(is_present);
+        }
+        values.copy_from_slice(&self.buffer);
     }
 
     /// Refuses the rows so far if the file and the model disagree on what one of them means.
@@ -99,7 +120,7 @@ impl<'a> Encoder<'a> {
     }
 
     /// Warns about the cells that could not be read, and refuses a column that mostly consists of them.
-    pub fn finish(self, quoting: Quoting) -> Result<Vec<String>> {
+    pub fn finish(&self, quoting: Quoting) -> Result<Vec<String>> {
         self.check()?;
         let mut warnings = Vec::new();
         for Column { feature, reader, unknown, padded, far, .. } in &self.columns {
@@ -114,7 +135,7 @@ impl<'a> Encoder<'a> {
                 format!("the column {name} has values far outside those of training ({place}); check their unit, and distrust these predictions")
             }));
             if feature.kind != Kind::Categorical {
-                warnings.extend(reader.finish(quoting)?);
+                warnings.extend(reader.finish(quoting).map_err(|error| self.file.located(error))?);
             }
         }
         Ok(warnings.iter().map(|text| self.file.about(text)).collect())
@@ -126,7 +147,8 @@ pub(super) fn scaled(value: f64, mean: f64, std: f64) -> f32 {
 }
 
 impl Column<'_> {
-    fn push_category(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) {
+    /// Returns whether the cell has a value.
+    fn push_category(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) -> bool {
         let (key, categories) = (cell.key(&mut self.buffer), &self.feature.categories);
         let is_missing = missing.has_key(key) && !categories.iter().any(|category| category == key);
         let category = if is_missing { None } else { self.categories.find(key) };
@@ -145,10 +167,11 @@ impl Column<'_> {
             category.into_iter().for_each(|at| to[start + at] = 1.0);
         }
         to.extend(self.feature.indicator.then_some(f32::from(is_missing)));
+        !is_missing
     }
 
     #[inline]
-    fn push_value(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) {
+    fn push_value(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) -> bool {
         let Feature { mean, std, fill, indicator, ref periods, .. } = *self.feature;
         let read = self.reader.read(cell, row, missing);
         if read.is_some_and(|value| value < self.usual[0] || value > self.usual[1]) {
@@ -172,5 +195,6 @@ impl Column<'_> {
         for [low, width, centre] in &self.ramps {
             to.push((Encoding::BIN_SCALE * (((value - low) / width).clamp(0.0, 1.0) - centre)) as f32);
         }
+        read.is_some()
     }
 }

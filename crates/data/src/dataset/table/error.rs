@@ -40,6 +40,11 @@ impl TableError {
         Self { content: Some(text::in_line(&content.to_string())), ..self }
     }
 
+    pub(super) fn reworded(mut self, change: impl FnOnce(&str) -> String) -> Self {
+        self.error.message = change(&self.error.message);
+        self
+    }
+
     pub(super) fn at(mut self, key: &str) -> Self {
         key.clone_into(&mut self.error.key);
         self

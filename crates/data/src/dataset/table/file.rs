@@ -1,21 +1,23 @@
 //! A file as named columns and data rows, whatever its format.
 
-use super::cell::{Cell, Record};
-use super::date::Zone;
-use super::error::{Result, TableError, Tally, listed, quoted};
-use super::format::{self, Source};
-use super::header::{self, Header};
-use super::notation::{self, Evidence, Notation};
-use super::number::Decimal;
-use super::options::{Format, TableOptions, texts};
-use super::schema::Kind;
-use super::vocabulary::Lookup;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+mod open;
 
-/// The header and the notation are detected from this many cells, or from `HEAD_ROWS_MIN` rows if that is more.
-const HEAD_CELLS: usize = 20_000;
-const HEAD_ROWS_MIN: usize = 100;
+use super::cell::{Cell, Record};
+use super::error::{Result, TableError, Tally, listed, quoted};
+use super::format::{Source, Visit, parts};
+use super::header::Header;
+use super::notation::Notation;
+use super::number::Decimal;
+use super::options::{TableOptions, texts};
+use super::schema::Kind;
+use super::snapshot::Extent;
+use super::vocabulary::Lookup;
+use std::path::PathBuf;
+
+/// The default of `bad_lines`.
+const BAD_LINES: f64 = 0.01;
+/// From so many rows on, one bad line is tolerated by default.
+const ROWS_FOR_A_BAD_LINE: u64 = 20;
 
 #[derive(Debug)]
 pub(super) struct TableFile {
@@ -23,71 +25,34 @@ pub(super) struct TableFile {
     pub header: Header,
     pub columns: Lookup,
     pub notations: Vec<Notation>,
-    source: Box<dyn Source>,
+    pub source: Box<dyn Source>,
     first_row: u64,
     /// `Total` is a value of the first column, and does not mark a row of sums.
     total_is_data: bool,
-    /// As [`Format::is_input`].
+    /// The rows are to be predicted.
     pub is_input: bool,
+    is_log: bool,
+    has_names: bool,
+    /// The data rows that the detection saw, and the columns in which it saw fractions.
+    pub head_rows: usize,
+    pub measured: Vec<usize>,
+    pub extents: Vec<Extent>,
+    /// Of the files, if there are several.
+    part_names: Vec<String>,
+    bad_lines: Option<f64>,
 }
 
 /// Rows of a scan that were not plain data.
 #[derive(Debug, Default)]
 pub(super) struct Irregular {
     remarks: Tally,
-    short: Tally,
+    pub short: Tally,
+    /// The example says what is wrong with the first.
+    pub torn: Tally,
+    pub rows: u64,
 }
 
 impl TableFile {
-    /// `wanted` are columns that the header should have.
-    pub fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Self> {
-        let source = format::open(path, format, wanted)?;
-        let keeps_empty = format.is_input && source.names().is_some();
-        let head = head(source.as_ref(), format.skip_rows.unwrap_or(0), keeps_empty)?;
-        let no_rows = || TableError::file(path, "has no data rows", "name a file with at least one row");
-        let header = match source.names() {
-            _ if head.is_empty() => return Err(no_rows()),
-            Some(names) => Header { names, titles: 0, record: None },
-            None => header::find(&head, format, wanted),
-        };
-        let mut seen = BTreeSet::new();
-        if let Some(name) = header.names.iter().find(|name| !seen.insert(*name)) {
-            let hint = "rename one, or set `header: false` if the first row is data";
-            return Err(
-                TableError::file(path, "has two columns with the same name", hint).quoting(quoted(name))
-            );
-        }
-        let data = &head[header.titles + usize::from(header.record.is_some())..];
-        let first_row = header.record.as_ref().map_or(head[header.titles].row, |record| record.row + 1);
-        let total_is_data = format.is_input || data.iter().filter(|record| is_total(record)).count() > 1;
-        let last_seen =
-            data.last().map(|record| record.row).or(format.is_input.then_some(0)).ok_or_else(no_rows)?;
-        let mut evidence: Vec<Evidence> = (0..header.names.len()).map(|at| Evidence::of(data, at)).collect();
-        // In a sorted log, the first day above 12 may come late.
-        source.scan(&mut |record| {
-            let open = evidence
-                .iter_mut()
-                .enumerate()
-                .filter(|(_, column)| record.row > last_seen && column.lacks_date_order());
-            open.for_each(|(at, column)| column.add(record.cell(at)));
-            Ok(evidence.iter().any(Evidence::lacks_date_order))
-        })?;
-        for (_, column) in evidence.iter_mut().enumerate().filter(|(at, _)| source.is_utc(*at)) {
-            column.zone = Some(Zone::Offset(0));
-        }
-        let notations = notation::decide(&evidence, source.separator(), format.decimal);
-        Ok(Self {
-            path: path.to_owned(),
-            columns: Lookup::new(&header.names),
-            header,
-            notations,
-            source,
-            first_row,
-            total_is_data,
-            is_input: format.is_input,
-        })
-    }
-
     /// Under differential privacy, one row must not change how the others are read. So the notation is the written or the
     /// default one, and a file whose rows speak against it is refused.
     pub fn isolate_rows(&mut self, options: &TableOptions) -> Result<()> {
@@ -124,14 +89,17 @@ impl TableFile {
     }
 
     pub fn has_names(&self) -> bool {
-        self.header.record.is_some() || self.source.names().is_some()
+        self.has_names
     }
 
     /// Renumbers a file without a header from which these columns were removed.
     pub fn number_without(&mut self, absent: &[&str]) {
         let names = (0_usize..).map(|at| at.to_string()).filter(|name| !absent.contains(&name.as_str()));
-        self.header.names = names.take(self.header.names.len()).collect();
-        self.columns = Lookup::new(&self.header.names);
+        self.rename(names.take(self.header.names.len()).collect());
+    }
+
+    pub fn rename(&mut self, names: Vec<String>) {
+        (self.columns, self.header.names) = (Lookup::new(&names), names);
     }
 
     pub fn require(&self, name: &str) -> Result<usize> {
@@ -152,38 +120,72 @@ impl TableFile {
         TableError::file(&self.path, message, hint).quoting(format!("its columns are {}", listed(names, 40)))
     }
 
-    /// Visits the data rows.
+    /// Visits the data rows, and torn lines if they are to be predicted.
     pub fn rows(&self, mut visit: impl FnMut(&Record) -> Result<()>) -> Result<Irregular> {
-        let (mut irregular, width) = (Irregular::default(), self.header.names.len());
-        self.source.scan(&mut |record| {
-            if record.row < self.first_row {
-                return Ok(true);
-            }
-            if record.filled().next().is_none() && !(self.is_input && record.len() >= width) {
-                return Ok(true);
-            }
-            if self.is_remark(record) {
-                irregular.remarks.add(record.row, "");
-            } else if (width..record.len()).any(|at| record.cell(at) != Cell::Empty) {
-                let message =
-                    format!("has {} cells in row {}, but {width} columns", record.len(), record.row);
-                let hint = "put quotes around cells that contain the separator, or set `separator`";
-                return Err(TableError::file(&self.path, message, hint));
-            } else {
-                if record.len() < width {
-                    irregular.short.add(record.row, "");
-                }
-                visit(record)?;
-            }
-            Ok(true)
+        let irregular = self.lines(&mut |record| {
+            if record.is_torn && !self.is_input { Ok(true) } else { visit(record).map(|()| true) }
         })?;
+        self.check_torn(
+            &irregular.torn,
+            irregular.rows,
+            "put quotes around cells that contain the separator, or set `separator`",
+        )?;
         Ok(irregular)
+    }
+
+    /// Refuses more torn lines than a power cut explains.
+    pub fn check_torn(&self, torn: &Tally, rows: u64, hint: &str) -> Result<()> {
+        let share = self.bad_lines.unwrap_or(BAD_LINES);
+        let least = u64::from(self.bad_lines.is_none() && rows >= ROWS_FOR_A_BAD_LINE);
+        if torn.count <= least.max((share * rows as f64) as u64) {
+            return Ok(());
+        }
+        let hint = format!(
+            "{hint}; {} of {rows} lines are damaged, and `bad_lines` skips a share of up to {share}",
+            torn.count
+        );
+        Err(self.located(TableError::file(&self.path, format!("has {}", torn.example), hint)))
+    }
+
+    /// Visits the data rows and the torn lines.
+    pub fn lines(&self, visit: Visit<'_>) -> Result<Irregular> {
+        let (mut irregular, width) = (Irregular::default(), self.header.names.len());
+        let scanned = self.source.scan(&mut |record| {
+            let (row, len) = (record.row, record.len());
+            if row < self.first_row || is_annotation(record) {
+                return Ok(true);
+            }
+            if !record.is_torn {
+                if record.filled().next().is_none() && !(self.is_input && len >= width) {
+                    return Ok(true);
+                }
+                if self.is_remark(record) {
+                    irregular.remarks.add(row, "");
+                    return Ok(true);
+                }
+            }
+            irregular.rows += 1;
+            if record.is_torn {
+                irregular.torn.add(row, format_args!("a line that cannot be read in row {row}"));
+            } else if (width..len).any(|at| record.cell(at) != Cell::Empty) {
+                irregular.torn.add(row, format_args!("{len} cells in row {row}, but {width} columns"));
+            } else {
+                if len < width {
+                    irregular.short.add(row, "");
+                }
+                return visit(record);
+            }
+            visit(&Record::torn(row))
+        });
+        scanned.map(|()| irregular).map_err(|error| self.located(error))
     }
 
     /// A comment, a footnote, a row of sums, or the header again where files were concatenated.
     fn is_remark(&self, record: &Record) -> bool {
+        let is_cut_short = || self.is_log && record.text[0].starts_with(|c: char| c.is_ascii_digit());
         let is_named = |header: &&Record| header.cell(0) != Cell::Text("0");
-        record.len() < self.header.names.len() && (record.len() == 1 || record.text[0].starts_with('#'))
+        record.len() < self.header.names.len()
+            && (record.len() == 1 && !is_cut_short() || record.text[0].starts_with('#'))
             || !self.total_is_data && is_total(record)
             || self
                 .header
@@ -218,6 +220,12 @@ impl TableFile {
                 .remarks
                 .rows()
                 .map(|rows| format!("comments, totals or repeated headers are skipped ({rows})")),
+            irregular.torn.rows().map(|rows| {
+                format!(
+                    "torn or damaged lines {} ({rows})",
+                    if self.is_input { "get no prediction" } else { "are skipped" }
+                )
+            }),
             irregular
                 .short
                 .rows()
@@ -227,23 +235,21 @@ impl TableFile {
     }
 
     pub fn about(&self, text: &str) -> String {
-        format!("{}: {text}", quoted(&self.name()))
+        format!("{}: {}", quoted(&self.name()), parts::with_files(text, &self.part_names))
     }
+
+    /// An error in which each row names its file.
+    pub fn located(&self, error: TableError) -> TableError {
+        error.reworded(|text| parts::with_files(text, &self.part_names))
+    }
+}
+
+/// InfluxDB describes the columns above each of its tables.
+fn is_annotation(record: &Record) -> bool {
+    matches!(record.text.get(0), Some("#group" | "#datatype" | "#default"))
 }
 
 fn is_total(record: &Record) -> bool {
     let Cell::Text(first) = record.cell(0) else { return false };
     ["total", "total:", "totals", "grand total"].iter().any(|word| word.eq_ignore_ascii_case(first))
-}
-
-fn head(source: &dyn Source, skip_rows: u64, keeps_empty: bool) -> Result<Vec<Record>> {
-    let (mut head, mut cells) = (Vec::new(), 0);
-    source.scan(&mut |record| {
-        if record.row > skip_rows && (keeps_empty || record.filled().next().is_some()) {
-            cells += record.len();
-            head.push(record.clone());
-        }
-        Ok(cells < HEAD_CELLS || head.len() < HEAD_ROWS_MIN)
-    })?;
-    Ok(head)
 }

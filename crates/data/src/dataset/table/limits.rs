@@ -4,7 +4,8 @@ use super::error::quoted;
 use super::file::TableFile;
 use super::options::{Format, Scalar, Scalars, TableOptions, texts};
 use super::schema::TableSchema;
-use super::survey::TableData;
+use super::snapshot::FixedFile;
+use super::survey::{Split, TableData};
 use hcddl_domain::OptionError;
 use std::path::Path;
 
@@ -40,11 +41,17 @@ impl Refusal {
 
 impl Limits {
     /// Column names leave the site, also in errors. A scenario that moves the header would turn a row into such names.
-    fn open(&self, path: &Path, format: &Format, wanted: &[&str]) -> Result<Option<TableFile>, Refusal> {
-        let chosen = TableFile::open(path, format, wanted).ok();
+    fn open(
+        &self,
+        path: &Path,
+        files: &[FixedFile],
+        format: &Format,
+        wanted: &[&str],
+    ) -> Result<Option<TableFile>, Refusal> {
+        let chosen = TableFile::of_files(path, files, format, wanted).ok();
         let detected =
             Format { encoding: format.encoding.clone(), sheet: format.sheet.clone(), ..Format::default() };
-        let is_usual = match (&chosen, TableFile::open(path, &detected, &[])) {
+        let is_usual = match (&chosen, TableFile::of_files(path, files, &detected, &[])) {
             (Some(chosen), Ok(detected)) => {
                 chosen.header.names == detected.header.names || !chosen.has_names() && self.columns.is_none()
             }
@@ -80,13 +87,27 @@ impl Limits {
         let written = options.min_count.unwrap_or(self.min_count);
         let why = format!("`dataset.min_count` is {written}, and must be at least {}", self.min_count);
         Refusal::unless(written >= self.min_count, "min_count", &why)?;
-        let (mut used, format) = (options.outputs(), options.reading().format);
-        let wanted: Vec<&str> = used.iter().map(String::as_str).collect();
-        let Some(file) = self.open(&options.train, &format, &wanted)? else { return Ok(()) };
-        if let Some(test) = &options.test {
-            self.open(test, &Format { header: Some(file.has_names()), ..format }, &wanted)?;
+        options.forbids_long = !self.allows_layout || self.columns.is_some();
+        if options.is_log() {
+            options.min_count = Some(written.max(super::SITE_MIN_COUNT));
         }
-        used.extend([&options.owner, &options.time].into_iter().flatten().map(Scalar::text));
+        let (mut used, format) = (options.wanted(), options.reading().format);
+        let wanted: Vec<&str> = used.iter().map(String::as_str).collect();
+        // Exactly the files that will be read: another one that cannot be opened must not switch the checks off.
+        let files = |split| options.files(split).unwrap_or_default();
+        let Some(file) = self.open(&options.train, &files(Split::Train), &format, &wanted)? else {
+            return Ok(());
+        };
+        if let Some(test) = &options.test {
+            self.open(
+                test,
+                &files(Split::Test),
+                &Format { header: Some(file.has_names()), ..format },
+                &wanted,
+            )?;
+        }
+        used.extend([&options.owner, &options.label].into_iter().flatten().map(Scalar::text));
+        used.extend([&options.time, &options.forecast].into_iter().flat_map(|names| texts(names.as_ref())));
         self.check_use(&file, used.iter().chain(options.columns.keys()))?;
         let forbidden = file.header.names.iter().filter(|name| self.forbids(name)).cloned();
         options.skip = Some(Scalars::Several(
@@ -97,7 +118,7 @@ impl Limits {
 
     /// The agreed schema comes from the controller too.
     pub(crate) fn check_schema(&self, data: &TableData, schema: &TableSchema) -> Result<(), Refusal> {
-        let used = || schema.features.iter().map(|feature| &feature.name).chain(schema.outputs());
+        let used = || schema.features.iter().map(|feature| &feature.name).chain(schema.labels());
         data.parts.iter().try_for_each(|part| self.check_use(&part.file, used()))
     }
 }

@@ -52,7 +52,8 @@ impl TableData {
 
     pub(super) fn load_quoting(&self, schema: &TableSchema, quoting: Quoting) -> Result<DataSet> {
         schema.validate("schema")?;
-        if schema.label.is_some() != self.options.label.is_some()
+        if schema.label.is_some() != (self.options.label.is_some() && !self.options.anomalies)
+            || schema.windowing.is_some() != self.options.is_log()
             || schema.outputs().count() != self.parts[0].outputs.len()
         {
             return Err(TableError::new(
@@ -61,6 +62,14 @@ impl TableData {
                 "use the same columns in both",
             ));
         }
+        let data = match schema.windowing() {
+            Some(how) => self.load_windows(schema, how, quoting)?,
+            None => self.load_rows(schema, quoting)?,
+        };
+        Ok(data.with_table(schema.clone(), Vec::new()).with_snapshots(vec![self.snapshot()]))
+    }
+
+    fn load_rows(&self, schema: &TableSchema, quoting: Quoting) -> Result<DataSet> {
         let (train, test, width) = (self.rows(Split::Train), self.rows(Split::Test), schema.width() as u64);
         let what = format!(
             "the {} rows of {} with {width} inputs each",
@@ -82,8 +91,7 @@ impl TableData {
         notes.extend(self.doubts(schema));
         let [train, test] = [loader.train, loader.test]
             .map(|rows| rows.into_samples(schema, &loader.owners, !self.options.isolates_rows));
-        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
-            .with_table(schema.clone(), Vec::new()))
+        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) })
     }
 }
 
@@ -138,12 +146,18 @@ impl Loader<'_> {
             .iter()
             .zip(&schema.targets)
             .filter_map(|(notation, target)| assumed_decimal(*notation, &target.name));
-        let own = unlabelled.into_iter().chain(respelled).chain(decimals).map(|text| file.about(&text));
+        let untimed = part.untimed.rows().map(|rows| format!("lines without a time are skipped ({rows})"));
+        let own = unlabelled
+            .into_iter()
+            .chain(untimed)
+            .chain(respelled)
+            .chain(decimals)
+            .map(|text| file.about(&text));
         Ok(file.warnings(&irregular).into_iter().chain(own).chain(encoder.finish(self.quoting)?).collect())
     }
 }
 
-fn unknown_label(part: &Part, schema: &TableSchema, split: Split, row: u64) -> TableError {
+pub(super) fn unknown_label(part: &Part, schema: &TableSchema, split: Split, row: u64) -> TableError {
     let why = match split {
         Split::Train => "is not listed, or has fewer than `min_count` rows",
         Split::Test => "is in the test rows, but not among the training classes",

@@ -159,14 +159,14 @@ impl<'a> Merged<'a> {
         }
     }
 
-    /// Whether the aggregates show no difference between rows.
-    pub fn is_constant(&self, kind: Kind) -> bool {
+    /// Whether the aggregates show no difference between rows. A log fills its gaps, so they are none.
+    pub fn is_constant(&self, kind: Kind, is_log: bool) -> bool {
         let moments = self.moments();
         let values = match kind {
             Kind::Categorical => self.levels().len(),
             _ => usize::from(moments.count > 0) + usize::from(moments.std() > 0.0),
         };
-        values == 0 || values == 1 && self.missing() + self.withheld() == 0
+        values == 0 || values == 1 && (is_log || self.missing() + self.withheld() == 0)
     }
 
     pub fn feature(

@@ -37,6 +37,8 @@ mod holdout;
 pub mod inspect;
 mod limits;
 mod load;
+#[doc(hidden)]
+pub mod log;
 mod merged;
 mod names;
 mod needs;
@@ -48,6 +50,7 @@ mod profile;
 mod quantiles;
 mod read;
 mod schema;
+mod snapshot;
 mod summary;
 mod survey;
 mod units;
@@ -68,15 +71,21 @@ pub use summary::Summary;
 pub use survey::TableData;
 #[doc(hidden)]
 pub use {
+    apply::Decoding,
     encoding::InputName,
+    folder::{expand, is_partition, split_pattern},
     limits::{Limits, Refusal},
     needs::ModelNeeds,
+    snapshot::Snapshot,
     words::WORD_PATTERN,
 };
+
+pub(crate) use {folder::former_table, summary::Moments};
 
 use super::files::given;
 use super::{BuildData, DataContext, DataSet};
 use hcddl_domain::{Choice, OptionError, Row};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The default of `min_count` at sites.
@@ -85,7 +94,7 @@ pub const SITE_MIN_COUNT: u64 = 5;
 pub(super) fn row() -> Row<BuildData> {
     Row {
         name: "table",
-        summary: "your own table (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
+        summary: "your own table or sensor log (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
         example: "{name: table, train: train.csv, label: class, skip: [id]}",
         positional: &["train", "test"],
         options: hcddl_domain::options::<TableOptions>,
@@ -100,9 +109,22 @@ fn open(choice: &Choice, context: &DataContext) -> Result<TableData, TableError>
     if options.train.as_os_str().is_empty() {
         return Err(OptionError::new("", "`train` is not set", "the file to train on, or `sites`").into());
     }
-    options.train = given("train", &options.train, context)?;
-    options.test = options.test.map(|path| given("test", &path, context)).transpose()?;
+    // A rotation may have left no file of that name.
+    let rotated =
+        |error| if options.needs.snapshots.is_empty() { Err(error) } else { Ok(options.train.clone()) };
+    options.train = locate("train", &options.train, context).or_else(rotated)?;
+    options.test = options.test.map(|path| locate("test", &path, context)).transpose()?;
     TableData::open(&options, context.seed)
+}
+
+fn locate(key: &str, path: &Path, context: &DataContext) -> Result<PathBuf, OptionError> {
+    given(key, path, context).or_else(|error| {
+        let (base, rest) = split_pattern(path).ok_or(error)?;
+        // Only the matches are noted, so that a study does not ship the rest of their folder.
+        let pattern = super::located::unnoted(|| given(key, base, context))?.join(rest);
+        expand(&pattern).iter().flatten().for_each(|file| super::located::note(file));
+        Ok(pattern)
+    })
 }
 
 fn load(table: &TableData) -> Result<DataSet, TableError> {
@@ -121,8 +143,9 @@ pub(super) fn readable_as(choice: &Choice, context: &DataContext) -> Option<Stri
 }
 
 /// How samples were made from a table.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Origin {
+    snapshots: Vec<Snapshot>,
     schema: TableSchema,
     decisions: Vec<Decision>,
 }
@@ -143,7 +166,54 @@ impl DataSet {
     /// Records how the samples were made from a table.
     #[must_use]
     pub fn with_table(mut self, schema: TableSchema, decisions: Vec<Decision>) -> Self {
-        self.train.origin = Some(Arc::new(Origin { schema, decisions }));
+        self.train.origin =
+            Some(Arc::new(Origin { schema, decisions, snapshots: self.snapshots().to_vec() }));
+        self.share_windowing();
         self
+    }
+
+    /// The rows that were read from each site's files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn snapshots(&self) -> &[Snapshot] {
+        self.train.origin.as_ref().map_or(&[], |origin| &origin.snapshots)
+    }
+
+    pub(crate) fn with_snapshots(mut self, snapshots: Vec<Snapshot>) -> Self {
+        if let Some(origin) = &mut self.train.origin {
+            Arc::make_mut(origin).snapshots = snapshots;
+        }
+        self
+    }
+
+    pub(crate) fn windows_mut(&mut self) -> impl Iterator<Item = &mut super::Windows> {
+        [&mut self.train, &mut self.test]
+            .into_iter()
+            .chain(&mut self.validation)
+            .filter_map(|samples| samples.windows.as_deref_mut())
+    }
+
+    fn share_windowing(&mut self) {
+        if let Some(how) = self.table_schema().and_then(TableSchema::windowing).cloned() {
+            self.windows_mut().for_each(|windows| windows.how.clone_from(&how));
+        }
+    }
+
+    /// Scales the windows of a log by the training windows, with its owners as sites.
+    pub(crate) fn scale_windows(&mut self) {
+        let Some(windows) = self.train.windows() else { return };
+        let all = windows.moments(None);
+        // An owner without training windows has nothing of its own to go by.
+        let own = |site| {
+            Some(windows.moments(Some(site))).filter(|own| own[0].count > 1).unwrap_or_else(|| all.clone())
+        };
+        let sites = match self.train.owners().filter(|_| windows.how.scales_sites) {
+            Some(owners) => owners.names.iter().cloned().zip((0..).map(own)).collect(),
+            None => vec![(String::new(), all)],
+        };
+        if let Some(origin) = &mut self.train.origin {
+            Arc::make_mut(origin).schema.set_scales(sites);
+        }
+        self.share_windowing();
     }
 }

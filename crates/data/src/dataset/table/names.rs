@@ -28,3 +28,13 @@ pub(super) fn is_subject_name(name: &str) -> bool {
 pub(super) fn is_birth_name(name: &str) -> bool {
     name.to_lowercase().contains("birth") || has_word(name, &["dob", "born"])
 }
+
+pub(super) fn is_device_name(name: &str) -> bool {
+    let letters = name.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
+    let devices = [
+        "device", "host", "node", "station", "site", "room", "location", "machine", "meter", "sensor", "mac",
+    ];
+    devices
+        .iter()
+        .any(|device| letters.strip_prefix(device).is_some_and(|rest| ["", "id", "name"].contains(&rest)))
+}

@@ -3,7 +3,8 @@
 use super::encoding::Encoding;
 use super::merged::Merged;
 use super::options::{ColumnSettings, Scalar};
-use super::schema::{Feature, Kind, TableSchema};
+use super::schema::{Feature, Kind, TableSchema, is_default};
+use super::snapshot::Snapshot;
 use super::vocabulary::Lookup;
 use hcddl_domain::Choice;
 use serde::{Deserialize, Serialize};
@@ -19,6 +20,12 @@ pub struct ModelNeeds {
     pub has_embeddings: bool,
     /// The schema of `training.init_from`.
     pub inherited: Option<TableSchema>,
+    /// The model reads the window of a log as one row.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_dense: bool,
+    /// The rows that a run began with, for each site.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub snapshots: Vec<Snapshot>,
 }
 
 impl ModelNeeds {

@@ -2,11 +2,13 @@
 
 use super::date::Zone;
 use super::encoding::{BINS_MAX, WORDS_MAX};
+use super::log::{Length, Scaling};
 use super::needs::ModelNeeds;
 use super::number::Decimal;
 use super::schema::{Kind, TableSchema};
 use crate::dataset::DataSet;
 use crate::protection::Protection;
+use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -17,7 +19,7 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct TableOptions {
-    /// The file to train on: CSV, Parquet, a workbook or JSON Lines.
+    /// The file to train on: CSV, Parquet, a workbook or JSON Lines. A folder or a pattern such as `logs/*.csv` names several.
     pub train: PathBuf,
     /// A separate file of test rows.
     pub test: Option<PathBuf>,
@@ -35,10 +37,39 @@ pub struct TableOptions {
     /// and DP-SGD protects each group as one unit.
     pub(super) group: Option<Scalar>,
     /// The column with each row's date, or a number that grows with time. The latest rows are held out for testing and
-    /// validation; with `group`, the groups that begin last.
-    pub(super) time: Option<Scalar>,
+    /// validation; with `group`, the groups that begin last. A log with windows may list several: a date and a time of day, or the year,
+    /// month, day, hour, minute and second.
+    pub(super) time: Option<Scalars>,
     /// Whether the order of the rows stands for `time`.
     pub(super) ordered: bool,
+    /// The column or columns of a log to predict one `horizon` ahead.
+    pub(super) forecast: Option<Scalars>,
+    /// How far ahead to forecast: a time such as `30min`, or a number of steps.
+    pub(super) horizon: Option<Length>,
+    /// The share of true values that a forecast's interval should hold. Default: 0.9.
+    pub(super) coverage: Option<f64>,
+    /// Whether to learn what is normal in a log, and score each window. A `label` then only evaluates the scores.
+    pub(super) anomalies: bool,
+    /// The share of validation windows that raise an alarm. Default: 0.01.
+    pub(super) false_alarm_rate: Option<f64>,
+    /// The time, or the number of steps, that a prediction reads. With `label`, it makes the table a log.
+    pub(super) window: Option<Length>,
+    /// The time between the steps that a log is resampled to. Default: the usual time between its rows.
+    pub(super) step: Option<Duration>,
+    /// The longest time without a reading that a window may span. Default: five times the usual one, or more if that varies.
+    pub(super) max_gap: Option<Duration>,
+    /// Trains and tests on one in so many windows. Default: 1.
+    pub(super) stride: Option<usize>,
+    /// Whose rows scale a log's values. Default: `site` for anomalies, and `shared` otherwise.
+    pub(super) scaling: Option<Scaling>,
+    /// Reads a log's `time` as a counter with this unit, such as `1ms`. Default: dates or Unix times, or else seconds.
+    pub(super) time_unit: Option<Duration>,
+    /// In a log with a row for each time and sensor, the column that names the sensor. Default: recognised.
+    pub(super) sensor: Option<Scalar>,
+    /// The column with that sensor's reading.
+    pub(super) value: Option<Scalar>,
+    /// The largest share of torn or damaged lines that are skipped. Default: 0.01, or one line of at least 20.
+    pub(super) bad_lines: Option<f64>,
     /// Columns to leave out.
     pub(super) skip: Option<Scalars>,
     /// Overrides by column: a type, or a mapping such as `{type: numeric, fill: 0}`. These columns are never left out.
@@ -63,17 +94,17 @@ pub struct TableOptions {
     /// Whether to scale numeric features and targets to mean 0 and standard deviation 1. Default: true.
     pub(super) standardise: Option<bool>,
     /// Whether a row names the columns. Default: detected.
-    header: Option<bool>,
+    pub(super) header: Option<bool>,
     /// Number of lines above the table. Default: detected.
-    skip_rows: Option<u64>,
+    pub(super) skip_rows: Option<u64>,
     /// The column separator of CSV. Default: detected.
-    separator: Option<char>,
+    pub(super) separator: Option<char>,
     /// The decimal mark of numbers such as `1,234`. Default: detected.
-    decimal: Option<Decimal>,
+    pub(super) decimal: Option<Decimal>,
     /// The text encoding, such as `latin1`. Default: UTF-8, UTF-16 or Windows-1252, detected.
-    encoding: Option<String>,
+    pub(super) encoding: Option<String>,
     /// The name of the workbook's sheet. Default: the first that has the label column.
-    sheet: Option<Scalar>,
+    pub(super) sheet: Option<Scalar>,
     /// Whether `01/02/2024` is 1 February, in files whose other dates do not show the order.
     pub(super) day_first: Option<bool>,
     /// The features, classes and scaling, written out. Nothing is then derived from the rows.
@@ -81,7 +112,9 @@ pub struct TableOptions {
     #[serde(skip)]
     pub(super) isolates_rows: bool,
     #[serde(skip)]
-    pub(super) needs: ModelNeeds,
+    pub(super) forbids_long: bool,
+    #[serde(skip)]
+    pub(crate) needs: ModelNeeds,
 }
 
 /// A rule, or a weight for each named class.
@@ -213,9 +246,13 @@ pub(super) struct Format {
     pub decimal: Option<Decimal>,
     pub encoding: Option<String>,
     pub sheet: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bad_lines: Option<f64>,
     /// The rows are to be predicted, so each one counts, however empty.
     #[serde(skip)]
     pub is_input: bool,
+    #[serde(skip)]
+    pub is_log: bool,
     #[serde(skip)]
     pub is_former: bool,
 }
@@ -241,7 +278,8 @@ impl TableOptions {
     }
 
     fn validate(&self) -> Result<(), OptionError> {
-        if self.label.is_some() != texts(self.target.as_ref()).is_empty() {
+        self.validate_log()?;
+        if !self.is_log() && self.label.is_some() != texts(self.target.as_ref()).is_empty() {
             let allowed = "`label` for classification, or `target` for regression";
             return Err(OptionError::new(
                 "label",
@@ -258,7 +296,7 @@ impl TableOptions {
             (rows, test),
             (rows, fraction),
             (rows, ("group", self.group.is_some())),
-            (rows, ("time", self.time.is_some())),
+            (rows, ("time", self.time.is_some() && !self.is_log())),
             (("ordered", self.ordered), ("time", self.time.is_some())),
             (("bins", self.bins.is_some()), ("standardise: false", self.standardise == Some(false))),
             (("positive", self.positive.is_some()), target),
@@ -285,6 +323,8 @@ impl TableOptions {
             let count = count.unwrap_or(1);
             OptionError::check((1..=most).contains(&count), key, count, &format!("1 to {most}"))?;
         }
+        let bad_lines = self.bad_lines.unwrap_or(0.0);
+        OptionError::check((0.0..1.0).contains(&bad_lines), "bad_lines", bad_lines, "0 to below 1")?;
         OptionError::check(self.min_count != Some(0), "min_count", 0, "1 or more")?;
         OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
     }
@@ -303,7 +343,20 @@ impl TableOptions {
 
     /// The label column, or the target columns.
     pub(super) fn outputs(&self) -> Vec<String> {
-        self.label.as_ref().map_or_else(|| texts(self.target.as_ref()), |label| vec![label.text()])
+        self.label
+            .as_ref()
+            .filter(|_| !self.anomalies)
+            .map_or_else(|| texts(self.target.as_ref()), |label| vec![label.text()])
+    }
+
+    /// The columns by which the header is found.
+    pub(super) fn wanted(&self) -> Vec<String> {
+        let mut time = texts(self.time.as_ref().filter(|_| self.is_log()));
+        // A repeated header looks like data, and InfluxDB repeats it.
+        time.extend((self.is_log() && !self.has_times()).then(|| "_time".to_owned()));
+        // In a long layout, the name of a sensor is a cell.
+        let forecast = texts(self.forecast.as_ref().filter(|_| self.ordered));
+        [self.outputs(), time, forecast].concat()
     }
 
     /// The classes that the scenario lists.
@@ -330,11 +383,19 @@ impl TableOptions {
                 decimal,
                 encoding,
                 sheet,
+                bad_lines: self.bad_lines,
                 is_input: false,
+                is_log: false,
                 is_former,
             },
             is_exact: !is_former,
-            identifiers: [&self.group, &self.time].into_iter().flatten().map(Scalar::text).collect(),
+            identifiers: self
+                .group
+                .iter()
+                .chain(self.owner.iter().filter(|_| self.is_log()))
+                .map(Scalar::text)
+                .chain(texts(self.time.as_ref()))
+                .collect(),
             ..reading
         }
     }
@@ -358,4 +419,7 @@ pub(super) struct Reading {
     pub identifiers: Vec<String>,
     /// A digest of the training rows' summaries, if the test rows were drawn from among them.
     pub random_split: Option<String>,
+    /// All columns in order, if every site has the same. A stream without a header has these.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub columns: Vec<String>,
 }

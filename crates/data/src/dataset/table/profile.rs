@@ -51,11 +51,13 @@ impl Profile {
     }
 
     /// The type of a column whose numbers turned out to be codes or dates.
-    pub fn misread_kind(&self, name: &str) -> Option<Kind> {
+    pub fn misread_kind(&self, name: &str, is_time: bool) -> Option<Kind> {
         if self.kind.is_some() || !self.is_exact || self.numbers.count == 0 {
             return None;
         }
-        let is_dated = self.dates.count > 0 || has_word(name, &["date", "datetime", "timestamp"]);
+        let is_unix =
+            (is_time || has_word(name, &["ts", "time", "epoch", "unix"])) && self.numbers.range()[0] >= 1e9;
+        let is_dated = is_unix || self.dates.count > 0 || has_word(name, &["date", "datetime", "timestamp"]);
         if is_dated && self.numbers.range().iter().all(|end| date::of_number(*end).is_some()) {
             return Some(Kind::Date);
         }

@@ -2,7 +2,9 @@
 
 use super::encoding::Encoding;
 use super::error::{Result, TableError, quoted};
+use super::log::{LogTask, Windowing};
 use super::options::{Reading, Scalar, as_text, as_texts};
+use crate::dataset::Windows;
 use crate::dataset::{DataSet, Features, Labels, Names, Samples};
 use crate::shape::{DataShape, Output};
 use schemars::JsonSchema;
@@ -36,6 +38,9 @@ pub struct TableSchema {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
     pub(super) class_weights: Vec<f32>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(skip)]
+    pub(super) windowing: Option<Box<Windowing>>,
 }
 
 /// The type of a column.
@@ -192,6 +197,9 @@ impl TableSchema {
     /// The number of the model's inputs.
     #[must_use]
     pub fn width(&self) -> usize {
+        if self.windowing.is_some() {
+            return self.shape().row_len();
+        }
         self.features
             .iter()
             .map(|feature| self.encoding(feature).width(feature))
@@ -201,6 +209,9 @@ impl TableSchema {
     /// The model's inputs and outputs.
     #[must_use]
     pub fn shape(&self) -> DataShape {
+        if let Some(how) = &self.windowing {
+            return how.shape(self.classes.len());
+        }
         let shape = DataShape::features(self.width(), self.classes.len());
         if self.targets.is_empty() {
             shape
@@ -228,7 +239,10 @@ impl TableSchema {
     /// A dataset with this schema and no samples.
     #[must_use]
     pub fn empty_set(&self) -> DataSet {
-        let none = self.samples(Vec::new(), Vec::new(), Vec::new());
+        let none = match self.windowing() {
+            Some(how) => Samples::of_windows(Windows::new(how, false)),
+            None => self.samples(Vec::new(), Vec::new(), Vec::new()),
+        };
         DataSet { names: self.names(), ..DataSet::new(self.shape(), none.clone(), none) }
             .with_table(self.clone(), Vec::new())
     }
@@ -244,6 +258,22 @@ impl TableSchema {
     /// The label column, or the target columns.
     pub(super) fn outputs(&self) -> impl Iterator<Item = &String> {
         self.label.iter().chain(self.targets.iter().map(|target| &target.name))
+    }
+
+    /// Likewise, or the column that scores a detector of anomalies.
+    pub(super) fn labels(&self) -> impl Iterator<Item = &String> {
+        self.outputs().chain(self.windowing().and_then(|how| {
+            if let LogTask::Anomalies { label, .. } = &how.task { label.as_ref() } else { None }
+        }))
+    }
+
+    /// The columns that a prediction needs.
+    pub(super) fn required(&self) -> impl Iterator<Item = String> {
+        self.features
+            .iter()
+            .map(|feature| &feature.name)
+            .chain(self.windowing().into_iter().flat_map(Windowing::time_columns))
+            .cloned()
     }
 
     /// `key` is the option that a problem would come from.
@@ -264,6 +294,8 @@ impl TableSchema {
                 .iter()
                 .find(|target| target.std <= 0.0)
                 .map(|target| column(&target.name, "needs a `std` above 0")),
+            (!self.has_valid_windows())
+                .then(|| "the windows are too large, or do not fit the features".to_owned()),
             repeated(names).map(|name| column(name, "is used twice")),
             repeated(&self.classes).map(|name| format!("the class {} is listed twice", quoted(name))),
             (self.label.is_some() != has_classes)

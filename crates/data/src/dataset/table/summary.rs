@@ -23,6 +23,8 @@ pub struct Summary {
     pub(super) is_split_at_random: bool,
     pub(super) min_count: u64,
     pub(super) columns: Vec<ColumnSummary>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) log: Option<Box<super::log::LogSummary>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,7 +59,7 @@ pub(super) enum Content {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Moments {
+pub(crate) struct Moments {
     pub count: u64,
     pub mean: f64,
     /// The sum of squared deviations from the mean.

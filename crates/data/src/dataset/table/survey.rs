@@ -4,16 +4,17 @@ use super::cell::Missing;
 use super::error::{Result, TableError, Tally, quoted};
 use super::file::TableFile;
 use super::holdout::Holdout;
+use super::log::{self, Surveyed};
 use super::notation::Notation;
 use super::options::{Format, Scalar, TableOptions, texts};
 use super::outputs::Outputs;
 use super::profile::Profile;
 use super::schema::{CLASSES_MAX, Kind, TableSchema};
+use super::snapshot::{FixedFile, Snapshot, fix};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
 use crate::dataset::unit::RecordKeys;
 use std::collections::BTreeSet;
-use std::path::Path;
 
 /// A training file and its test rows, surveyed but not loaded.
 #[derive(Debug)]
@@ -46,6 +47,34 @@ pub(super) struct Part {
     /// `None` for the rows without a label.
     pub splits: Vec<Option<Split>>,
     pub unlabelled: Tally,
+    pub untimed: Tally,
+    pub log: Option<Surveyed>,
+}
+
+impl TableOptions {
+    fn path(&self, split: Split) -> &std::path::Path {
+        self.test.as_ref().filter(|_| split == Split::Test).unwrap_or(&self.train)
+    }
+
+    /// The files of the training or the test table, with the rows that the run began with.
+    pub(super) fn files(&self, split: Split) -> Result<Vec<FixedFile>> {
+        let recorded = self.needs.snapshots.first().cloned().unwrap_or_default();
+        match split {
+            Split::Train => fix(&self.train, self.test.as_deref(), &recorded.train),
+            Split::Test => fix(self.path(split), None, &recorded.test),
+        }
+    }
+
+    pub(super) fn open(&self, split: Split, header: Option<bool>, wanted: &[String]) -> Result<TableFile> {
+        let format =
+            Format { header: header.or(self.header), is_log: self.is_log(), ..self.reading().format };
+        TableFile::of_files(
+            self.path(split),
+            &self.files(split)?,
+            &format,
+            &wanted.iter().map(String::as_str).collect::<Vec<_>>(),
+        )
+    }
 }
 
 impl TableData {
@@ -54,27 +83,39 @@ impl TableData {
     /// # Errors
     /// [`TableError`] if a file cannot be read or has no usable labels.
     pub fn open(options: &TableOptions, seed: u64) -> Result<Self> {
+        if options.is_log() {
+            let (train, profiles) = log::open(options, Split::Train, seed)?;
+            let test = options.test.as_ref().map(|_| log::open(options, Split::Test, seed)).transpose()?;
+            return Ok(Self {
+                options: options.clone(),
+                parts: [train].into_iter().chain(test.map(|(test, _)| test)).collect(),
+                profiles,
+            });
+        }
         let mut train = Part::training(options)?;
         let mut profiles = train.profiles(options);
         let holdout = Holdout::of(&mut train, options, seed)?;
         train.survey(options, holdout.clone(), &mut profiles)?;
-        let names = train.file.header.names.iter();
-        let kinds: Vec<_> =
-            profiles.iter().zip(names).map(|(profile, name)| profile.as_ref()?.misread_kind(name)).collect();
+        let names = train.file.header.names.iter().enumerate();
+        let kinds: Vec<_> = profiles
+            .iter()
+            .zip(names)
+            .map(|(profile, (at, name))| profile.as_ref()?.misread_kind(name, train.time == Some(at)))
+            .collect();
         if kinds.iter().any(Option::is_some) {
             for (profile, kind) in profiles.iter_mut().zip(kinds) {
                 profile.iter_mut().for_each(|profile| profile.restart(kind, options));
             }
             train.survey(options, holdout, &mut profiles)?;
         }
-        let test = options.test.as_ref().map(|path| train.test_file(path, options)).transpose()?;
+        let test = options.test.as_ref().map(|_| train.test_file(options)).transpose()?;
         Ok(Self { options: options.clone(), parts: [train].into_iter().chain(test).collect(), profiles })
     }
 
     /// Aggregates of the training rows, without the categories, classes and means of fewer than `min_count` rows.
     #[must_use]
     pub fn summary(&self, min_count: u64) -> Summary {
-        let Part { file, splits, .. } = &self.parts[0];
+        let Part { file, splits, log, .. } = &self.parts[0];
         let column = |((name, profile), notation): ((&String, &Option<Profile>), &Notation)| {
             let own = match profile {
                 Some(profile) => profile.summary(name, min_count.max(1), splits.len() as u64),
@@ -93,7 +134,12 @@ impl TableData {
         let origin = match (self.parts.get(1), self.options.test_rows) {
             (Some(test), _) => format!("from {}", quoted(&test.file.name())),
             (None, Some(_)) => "from the end".to_owned(),
-            (None, None) if self.options.has_times() => "held out as the latest".to_owned(),
+            (None, None) if log.as_ref().is_some_and(Surveyed::is_split_by_class) => {
+                "held out as the latest of each class".to_owned()
+            }
+            (None, None) if self.options.has_times() && (log.is_none() || self.options.group.is_none()) => {
+                "held out as the latest".to_owned()
+            }
             (None, None) if self.options.group.is_some() => "held out at random, in whole groups".to_owned(),
             (None, None) if self.options.label.is_some() && !self.options.has_units() => {
                 "held out at random, stratified by class".to_owned()
@@ -115,6 +161,7 @@ impl TableData {
                 && !self.options.has_units(),
             has_names: file.has_names(),
             min_count,
+            log: log.as_ref().map(|log| Box::new(log.summary.clone())),
             columns: file.header.names.iter().zip(&self.profiles).zip(&file.notations).map(column).collect(),
         }
     }
@@ -136,7 +183,18 @@ impl TableData {
                 "{shared} of its groups are also in the test file, so the score may not hold for new ones"
             )
         });
-        markers.chain(shared).map(|text| train.file.about(&text)).collect()
+        let rotated = Some(super::folder::rotated(&self.options.train))
+            .filter(|count| *count > 0 && self.options.needs.snapshots.is_empty());
+        let rotated = rotated.map(|count| {
+            format!("its rotated files are not read ({count}); a `*` after its name includes them")
+        });
+        markers.chain(shared).chain(rotated).map(|text| train.file.about(&text)).collect()
+    }
+
+    pub(super) fn snapshot(&self) -> Snapshot {
+        let extents =
+            |part: usize| self.parts.get(part).map(|part| part.file.extents.clone()).unwrap_or_default();
+        Snapshot { train: extents(0), test: extents(1) }
     }
 
     pub(super) fn rows(&self, split: Split) -> u64 {
@@ -165,35 +223,39 @@ impl Part {
             owners: Vec::new(),
             splits: Vec::new(),
             unlabelled: Tally::default(),
+            untimed: Tally::default(),
+            log: None,
         })
     }
 
     pub fn training(options: &TableOptions) -> Result<Self> {
-        let names = options.outputs();
-        let wanted: Vec<&str> = names.iter().map(String::as_str).collect();
-        let file = TableFile::open(&options.train, &options.reading().format, &wanted)?;
+        Self::of_file(options.open(Split::Train, None, &options.wanted())?, options)
+    }
+
+    pub fn of_file(file: TableFile, options: &TableOptions) -> Result<Self> {
         let find =
             |key: &str, name: &str| file.columns.column(name).ok_or_else(|| file.no_column(name).at(key));
         let key = if options.label.is_some() { "label" } else { "target" };
-        let outputs = wanted.iter().map(|name| find(key, name)).collect::<Result<_>>()?;
+        texts(options.forecast.as_ref()).iter().try_for_each(|name| find("forecast", name).map(drop))?;
+        let outputs = options.outputs().iter().map(|name| find(key, name)).collect::<Result<_>>()?;
         let owner = options.owner.as_ref().map(Scalar::text).map(|name| find("owner", &name)).transpose()?;
         let group = options.group.as_ref().map(|name| find("group", &name.text())).transpose()?;
-        let time = options.time.as_ref().map(|name| find("time", &name.text())).transpose()?;
+        let time = texts(options.time.as_ref()).first().map(|name| find("time", name)).transpose()?;
         Self::new(file, outputs, [owner, group, time], options)
     }
 
-    pub fn test_file(&self, path: &Path, options: &TableOptions) -> Result<Self> {
+    pub fn test_file(&self, options: &TableOptions) -> Result<Self> {
         let names = &self.file.header.names;
-        let wanted: Vec<&str> = self.outputs.iter().map(|at| names[*at].as_str()).collect();
-        let file = TableFile::open(
-            path,
-            &Format { header: Some(self.file.has_names()), ..options.reading().format },
-            &wanted,
-        )?;
+        let wanted: Vec<String> = self.outputs.iter().map(|at| names[*at].clone()).collect();
+        let file = options.open(Split::Test, Some(self.file.has_names()), &wanted)?;
         if !file.has_names() && file.header.names.len() != names.len() {
             let message =
                 format!("has {} columns, but the training file has {}", file.header.names.len(), names.len());
-            return Err(TableError::file(path, message, "give both files the same columns, or a header"));
+            return Err(TableError::file(
+                &file.path,
+                message,
+                "give both files the same columns, or a header",
+            ));
         }
         let outputs = wanted.iter().map(|name| file.require(name)).collect::<Result<_>>()?;
         let owner = self.owner.and_then(|at| file.columns.find(&names[at]));
@@ -208,7 +270,7 @@ impl Part {
         self.splits.iter().filter(|own| **own == Some(split)).count() as u64
     }
 
-    fn profiles(&self, options: &TableOptions) -> Vec<Option<Profile>> {
+    pub fn profiles(&self, options: &TableOptions) -> Vec<Option<Profile>> {
         let file = &self.file;
         let new = |at: usize, kind: Option<Kind>, is_kept: bool| {
             let notation = Notation {
@@ -234,11 +296,17 @@ impl Part {
                     new(at, Some(feature.kind), true).filter(|_| schema.encoding(feature).words == 0);
             }
         }
-        for at in texts(options.skip.as_ref())
-            .iter()
-            .filter_map(|name| file.columns.column(name))
-            .chain(self.owner)
-            .chain(self.group)
+        for at in texts(options.forecast.as_ref()).iter().filter_map(|name| file.columns.column(name)) {
+            profiles[at] = new(at, Some(Kind::Numeric), true);
+        }
+        let label = options.label.iter().map(Scalar::text).collect();
+        for at in
+            [texts(options.skip.as_ref()), texts(options.time.as_ref().filter(|_| options.is_log())), label]
+                .concat()
+                .iter()
+                .filter_map(|name| file.columns.column(name))
+                .chain(self.owner)
+                .chain(self.group)
         {
             profiles[at] = None;
         }
@@ -260,17 +328,27 @@ impl Part {
         let (mut strata, mut records, mut units) = (Strata::default(), RecordKeys::default(), Vec::new());
         let (mut times, mut owners, mut owner_names, mut buffer) =
             (Vec::new(), Vec::new(), Counter::default(), String::new());
+        let (mut untimed, mut time_error) = (Tally::default(), None);
         let label_at = options.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
             let class = match label_at {
                 Some(_) => outputs.label(record).map(|label| labels.add(label)),
                 None => outputs.has_targets(record)?.then_some(0),
             };
+            // A line that was torn within its first cell has the right number of cells.
+            let time = (class.is_some() && options.has_times())
+                .then(|| self.time_of(record, &missing, options.day_first));
+            if let Some(Err(error)) = time {
+                untimed.add(record.row, "");
+                time_error.get_or_insert(error);
+                splits.push(None);
+                return Ok(());
+            }
             let has_unit = class.is_some() && options.has_units();
             let unit = has_unit.then(|| self.unit_of(record, &missing, &mut records)).transpose()?;
             units.extend(unit);
-            if class.is_some() && options.has_times() {
-                times.push(self.time_of(record, &missing, options.day_first)?);
+            if let Some(Ok(time)) = time {
+                times.push(time);
                 owners.extend(self.owner.map(|at| owner_names.add(record.cell(at).key(&mut buffer)) as u32));
             }
             let split =
@@ -298,6 +376,12 @@ impl Part {
             }
             Ok(())
         })?;
+        if let Some(error) =
+            time_error.filter(|_| self.file.check_torn(&untimed, splits.len() as u64, "").is_err())
+        {
+            return Err(self.file.located(error));
+        }
+        self.untimed = untimed;
         if splits.iter().all(Option::is_none) {
             let message = format!("has no row with a value in the column {}", self.output_name());
             return Err(TableError::file(
@@ -306,8 +390,8 @@ impl Part {
                 "use a file with labels, or name another column",
             ));
         }
-        if !profiles.is_empty() && listed.is_empty() && are_measurements(&labels, splits.len()) {
-            return Err(self.not_classes(labels.len()));
+        if !profiles.is_empty() && listed.is_empty() {
+            self.check_classes(&labels, splits.len())?;
         }
         if let (Holdout::Listed(_), Some(Some(profile))) =
             (holdout, label_at.and_then(|at| profiles.get_mut(at)))
@@ -326,6 +410,10 @@ impl Part {
             &self.outputs.iter().map(|at| &self.file.header.names[*at]).collect::<Vec<_>>(),
             5,
         )
+    }
+
+    pub fn check_classes(&self, labels: &Counter, rows: usize) -> Result<()> {
+        if are_measurements(labels, rows) { Err(self.not_classes(labels.len())) } else { Ok(()) }
     }
 
     fn not_classes(&self, count: usize) -> TableError {

@@ -200,12 +200,14 @@ impl Policy {
             "the scores need an `evaluation.noise_multiplier` above 0",
         )?;
         self.check_unit(plan)?;
-        let threshold = plan.extension().selection.threshold.map(|_| "auroc");
+        let threshold = (plan.extension().selection.threshold.is_some()
+            || ["forecast", "anomalies"].iter().any(|key| plan.learning.data.options.contains_key(*key)))
+        .then_some("auroc");
         let mut revealed =
             BASIC_METRICS.into_iter().chain(plan.evaluation.detailed.iter().copied()).chain(threshold);
         let Some(allowed) = self.metrics.as_ref().filter(|_| is_evaluated) else { return Ok(()) };
         let need = format!(
-            "`evaluation.metrics` may list only [{}], and `evaluation.threshold` counts as auroc",
+            "`evaluation.metrics` may list only [{}], and `evaluation.threshold` counts as auroc, as do forecasts and anomalies",
             allowed.join(", ")
         );
         Refusal::unless(revealed.all(|name| allowed.iter().any(|own| own == name)), "metrics", &need)

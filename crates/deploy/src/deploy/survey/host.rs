@@ -93,11 +93,14 @@ fn execute(request: &Request, registry: &Registry) -> Result<Value, OptionError>
             .map_err(Refusal::into_option_error)?,
     }
     match &request.task {
-        Task::Summarise(data_dir) => each_site(request, data_dir, registry, |reader, name, site| {
-            Ok(json!((name, reader.summarise(site))))
+        Task::Summarise(data_dir) => each_site(request, data_dir, registry, |reader, folder, site| {
+            Ok(json!((name_of(folder), reader.summarise(site))))
         }),
-        Task::Describe(data_dir, schema) => each_site(request, data_dir, registry, |reader, name, site| {
-            let description = Description::of(name, &reader.load(site, schema)?);
+        Task::Describe(data_dir, schema) => each_site(request, data_dir, registry, |reader, folder, site| {
+            let mut description = Description::of(&name_of(folder), &reader.load(site, schema)?);
+            if request.is_private || Policy::of_process().is_some() {
+                super::withheld::keep(folder, &mut description.record);
+            }
             Ok(json!(if request.is_private { description.private() } else { description }))
         }),
         Task::Fingerprint(dir) => {
@@ -126,7 +129,7 @@ fn each_site(
     request: &Request,
     data_dir: &DataDir,
     registry: &Registry,
-    report: impl Fn(&SiteReader<'_>, &str, &Site) -> Result<Value, OptionError>,
+    report: impl Fn(&SiteReader<'_>, &Path, &Site) -> Result<Value, OptionError>,
 ) -> Result<Value, OptionError> {
     let reader = SiteReader::new(&request.data, request.seed, request.shard_limit, registry)?
         .redacting()
@@ -135,7 +138,7 @@ fn each_site(
         let name = name_of(&folder);
         reader
             .open(&folder)
-            .and_then(|site| report(&reader, &name, &site))
+            .and_then(|site| report(&reader, &folder, &site))
             .map_err(|error| at_site(&name, error))
     };
     data_dir.folders()?.into_iter().map(one).collect()

@@ -3,6 +3,7 @@
 
 mod host;
 mod record;
+mod withheld;
 
 pub use host::{answer, same_data};
 pub use record::SitesRecord;

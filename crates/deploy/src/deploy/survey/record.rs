@@ -79,7 +79,11 @@ impl SitesRecord {
         let reader = SiteReader::new(&learning.dataset()?, plan.seeds.data, learning.shard_limit, registry)?
             .redacting()
             .within(Policy::of_process().map(Policy::limits));
-        let own = reader.load(&reader.open(&folder)?, &self.federation.schema)?;
+        let site = &self.federation.sites[shard as usize];
+        // A controller's snapshot could name a file that the site's rules have not seen.
+        let sent = site.snapshot.clone().filter(|_| Policy::of_process().is_none());
+        let snapshot = sent.or_else(|| super::withheld::snapshot(&folder, site));
+        let own = reader.load(&reader.open_as(&folder, snapshot.as_ref())?, &self.federation.schema)?;
         Ok(self.federation.sources(shard, own)?)
     }
 }

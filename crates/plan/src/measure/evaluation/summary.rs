@@ -34,6 +34,9 @@ pub struct EvaluationSummary {
     /// The decision threshold of `best.safetensors`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub best_threshold: Option<f64>,
+    /// The share of a log's windows that should lie within the forecast's interval, or raise no alarm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quantile: Option<f64>,
     /// The one of two classes that F1 and the threshold refer to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub positive: Option<String>,

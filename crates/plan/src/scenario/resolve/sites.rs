@@ -4,6 +4,7 @@ use super::Resolver;
 use crate::plan::Plan;
 use crate::registry::Declared;
 use hcddl_domain::error::UserError;
+use hcddl_learn::data::table::log::has_windows;
 use hcddl_learn::sites::{SiteReader, Sites, missing_schema};
 use hcddl_protocol::node::split::Split;
 
@@ -27,7 +28,10 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites
         .map_err(|error| cx.source.option_error("data", error))?;
     check_combinations(cx, plan)?;
     cx.without_effect("partition", "each site trains on all of its own samples");
-    cx.without_effect("data.owner", "each site is one owner");
+    // In a log, it also keeps the windows of two devices apart.
+    if !has_windows(&learning.data) {
+        cx.without_effect("data.owner", "each site is one owner");
+    }
     if learning.split.is_some() && plan.deploy.settings.data_local {
         let text = "`training.split` sends each sample's activations to the server, and its label unless the split \
                     is U-shaped, also with `deploy.data: local`";
@@ -68,6 +72,9 @@ fn check_combinations(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
     }
     if !plan.learning.drawn.is_empty() {
         return refuse("attacks", "an attacker cannot draw samples from other sites", "use `samples: dealt`");
+    }
+    if plan.is_private() && has_windows(&plan.learning.data) {
+        return Err(cx.source.option_error("data", hcddl_learn::protection::overlapping_windows()));
     }
     if let Some(key) = missing_schema(&plan.learning.data).filter(|_| plan.is_private()) {
         let message = "private training needs a written schema: the sites would otherwise reveal aggregates without noise";

@@ -120,7 +120,15 @@ fn table(graph: &mut Graph, schema: &TableSchema) -> Value {
             Kind::Categorical if feature.categories.is_empty() => (Element::Text, "free text"),
             Kind::Categorical => (Element::Text, "a category; empty if missing"),
         };
-        graph.input(&feature.name, element, (&["batch"], &[]), doc)
+        match schema.windowing() {
+            Some(how) => graph.input(
+                &feature.name,
+                element,
+                (&["batch"], &[how.window]),
+                "the latest reading at each step, oldest first",
+            ),
+            None => graph.input(&feature.name, element, (&["batch"], &[]), doc),
+        }
     };
     // All of them first, so that they get the columns' names.
     let inputs: Vec<Value> = schema.features.iter().map(declare).collect();

@@ -3,6 +3,7 @@
 mod graph;
 mod inputs;
 mod layers;
+mod logs;
 mod proto;
 
 use graph::{Element, Graph, Value, int};
@@ -28,9 +29,18 @@ pub enum OnnxError {
 pub fn file(model: &SavedModel, privacy: Option<String>) -> Result<Vec<u8>, OnnxError> {
     let mut graph = Graph::default();
     let x = inputs::add(&mut graph, &model.signature);
+    let log = model.signature.log().map(|log| logs::Log::new(&mut graph, log, x));
+    let x = log.as_ref().map_or(x, |log| log.inputs);
     let mut layers = layers::Layers { graph: &mut graph, weights: &model.weights };
     let y = model.network.layers().try_fold(x, |x, layer| layers.add(x, layer))?;
-    outputs(&mut graph, model, y);
+    match log.filter(|_| !model.is_classifier()) {
+        Some(log) => log.outputs(&mut graph, y, model.threshold),
+        None => outputs(&mut graph, model, y),
+    }
+    let step = model.signature.log().map(|(_, how)| proto::Entry {
+        key: "step_s".to_owned(),
+        value: (how.step_us as f64 / 1e6).to_string(),
+    });
     let names = proto::Entry {
         key: if model.is_classifier() { "classes" } else { "targets" }.to_owned(),
         value: serde_json::json!(model.signature.output_names()).to_string(),
@@ -47,6 +57,7 @@ pub fn file(model: &SavedModel, privacy: Option<String>) -> Result<Vec<u8>, Onnx
         opset_import,
         metadata_props: [names]
             .into_iter()
+            .chain(step)
             .chain(
                 privacy
                     .map(|value| proto::Entry { key: hcddl_learn::safetensors::PRIVACY.to_owned(), value }),

@@ -2,7 +2,7 @@
 
 use super::{Probe, Reached};
 use hcddl_domain::Params;
-use hcddl_plan::measure::evaluation::{EvaluationSummary, THRESHOLD, is_score};
+use hcddl_plan::measure::evaluation::{EvaluationSummary, is_score, threshold_in};
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::Best;
 use hcddl_plan::plan::BestBy;
@@ -89,7 +89,7 @@ impl Probe<'_> {
             (summary.version, summary.is_best) = (best.version, true);
             state.summary = Some(summary);
         }
-        state.summary.iter_mut().for_each(|summary| summary.best_threshold = scores.get(THRESHOLD).copied());
+        state.summary.iter_mut().for_each(|summary| summary.best_threshold = threshold_in(&scores));
         // The closed `Reason` has no variant for early stopping, so the nodes were told of a target.
         if *reason == Reason::Target && should_stop && !has_met_target {
             (*reason, state.summary.get_or_insert_default().stopped_early) = (Reason::Rounds, true);

@@ -33,13 +33,13 @@ impl Delimited {
     }
 }
 
-fn reader<R: Read>(from: R, separator: u8) -> csv::Reader<R> {
+pub(super) fn reader<R: Read>(from: R, separator: u8) -> csv::Reader<R> {
     let mut builder = csv::ReaderBuilder::new();
     builder.has_headers(false).flexible(true).delimiter(separator).buffer_capacity(1 << 16).from_reader(from)
 }
 
 /// The separator that gives the most rows the same number of columns.
-fn detect(start: &[u8]) -> u8 {
+pub(super) fn detect(start: &[u8]) -> u8 {
     let widths = |separator: u8| -> Vec<usize> {
         let records = reader(start, separator).into_byte_records().map_while(Result::ok).take(200);
         let width =
@@ -66,6 +66,9 @@ impl Source for Delimited {
         let (mut bytes, mut row) = (ByteRecord::new(), 0);
         while reader.read_byte_record(&mut bytes).map_err(|error| TableError::io(path, &error.into()))? {
             if bytes.as_slice().ends_with(b"\n\n\n") && reader.get_ref().get_ref().1.is_empty() {
+                if !bytes.as_slice()[..bytes.as_slice().len() - 3].contains(&b'\n') {
+                    return visit(&Record::torn(row + 1)).map(drop);
+                }
                 let message = format!("has a quote in row {} that is never closed", row + 1);
                 return Err(TableError::file(path, message, "close or remove the quote"));
             }
@@ -74,7 +77,8 @@ impl Source for Delimited {
             if self.separator == b' ' {
                 bytes = bytes.iter().filter(|field| !field.is_empty()).collect();
             }
-            let record = Record { text: self.decode(bytes), typed: Vec::new(), row };
+            let record =
+                Record { text: self.decode(bytes), typed: Vec::new(), row, is_torn: false, sensor: 0 };
             if !visit(&record)? {
                 break;
             }

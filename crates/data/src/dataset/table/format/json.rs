@@ -11,14 +11,20 @@ pub(super) struct Json {
     file: TextFile,
     columns: Counter,
     is_former: bool,
+    /// Each line is an object, so a damaged one can be skipped.
+    has_lines: bool,
 }
 
 impl Json {
     /// Reads the whole file, because any row may bring a new key.
-    pub fn open(file: TextFile, is_former: bool) -> Result<Self> {
+    pub fn open(file: TextFile, start: &[u8], is_former: bool) -> Result<Self> {
+        let lines = || start.split(|byte| *byte == b'\n').filter(|line| !is_blank(line)).take(10);
+        let has_lines = lines().next().is_some_and(|line| !line.trim_ascii().starts_with(b"["))
+            && 2 * lines().filter_map(object).count() > lines().count();
         let (mut columns, mut rows) = (Counter::default(), 0);
         let mut is_columnar = false;
-        objects(&file, &mut |object| {
+        objects(&file, has_lines, &mut |object| {
+            let Some(object) = object else { return Ok(true) };
             rows += 1;
             is_columnar = rows == 1
                 && object
@@ -32,7 +38,7 @@ impl Json {
         if is_columnar {
             return Err(not_records(&file));
         }
-        Ok(Self { file, columns, is_former })
+        Ok(Self { file, columns, is_former, has_lines })
     }
 }
 
@@ -79,7 +85,43 @@ fn with_nulls(mut line: &[u8]) -> Vec<u8> {
     result
 }
 
-fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Result<()> {
+fn is_blank(line: &[u8]) -> bool {
+    is_comment(line) || line.trim_ascii().is_empty()
+}
+
+/// The object on a line, after any zeros that a power cut left.
+pub(super) fn object(line: &[u8]) -> Option<Value> {
+    serde_json::from_slice(&with_nulls(line.rsplit(|byte| *byte == 0).next()?)).ok().filter(Value::is_object)
+}
+
+/// Visits `None` for a torn line.
+fn objects(
+    file: &TextFile,
+    has_lines: bool,
+    visit: &mut dyn FnMut(Option<&Value>) -> Result<bool>,
+) -> Result<()> {
+    if has_lines {
+        for line in BufReader::new(file.reader()?).split(b'\n') {
+            let line = line.map_err(|error| TableError::io(&file.path, &error))?;
+            let objects = match object(&line) {
+                Some(object) => vec![Some(object)],
+                None if is_blank(&line) => Vec::new(),
+                // Files that were joined without a line break have two objects on one line.
+                None => serde_json::Deserializer::from_slice(&with_nulls(
+                    line.trim_ascii().strip_suffix(b",").unwrap_or(&line),
+                ))
+                .into_iter()
+                .map(|value| value.ok().filter(Value::is_object))
+                .collect(),
+            };
+            for object in objects {
+                if !visit(object.as_ref())? {
+                    return Ok(());
+                }
+            }
+        }
+        return Ok(());
+    }
     let lenient = Lenient { from: BufReader::new(file.reader()?), line: Cursor::default() };
     for value in serde_json::Deserializer::from_reader(BufReader::new(lenient)).into_iter::<Value>() {
         let value = value.map_err(|error| TableError::damaged(&file.path, "JSON Lines", error))?;
@@ -87,7 +129,7 @@ fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Re
             if !object.is_object() {
                 return Err(not_records(file));
             }
-            if !visit(object)? {
+            if !visit(Some(object))? {
                 return Ok(());
             }
         }
@@ -95,7 +137,7 @@ fn objects(file: &TextFile, visit: &mut dyn FnMut(&Value) -> Result<bool>) -> Re
     Ok(())
 }
 
-fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, &'a Value)) {
+pub(super) fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, &'a Value)) {
     let mut below = |key: &str, value: &'a Value| {
         let len = name.len();
         name.extend([if len == 0 { "" } else { "." }, key]);
@@ -109,28 +151,34 @@ fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn FnMut(&str, &
     }
 }
 
+/// Appends the values of an object to a row.
+pub(super) fn fill(record: &mut Record, object: &Value, columns: &Counter, is_former: bool) {
+    let mut cells = vec![&Value::Null; columns.len()];
+    leaves(object, &mut String::new(), &mut |name, cell| {
+        if let Some(at) = columns.position(name) {
+            cells[at] = cell;
+        }
+    });
+    for value in cells {
+        match value {
+            Value::Bool(value) => record.push(Cell::of_bool(*value)),
+            Value::Number(value) => match value.as_i128().filter(|_| !is_former) {
+                Some(whole) => record.push_integer(whole),
+                None => record.push(value.as_f64().map_or(Cell::Empty, Cell::Number)),
+            },
+            Value::String(text) => record.push(Cell::Text(text)),
+            _ => record.push(Cell::Empty),
+        }
+    }
+}
+
 impl Source for Json {
     fn scan(&self, visit: Visit<'_>) -> Result<()> {
-        let (mut record, mut name) = (Record::default(), String::new());
-        objects(&self.file, &mut |object| {
-            let mut cells = vec![&Value::Null; self.columns.len()];
-            leaves(object, &mut name, &mut |name, cell| {
-                if let Some(at) = self.columns.position(name) {
-                    cells[at] = cell;
-                }
-            });
+        let mut record = Record::default();
+        objects(&self.file, self.has_lines, &mut |object| {
             record.start(record.row + 1);
-            for value in cells {
-                match value {
-                    Value::Bool(value) => record.push(Cell::of_bool(*value)),
-                    Value::Number(value) => match value.as_i128().filter(|_| !self.is_former) {
-                        Some(whole) => record.push_integer(whole),
-                        None => record.push(value.as_f64().map_or(Cell::Empty, Cell::Number)),
-                    },
-                    Value::String(text) => record.push(Cell::Text(text)),
-                    _ => record.push(Cell::Empty),
-                }
-            }
+            let Some(object) = object else { return visit(&Record::torn(record.row)) };
+            fill(&mut record, object, &self.columns, self.is_former);
             visit(&record)
         })
     }

@@ -2,10 +2,14 @@
 
 mod delimited;
 mod json;
+pub(super) mod long;
+pub(super) mod parts;
+pub(super) mod stream;
 
 use super::cell::Record;
 use super::error::{Result, TableError};
 use super::options::Format;
+use super::snapshot::FixedFile;
 use crate::dataset::files::Unpacked;
 use crate::dataset::readers::Readers;
 use encoding_rs::Encoding;
@@ -56,11 +60,9 @@ const UNSUPPORTED: [(&[u8], &str); 9] = [
 const SAVE_AS: &str = "save it as CSV (plain or gzip), Parquet, xlsx or JSON Lines";
 
 /// Opens a file. The names of `wanted` columns help to find the table in a workbook.
-pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<dyn Source>> {
-    if path.exists() && !path.is_file() {
-        return Err(TableError::file(path, "is not a regular file", "name the file that holds the table"));
-    }
-    let start = head(path, unpacked(path)?, 64)?;
+pub(super) fn open(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result<Box<dyn Source>> {
+    let path = file.path.as_path();
+    let start = head(path, file.reader()?, 64)?;
     if let Some((_, what)) = UNSUPPORTED.iter().find(|(magic, _)| start.starts_with(magic)) {
         return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
     }
@@ -70,15 +72,17 @@ pub(super) fn open(path: &Path, format: &Format, wanted: &[&str]) -> Result<Box<
     if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
         return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted);
     }
-    let text = TextFile { path: path.to_owned(), encoding: encoding(&start, format)? };
+    let text = TextFile { path: path.to_owned(), file: file.clone(), encoding: encoding(&start, format)? };
     let start = head(path, text.reader()?, 1 << 20)?;
+    // A power cut or `copytruncate` leaves zeros in front of the text.
+    let start = start[start.iter().position(|byte| *byte != 0).unwrap_or(0)..].to_vec();
     if start.iter().take_while(|byte| **byte != b'\n').any(|byte| *byte == 0) {
         return Err(TableError::file(path, "is a binary file of an unknown format", SAVE_AS));
     }
     let comments = start.split_inclusive(|byte| *byte == b'\n').take_while(|line| json::is_comment(line));
     let first = start[comments.map(<[u8]>::len).sum()..].trim_ascii_start();
     if first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{") {
-        return Ok(Box::new(json::Json::open(text, format.is_former)?));
+        return Ok(Box::new(json::Json::open(text, &start, format.is_former)?));
     }
     Ok(Box::new(delimited::Delimited::new(text, &start, format)))
 }
@@ -122,13 +126,14 @@ fn encoding(start: &[u8], format: &Format) -> Result<Option<&'static Encoding>> 
 #[derive(Debug)]
 struct TextFile {
     path: PathBuf,
+    file: FixedFile,
     encoding: Option<&'static Encoding>,
 }
 
 impl TextFile {
     fn reader(&self) -> Result<impl Read + use<>> {
         let mut builder = encoding_rs_io::DecodeReaderBytesBuilder::new();
-        Ok(builder.encoding(self.encoding).utf8_passthru(true).strip_bom(true).build(unpacked(&self.path)?))
+        Ok(builder.encoding(self.encoding).utf8_passthru(true).strip_bom(true).build(self.file.reader()?))
     }
 }
 

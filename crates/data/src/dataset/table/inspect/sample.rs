@@ -167,7 +167,7 @@ pub(super) struct Sample {
 impl Sample {
     pub fn read(options: &TableOptions) -> Result<Self> {
         let part = Part::training(options)?;
-        let test = options.test.as_ref().map(|path| part.test_file(path, options)).transpose()?;
+        let test = options.test.as_ref().map(|_| part.test_file(options)).transpose()?;
         let (cells, test_cells) =
             (read_cells(&part, options)?, test.as_ref().map(|test| read_cells(test, options)).transpose()?);
         let shuffled: Vec<usize> = crate::dataset::shuffled(cells[0].values.len(), 0, "inspect")

@@ -1,0 +1,306 @@
+//! How a window of a log becomes a model's inputs and targets. Model files store it, so its fields keep their names.
+
+use super::clock::TimeFormat;
+use super::options::STEPS_MAX;
+use crate::dataset::table::schema::{Kind, TableSchema};
+use crate::dataset::table::summary::Moments;
+use crate::shape::{DataShape, Input, Output};
+use hcddl_domain::math;
+use serde::{Deserialize, Serialize};
+
+/// The deviations of a forecast's inputs. Other columns get less, since a short log lets any that drifts pass for a cause.
+const TARGET_WEIGHT: f64 = 0.5;
+const OTHER_WEIGHT: f64 = 0.15;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LogTask {
+    /// The model predicts the change of some columns, given with their channels, over so many steps.
+    Forecast {
+        targets: Vec<(String, usize)>,
+        horizon: usize,
+        coverage: f64,
+    },
+    Classes,
+    /// The model reconstructs its input. The labels only score it.
+    Anomalies {
+        false_alarm_rate: f64,
+        label: Option<String>,
+    },
+}
+
+/// The inputs of a window, as rows of all channels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Layout {
+    /// Each step, followed by the cycles.
+    Steps,
+    /// Each earlier step minus the last, then the last, then the cycles.
+    Lags,
+    /// The mean, the last step minus the mean, and the root of the mean absolute change; then the cycles.
+    Summary,
+}
+
+/// Standardises each kind of row of a [`Layout`], and then the targets.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Scale {
+    pub site: String,
+    pub mean: Vec<f32>,
+    pub std: Vec<f32>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Windowing {
+    pub task: LogTask,
+    pub layout: Layout,
+    pub step_us: i64,
+    /// These two count steps.
+    pub window: usize,
+    pub max_gap: i64,
+    /// The encoded values of one row.
+    pub channels: usize,
+    /// Each adds a sine and a cosine of the last step's time.
+    pub periods_us: Vec<i64>,
+    /// One for all sites, or one for each.
+    pub scales: Vec<Scale>,
+    pub(crate) scales_sites: bool,
+    pub(in super::super) time: TimeFormat,
+    /// The column that names each row's site.
+    pub(super) owner: Option<String>,
+    /// The columns of sensors and values.
+    pub(super) long: Option<[String; 2]>,
+}
+
+impl Windowing {
+    #[must_use]
+    pub fn time_columns(&self) -> &[String] {
+        &self.time.columns
+    }
+
+    #[must_use]
+    pub fn has_dates(&self) -> bool {
+        self.time.counter.is_none()
+    }
+
+    #[must_use]
+    pub fn targets(&self) -> &[(String, usize)] {
+        if let LogTask::Forecast { targets, .. } = &self.task { targets } else { &[] }
+    }
+
+    #[must_use]
+    pub fn horizon(&self) -> usize {
+        if let LogTask::Forecast { horizon, .. } = self.task { horizon } else { 0 }
+    }
+
+    pub(super) fn tick(&self, time: i64) -> i64 {
+        (time + self.step_us / 2).div_euclid(self.step_us)
+    }
+
+    /// The kind of each row of the inputs. Levels are of kind 0.
+    pub fn kinds(&self) -> impl Iterator<Item = usize> {
+        let rows = if self.layout == Layout::Summary { 3 } else { self.window };
+        (0..rows).map(move |row| match self.layout {
+            Layout::Steps => 0,
+            Layout::Lags => usize::from(row + 1 < rows),
+            Layout::Summary => row,
+        })
+    }
+
+    /// The values of a [`Scale`] before those of the targets.
+    #[must_use]
+    pub fn scaled_inputs(&self) -> usize {
+        self.channels
+            * match self.layout {
+                Layout::Steps => 1,
+                Layout::Lags => 2,
+                Layout::Summary => 3,
+            }
+    }
+
+    fn row_stride(&self) -> usize {
+        self.channels + if self.layout == Layout::Steps { 2 * self.periods_us.len() } else { 0 }
+    }
+
+    pub(crate) fn shape(&self, classes: usize) -> DataShape {
+        let flat = self.kinds().count() * self.channels + 2 * self.periods_us.len();
+        let input = match self.layout {
+            Layout::Steps => Input::Values { channels: 1, height: self.window, width: self.row_stride() },
+            Layout::Lags | Layout::Summary => Input::flat(flat),
+        };
+        let output = match &self.task {
+            LogTask::Forecast { targets, .. } => Output::Numbers(targets.len()),
+            LogTask::Classes => Output::Classes(classes),
+            LogTask::Anomalies { .. } => Output::Numbers(flat),
+        };
+        DataShape { input, sequence: false, output }
+    }
+
+    pub(crate) fn unscaled(&self) -> Scale {
+        let len = self.scaled_inputs() + self.targets().len();
+        Scale { site: String::new(), mean: vec![0.0; len], std: vec![1.0; len] }
+    }
+
+    pub(crate) fn scale(&self, site: usize) -> &Scale {
+        self.scales.get(site).unwrap_or(&self.scales[0])
+    }
+
+    /// The inputs of the `steps` that end at `tick`.
+    pub(crate) fn inputs(&self, steps: &[f32], tick: i64, scale: &Scale, to: &mut [f32]) {
+        let (width, stride, cycles) =
+            (self.channels, self.row_stride(), to.len() - 2 * self.periods_us.len());
+        let last = &steps[steps.len() - width..];
+        for (pair, period) in to[cycles..].chunks_exact_mut(2).zip(&self.periods_us) {
+            let angle =
+                std::f64::consts::TAU * (tick * self.step_us).rem_euclid(*period) as f64 / *period as f64;
+            pair.copy_from_slice(&[math::sin(angle) as f32, math::cos(angle) as f32]);
+        }
+        if self.layout == Layout::Summary {
+            return summarise(steps, scale, &mut to[..3 * width]);
+        }
+        for (row, kind) in self.kinds().enumerate() {
+            let (start, own) = (row * stride, &steps[row * width..][..width]);
+            let centre = if kind == 0 { &scale.mean[..width] } else { last };
+            let (scaled, std) = (&mut to[start..][..width], &scale.std[kind * width..][..width]);
+            (0..width).for_each(|at| scaled[at] = (own[at] - centre[at]) / std[at]);
+            if stride > width {
+                to.copy_within(cycles.., start + width);
+            }
+        }
+    }
+
+    /// Adds unscaled inputs and targets to the moments from which a scale is made.
+    pub(crate) fn measure(&self, inputs: &[f32], targets: &[f32], to: &mut [Moments]) {
+        let rows = self
+            .kinds()
+            .zip(inputs.chunks(self.row_stride()))
+            .map(|(kind, row)| (kind * self.channels, &row[..self.channels]));
+        for (start, values) in rows.chain([(self.scaled_inputs(), targets)]) {
+            to[start..]
+                .iter_mut()
+                .zip(values)
+                .for_each(|(own, value)| *own = own.merge(Moments::constant((*value).into(), 1)));
+        }
+    }
+}
+
+fn summarise(steps: &[f32], scale: &Scale, to: &mut [f32]) {
+    let width = to.len() / 3;
+    let (last, count) = (&steps[steps.len() - width..], (steps.len() / width) as f32);
+    to.fill(0.0);
+    // Sums of differences lose fewer digits than sums of values.
+    for (before, step) in steps.chunks_exact(width).zip(steps[width..].chunks_exact(width)) {
+        for at in 0..width {
+            to[width + at] += last[at] - before[at];
+            to[2 * width + at] += (step[at] - before[at]).abs();
+        }
+    }
+    for at in 0..width {
+        to[width + at] /= count;
+        to[at] = last[at] - to[width + at];
+        to[2 * width + at] = (to[2 * width + at] / count).sqrt();
+    }
+    to.iter_mut()
+        .zip(&scale.mean)
+        .zip(&scale.std)
+        .for_each(|((value, mean), std)| *value = (*value - mean) / std);
+}
+
+impl TableSchema {
+    /// How its rows form windows, if the table is a log.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn windowing(&self) -> Option<&Windowing> {
+        self.windowing.as_deref()
+    }
+
+    /// The number of the feature that each channel of a log comes from.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn channel_features(&self) -> Vec<usize> {
+        self.features
+            .iter()
+            .enumerate()
+            .flat_map(|(at, feature)| std::iter::repeat_n(at, feature.width()))
+            .collect()
+    }
+
+    /// The mean and the deviation with which each column to forecast was encoded.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn target_units(&self) -> Vec<[f64; 2]> {
+        let (features, targets) =
+            (self.channel_features(), self.windowing().map_or(&[][..], Windowing::targets));
+        targets
+            .iter()
+            .map(|(_, channel)| &self.features[features[*channel]])
+            .map(|feature| [feature.mean, feature.std])
+            .collect()
+    }
+
+    /// Sets the scales from the moments of named sites. Those that an initial model brought stay.
+    pub(crate) fn set_scales(&mut self, mut sites: Vec<(String, Vec<Moments>)>) {
+        let are_numbers: Vec<bool> =
+            self.channel_features().into_iter().map(|at| self.features[at].kind == Kind::Numeric).collect();
+        let Some(how) = self.windowing.as_deref_mut() else { return };
+        let unscaled = how.unscaled();
+        if !how.scales_sites || sites.len() == 1 {
+            let merged = |at: usize| {
+                sites
+                    .iter()
+                    .filter_map(|(_, own)| own.get(at).copied())
+                    .fold(Moments::default(), Moments::merge)
+            };
+            sites = vec![(String::new(), (0..unscaled.std.len()).map(merged).collect())];
+        }
+        let scale = |(site, moments): (String, Vec<Moments>)| {
+            let mut scale = Scale { site, ..unscaled.clone() };
+            for (at, own) in moments.into_iter().enumerate().take(unscaled.std.len()) {
+                // A change of 0 stays 0, so that an untrained model forecasts no change.
+                let (is_input, is_change) =
+                    (at < how.scaled_inputs(), at >= how.channels && how.layout != Layout::Summary);
+                let (mean, std) = if is_change {
+                    (0.0, (own.std() * own.std() + own.mean * own.mean).sqrt())
+                } else {
+                    (own.mean, own.std())
+                };
+                // A rare state would otherwise dwarf all measurements.
+                let std = if is_input && !are_numbers[at % how.channels] || std < 1e-6 { 1.0 } else { std };
+                let weight = match how.targets().iter().any(|(_, channel)| *channel == at % how.channels) {
+                    _ if !is_input || how.layout != Layout::Lags => 1.0,
+                    true => TARGET_WEIGHT,
+                    false => OTHER_WEIGHT,
+                };
+                (scale.mean[at], scale.std[at]) = (mean as f32, (std / weight) as f32);
+            }
+            how.scales
+                .iter()
+                .find(|known| known.site == scale.site && **known != unscaled)
+                .cloned()
+                .unwrap_or(scale)
+        };
+        how.scales = sites.into_iter().map(scale).collect();
+    }
+
+    /// Whether the windows of a schema from elsewhere fit its features.
+    pub(crate) fn has_valid_windows(&self) -> bool {
+        let Some(how) = self.windowing() else { return true };
+        let is_plain =
+            self.features.iter().all(|feature| self.encoding(feature).width(feature) == feature.width());
+        let fits = |scale: &Scale| {
+            [&scale.mean, &scale.std]
+                .iter()
+                .all(|values| values.len() == how.scaled_inputs() + how.targets().len())
+        };
+        is_plain
+            && how.channels == self.channel_features().len().max(1)
+            && (2..=STEPS_MAX).contains(&how.window)
+            && how.window.saturating_mul(how.row_stride()) < 1 << 28
+            && how.horizon().max(how.max_gap.unsigned_abs() as usize) <= STEPS_MAX
+            && how.periods_us.iter().chain([&how.step_us]).all(|time| (1..1 << 56).contains(time))
+            && how.targets().iter().all(|(_, channel)| *channel < how.channels)
+            && (how.layout == Layout::Summary) == matches!(how.task, LogTask::Anomalies { .. })
+            && (how.task == LogTask::Classes) == self.label.is_some()
+            && !how.scales.is_empty()
+            && how.scales.iter().all(fits)
+    }
+}

@@ -1,0 +1,133 @@
+//! The windows, the model and the training that `init` chooses for a sensor log.
+
+use super::layout::Layout;
+use super::recipe::{Recipe, noted};
+use super::template::scalar;
+use super::{InitOptions, split};
+use crate::app::session::Session;
+use crate::app::{Context, Usage};
+use hcddl_learn::data::DataSet;
+use hcddl_learn::data::readers::{listed, quoted};
+use hcddl_learn::data::table::log::{LogTask, Windowing, duration, outline};
+
+/// Convolutions see the shape of the whole window, and the shortcut sees its last row.
+const CLASSIFIER: &str = "
+  name: layers
+  layers:
+    - name: residual
+      layers:
+        - {name: conv1d, filters: 32, kernel: 5, stride: STRIDE, padding: same, activation: relu}
+        - {name: conv1d, filters: 32, kernel: 5, stride: 2, padding: same, activation: relu}
+        - global_avg_pool
+        - linear(32)
+      shortcut: [last_step, linear(32)]
+    - relu
+    - linear(classes)";
+
+/// The dataset's options that follow from the times of its rows. Says what was recognised.
+pub(super) fn recognise(
+    cx: &Context<'_>,
+    layout: &Layout,
+    draft: &Session<'_>,
+    options: &InitOptions,
+) -> Result<Vec<(&'static str, String)>, Usage> {
+    let tables = split::tables(layout, draft);
+    // Loading the draft reports why there are none.
+    if tables.is_empty() {
+        return Ok(Vec::new());
+    }
+    let found = outline(&tables).map_err(|error| {
+        Usage(format!("{error}; init takes the dataset's options as --data-option KEY=VALUE"))
+    })?;
+    let mut entries = Vec::new();
+    if !found.time.is_empty() && found.time != options.time.as_slice() {
+        cx.note("time", &format!("it is read from {}", listed(&found.time, 6)));
+        entries.push((
+            "time",
+            format!("[{}]", found.time.iter().map(|name| scalar(name)).collect::<Vec<_>>().join(", ")),
+        ));
+    }
+    for (key, column, what) in [("owner", found.owner, "devices"), ("group", found.group, "subjects")] {
+        if let Some(column) = column {
+            cx.note(
+                "windows",
+                &format!("{} seems to name {what}, so no window spans two of them", quoted(&column)),
+            );
+            entries.push((key, scalar(&column)));
+        }
+    }
+    entries.push(("step", noted(duration(found.step_us), "each step has the latest reading of each column")));
+    entries.extend(options.window.is_none().then(|| ("window", noted(found.window, "steps, or a time"))));
+    entries.extend(
+        (found.stride > 1).then(|| ("stride", noted(found.stride, "one in so many windows is used"))),
+    );
+    Ok(entries)
+}
+
+impl Recipe {
+    /// `data` was read under the draft.
+    pub fn for_log(clients: usize, data: &DataSet, how: &Windowing) -> Self {
+        // Sites pull apart in many local steps, and forecasts need precise weights.
+        let (model, [rounds, steps, batch], rate, decay) = match how.task {
+            LogTask::Forecast { .. } => (
+                format!(
+                    "{{name: forecaster, hidden: 32, l1: {:.5}}}",
+                    0.1 / (data.train.len() as f64).sqrt()
+                ),
+                [100, 20, 128],
+                0.005,
+                0.1,
+            ),
+            LogTask::Anomalies { .. } => ("mahalanobis".to_owned(), [60, 5, 128], 0.02, 0.0),
+            LogTask::Classes => (
+                CLASSIFIER.replace("STRIDE", &(how.window / 64).clamp(1, 4).to_string()),
+                [40, 10, 64],
+                0.005,
+                0.1,
+            ),
+        };
+        let mut recipe = Self {
+            clients,
+            dataset: Vec::new(),
+            model,
+            training: vec![
+                ("rounds", rounds.to_string()),
+                ("local", format!("{{steps: {steps}}}")),
+                ("batch_size", batch.to_string()),
+                (
+                    "optimizer",
+                    format!(
+                        "{{name: adamw, learning_rate: {rate}, weight_decay: {decay}, persistent: true}}"
+                    ),
+                ),
+                (
+                    "schedule",
+                    noted(
+                        format!("{{name: cosine, over: {}, to: 0.002}}", rounds * steps),
+                        "rounds times steps",
+                    ),
+                ),
+            ],
+            evaluation: vec![(
+                "every",
+                noted(if how.horizon() > 0 { 2 } else { 10 }, "rounds between evaluations"),
+            )],
+        };
+        match how.task {
+            LogTask::Forecast { coverage, .. } => {
+                recipe
+                    .dataset
+                    .push(("coverage", noted(coverage, "the share of true values within the interval")));
+                recipe
+                    .evaluation
+                    .push(("keep", noted("best", "saves and reports the best round on the validation rows")));
+            }
+            LogTask::Anomalies { false_alarm_rate, .. } => recipe.dataset.push((
+                "false_alarm_rate",
+                noted(false_alarm_rate, "the share of validation windows that raise an alarm"),
+            )),
+            LogTask::Classes => recipe.help_rare_classes(data, false),
+        }
+        recipe
+    }
+}
