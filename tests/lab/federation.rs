@@ -21,7 +21,7 @@ impl Lab {
     }
 
     #[track_caller]
-    fn must(&self, host: &str, line: &str) -> String {
+    pub fn must(&self, host: &str, line: &str) -> String {
         super::sites::outcome(&mut self.at(host, line), true)
     }
 

@@ -3,6 +3,7 @@
 
 mod federation;
 mod hosts;
+mod logs;
 mod matrix;
 mod nodes;
 mod python;

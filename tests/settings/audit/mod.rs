@@ -1,12 +1,13 @@
 //! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
 //!
-//! A new feature is an entry in `audit.yml` or `private.yml`, and a new invariant a file listed in [`INVARIANTS`].
+//! A new feature is an entry in `audit.yml`, `private.yml` or `logs.yml`, and a new invariant a file listed in [`INVARIANTS`].
 //! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one, and `AUDIT_DEPLOY_ALL=1` deploys each.
 //! The folder of a scenario that fails is kept.
 
 mod data;
 mod deployed;
 mod federation;
+mod logs;
 mod outputs;
 mod resume;
 mod scores;
@@ -27,7 +28,9 @@ use std::path::PathBuf;
 /// Gets a scenario that `check` accepts, and its simulation. Returns whether it applied.
 type Invariant = fn(&Case<'_>, &SimulatedRun) -> Result<bool>;
 
-const INVARIANTS: &[(&str, Invariant)] = &[
+type Invariants = &'static [(&'static str, Invariant)];
+
+const INVARIANTS: Invariants = &[
     ("outputs are read back", outputs::check),
     ("predictions on the test rows give the headline", scores::headline),
     ("a prediction depends on its own row alone", scores::rows_alone),
@@ -39,6 +42,17 @@ const INVARIANTS: &[(&str, Invariant)] = &[
     ("a site sends only what it allows and records", federation::check),
     ("one record moves no sum beyond its bound", sensitivity::of_records),
     ("one client moves no sum beyond its bound", sensitivity::of_clients),
+];
+
+const OF_LOGS: Invariants = &[
+    ("outputs are read back", outputs::check),
+    ("predictions on the test rows give the headline", logs::headline),
+    ("a prediction reads no later row, in a file or a stream", logs::causal),
+    ("a continued run starts as the old model", scores::continued),
+    ("a run that resumes after a rotation is the same run", resume::check),
+    ("a deployment finishes and is read back", deployed::check),
+    ("predictions give a deployment's headline", logs::deployed_headline),
+    ("a synchronous deployment sends what was simulated", traffic::check),
 ];
 
 #[derive(Deserialize)]
@@ -94,7 +108,11 @@ impl Audit {
                 input = feature.input.as_deref().unwrap_or(input);
             }
         }
-        Case { features, input, ..self.case(seed, sets, &mut stream) }
+        let case = Case { features, input, ..self.case(seed, sets, &mut stream) };
+        if input == logs::INPUT {
+            logs::write_all(case.folder.path(), &mut stream);
+        }
+        case
     }
 
     fn case(&self, seed: u64, sets: Vec<String>, stream: &mut Stream) -> Case<'_> {
@@ -134,7 +152,7 @@ impl<'a> Case<'a> {
     }
 
     /// What it adds to the counts: its outcome, its features and the invariants that applied.
-    fn audit(&self, cx: &Context<'_>) -> Result<Vec<&'a str>> {
+    fn audit(&self, cx: &Context<'_>, invariants: Invariants) -> Result<Vec<&'a str>> {
         if let Err(refusal) = app::check(cx, &Scenario::file(self.path("scenario.yml")), &self.overrides()) {
             ensure!(
                 refusal.location().is_some_and(|place| !place.path.is_empty()),
@@ -153,7 +171,7 @@ impl<'a> Case<'a> {
                 vec!["stopped by a fault, or diverged"]
             }
         };
-        for (name, check) in INVARIANTS {
+        for (name, check) in invariants {
             counted.extend(check(self, &run).with_context(|| format!("not true: {name}"))?.then_some(name));
         }
         Ok(counted)
@@ -162,21 +180,27 @@ impl<'a> Case<'a> {
 
 #[test]
 fn every_scenario_is_refused_or_keeps_all_invariants() {
-    audit("audit/audit.yml");
+    audit("audit/audit.yml", INVARIANTS);
 }
 
 #[test]
 fn every_private_scenario_is_refused_or_keeps_all_invariants() {
-    audit("audit/private.yml");
+    audit("audit/private.yml", INVARIANTS);
 }
 
-fn audit(file: &str) {
+#[test]
+fn every_scenario_with_a_log_is_refused_or_keeps_all_invariants() {
+    audit("audit/logs.yml", OF_LOGS);
+}
+
+fn audit(file: &str, invariants: Invariants) {
     let (audit, catalogue): (Audit, Catalogue) = (read(file), read("settings.yml"));
     let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.scenarios));
     let run = |index: usize| {
         let case = audit.draw(&catalogue, seeds.start + index as u64);
-        caught(|| case.audit(&Context::new(&registry))).unwrap_or_else(|panic| Err(panic.into())).map_err(
-            |error| {
+        caught(|| case.audit(&Context::new(&registry), invariants))
+            .unwrap_or_else(|panic| Err(panic.into()))
+            .map_err(|error| {
                 let Case { seed, sets, folder, .. } = case;
                 format!(
                     "AUDIT_SEEDS={seed}..{}: {error:#}\n  in {}: {}",
@@ -184,8 +208,7 @@ fn audit(file: &str) {
                     folder.keep().display(),
                     sets.join("; ")
                 )
-            },
-        )
+            })
     };
     let (total, mut counts, mut faults) = (seeds.end - seeds.start, BTreeMap::<&str, u64>::new(), Vec::new());
     let Ok(()) = in_order(&registry, total as usize, 0, run, |result| {
@@ -199,7 +222,7 @@ fn audit(file: &str) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
     if total >= audit.scenarios {
         let features = audit.features.iter().flat_map(|group| group.of.keys().map(String::as_str));
-        for name in features.chain(INVARIANTS.iter().map(|(name, _)| *name)) {
+        for name in features.chain(invariants.iter().map(|(name, _)| *name)) {
             assert!(counts.contains_key(name), "no scenario finished with `{name}`");
         }
         assert!(2 * counts["finished"] > total, "most scenarios must finish");

@@ -35,7 +35,9 @@ pub fn check(case: &Case<'_>, whole: &SimulatedRun) -> Result<bool> {
         return Ok(false);
     }
     outputs::read_back(case, &half.dir).context("the interrupted run")?;
-    app::simulate(&Context::new(&Registry::default()), &SimulateOptions::resume(&half.dir))?;
+    super::logs::while_rotated(case, || {
+        app::simulate(&Context::new(&Registry::default()), &SimulateOptions::resume(&half.dir))
+    })??;
     let [expected, found] = [whole, &half].map(|run| json(run.dir.join("summary.json")));
     for (key, value) in expected.as_object().unwrap().iter().filter(|(key, _)| *key != "wall_time_s") {
         ensure!(found[key] == *value, "after event {event}, {key} is {} instead of {value}", found[key]);

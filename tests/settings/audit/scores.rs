@@ -21,7 +21,7 @@ fn predict(model: &Path, input: &Path) -> Result<Vec<Row>> {
 }
 
 fn has_table_model(case: &Case<'_>, run: &SimulatedRun) -> bool {
-    case.input == "new.csv"
+    case.input.ends_with("new.csv")
         && run.summary.reason.problem().is_none()
         && !case.features.contains(&"huge learning rate")
 }
@@ -107,7 +107,10 @@ pub fn continued(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
     let next = app::simulate(&Context::new(&Registry::default()), &options)?.runs.remove(0);
     let input = case.path(case.input);
     for ((_, old), (_, new)) in predict(&run.dir, &input)?.iter().zip(predict(&next.dir, &input)?) {
-        ensure!(old.iter().zip(&new).all(|(old, new)| (old - new).abs() < 1e-4), "{old:?} became {new:?}");
+        ensure!(
+            old.iter().zip(&new).all(|(old, new)| (old - new).abs() < 1e-4 || old.is_nan() && new.is_nan()),
+            "{old:?} became {new:?}"
+        );
     }
     Ok(true)
 }
