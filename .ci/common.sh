@@ -22,3 +22,6 @@ install() {
     apt-get update
     DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$@"
 }
+
+# The longest tests of the lab, which only .ci/full runs.
+slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals)

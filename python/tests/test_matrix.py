@@ -1,6 +1,6 @@
 """Every entry point gives the native model's weights under every algorithm, or is refused before the run.
 
-`UPDATE_DOCS=1` rewrites the manual's table. `WHOLE_MATRIX=1` resumes every pair, instead of a sample.
+`UPDATE_DOCS=1` rewrites the manual's table. `WHOLE_MATRIX=1` runs and resumes every pair, instead of a sample.
 """
 
 import functools
@@ -71,12 +71,18 @@ def settings(algorithm):
     return changes | ({"training.update": "delta"} if takes_gradients else {}), takes_gradients
 
 
+def sample(algorithm, entries):
+    """The algorithms take turns among the entry points."""
+    is_whole = algorithm in ("fedavg", "fedbuff") or os.environ.get("WHOLE_MATRIX")
+    return entries if is_whole else [entries[(POLICIES + PEERS).index(algorithm) % len(entries)]]
+
+
 @functools.cache
 def row(algorithm):
     changes, takes_gradients = settings(algorithm)
     native, cells = attempt("native", changes), []
     assert native or algorithm in PEERS, TASK.native(SCENARIO, set=changes)
-    for entries in ENTRY_POINTS.values():
+    for entries in (sample(algorithm, alike) for alike in ENTRY_POINTS.values()):
         found = {entry: result for entry in entries if (result := attempt(entry, changes))}
         assert list(found) in ([], entries)
         for entry, (weights, _) in found.items():
@@ -111,9 +117,10 @@ def test_logging_processes_and_a_resume_change_nothing(tmp_path, policy):
     working = [
         entry for entries, cell in zip(ENTRY_POINTS.values(), row(policy)) if cell != "refused" for entry in entries
     ]
-    is_whole = policy in ("fedavg", "fedbuff") or os.environ.get("WHOLE_MATRIX")
-    for entry in working if is_whole else [working[POLICIES.index(policy) % len(working)]]:
-        whole, options = attempt(entry, changes)[1], {"out": tmp_path / entry, "threads": 2}
+    # Starting the processes takes longer than all the rest.
+    threads = 2 if policy == "fedavg" or os.environ.get("WHOLE_MATRIX") else 1
+    for entry in sample(policy, working):
+        whole, options = attempt(entry, changes)[1], {"out": tmp_path / entry, "threads": threads}
         part = attempt(entry, changes, tensorboard=True, on_round=lambda row: row["version"] == 2, **options)[1]
         resumed = attempt(entry, changes, resume=True, **options)[1]
         assert part.reason == "Interrupted", entry
@@ -135,7 +142,7 @@ def test_the_entry_points_with_rounds_of_their_own_give_fedavg(entry):
 def test_compression_leaves_running_statistics_alone(entry):
     scenario = SCENARIO | FEDAVG | {"training": {"rounds": 1}}
     plain, coded = (
-        TASK.weights(getattr(TASK, entry)(scenario, set=more))
+        TASK.weights(getattr(TASK, entry)(scenario, set=more, threads=1))
         for more in ({}, {"tiers.global.compression.up": "qsgd(2)"})
     )
     assert all(np.array_equal(plain[name], coded[name]) == ("running" in name) for name in plain)
