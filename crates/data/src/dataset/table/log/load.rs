@@ -81,7 +81,12 @@ impl TableData {
                 duration(how.step_us)
             )
         };
-        let hint = "shorten `window` or `horizon`, raise `max_gap`, or record for longer";
+        let hint = match how.has_dates() {
+            true => "shorten `window` or `horizon`, raise `max_gap`, or record for longer",
+            false => {
+                "shorten `window` or `horizon`, or set `time_unit`: the times are no dates, and Excel's serial dates need `1d`"
+            }
+        };
         if (train.len() as u64) < WINDOWS_MIN.max(options.min_count.unwrap_or(0)) {
             return Err(TableError::file(&file.path, too_few(Split::Train, "training", train.len()), hint));
         }
