@@ -136,7 +136,8 @@ class Training(TypedDict, total=False):
     overlap: bool
     """Overlap computation and communication layer by layer (P3). Finished gradients are sent during the
     backward pass, and the next step starts when the first layers arrive. All-reduce peers overlap their
-    gradient exchange with the backward pass. The resulting weights do not change."""
+    gradient exchange with the backward pass. With a server, the weights do not change; under all-reduce they
+    do."""
     init_from: Union[str, None]
     """A safetensors file to start from, relative to this file, in F32, F16 or BF16. Tensors that it lacks, or
     has in another shape, start at random with a warning. Default: a random initialisation."""
@@ -776,7 +777,8 @@ class Scenario(TypedDict, total=False):
     cache of `hcddl data fetch`."""
     sites: Union[str, None]
     """A folder with one subfolder per worker or peer, relative to this file. Each node trains on all samples
-    of its subfolder, and the dataset's paths are relative to it. For `table` and `folders`. Default: none."""
+    of its subfolder, and the dataset's paths are relative to it. For `table`, `folders` and `documents`.
+    Default: none."""
     partition: Choice
     """How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`).
     Every partitioner also takes `test_share`, the fraction of each shard that is held out to form the test

@@ -82,7 +82,7 @@ pub struct ScenarioFile {
     #[serde(default)]
     pub data_dir: Option<PathBuf>,
     /// A folder with one subfolder per worker or peer, relative to this file. Each node trains on all samples of its
-    /// subfolder, and the dataset's paths are relative to it. For `table` and `folders`. Default: none.
+    /// subfolder, and the dataset's paths are relative to it. For `table`, `folders` and `documents`. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<PathBuf>,
     /// How training samples are divided among workers or peers, IID or non-IID (`hcddl list partitions`). Every

@@ -64,7 +64,7 @@ pub struct TrainingFile {
     pub split: Option<Pick<Split>>,
     /// Overlap computation and communication layer by layer (P3). Finished gradients are sent during the backward
     /// pass, and the next step starts when the first layers arrive. All-reduce peers overlap their gradient exchange
-    /// with the backward pass. The resulting weights do not change.
+    /// with the backward pass. With a server, the weights do not change; under all-reduce they do.
     pub overlap: bool,
     /// A safetensors file to start from, relative to this file, in F32, F16 or BF16. Tensors that it lacks, or has in
     /// another shape, start at random with a warning. Default: a random initialisation.
