@@ -32,6 +32,7 @@ nav:
   - How-to guides:
       - Train on your own data:
           - how-to/train-on-a-table.md
+          - how-to/train-on-sensor-logs.md
           - how-to/use-your-data.md
           - how-to/train-across-sites.md
           - how-to/fine-tune-a-pretrained-model.md
@@ -69,6 +70,7 @@ nav:
           - how-to/calibrate-a-simulation.md
   - Concepts:
       - concepts.md
+      - figures.md
       - reproducibility.md
       - deployment.md
       - reports.md
