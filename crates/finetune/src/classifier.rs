@@ -1,0 +1,67 @@
+//! Goes on from the classifier of a base that has one.
+
+use super::files::Source;
+use super::model::FineTuned;
+use super::refusal;
+use super::settings::Pooled;
+use hcddl_domain::OptionError;
+use hcddl_learn::data::readers::listed;
+use hcddl_pretrained::{Pooling, Tuning};
+
+pub(super) fn pooling(source: &Source, tuning: &Tuning) -> Result<Pooling, OptionError> {
+    match source.settings.pooling {
+        Some(_) if *tuning != Tuning::Head || source.config.image().is_some() => {
+            Err(refusal("pooling", "only a head on text has a choice of pooling", "remove it"))
+        }
+        Some(Pooled::Model) => Ok(Pooling::Model),
+        None if source.is_classifier() => Ok(Pooling::Model),
+        _ => Ok(Pooling::Mean),
+    }
+}
+
+/// The place of each class among a classifier's labels: by name, or by number as in transformers.
+fn places(classes: &[String], labels: &[String]) -> Vec<Option<usize>> {
+    let named = |class: &String| {
+        labels
+            .iter()
+            .position(|label| label == class)
+            .or_else(|| labels.iter().position(|label| label.eq_ignore_ascii_case(class)))
+    };
+    let numbered = |class: &String| class.parse().ok().filter(|number| *number < labels.len());
+    let are_numbers = classes.len() == labels.len()
+        && classes.iter().all(|class| numbered(class).is_some() && named(class).is_none());
+    classes.iter().map(|class| if are_numbers { numbered(class) } else { named(class) }).collect()
+}
+
+impl FineTuned {
+    /// Finds the data's classes in the base's classifier, and returns a warning if any starts untrained.
+    pub(super) fn match_classes(&mut self, classes: &[String]) -> Option<String> {
+        if !self.source.is_classifier() || classes.is_empty() {
+            return None;
+        }
+        let (labels, new) = (self.source.config.labels(), "the classifier is new");
+        if self.model.pooling() == Pooling::Mean {
+            return Some(format!("{new}: that of `model.from` does not read the mean of the tokens"));
+        }
+        let places = places(classes, labels);
+        let unknown: Vec<_> = classes
+            .iter()
+            .zip(&places)
+            .filter(|(_, place)| place.is_none())
+            .map(|(class, _)| class)
+            .collect();
+        if unknown.len() == classes.len() {
+            return Some(format!("{new}: that of `model.from` has other classes ({})", listed(labels, 4)));
+        }
+        if let Err(error) = self.model.load_classifier(&mut vec![0.0; self.model.size()], &places) {
+            return Some(format!("{new}: {error}"));
+        }
+        self.trained_classes = Some(places);
+        (!unknown.is_empty()).then(|| {
+            format!(
+                "the classifier of `model.from` lacks {}; these classes start untrained",
+                listed(&unknown, 10)
+            )
+        })
+    }
+}
