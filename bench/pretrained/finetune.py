@@ -18,7 +18,6 @@ import resource
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -169,9 +168,9 @@ def lab(program: str) -> None:
     assert max(workers) < 1024
 
 
-def main(description: str, *functions: Callable[[str], None]) -> None:
-    checks = {check.__name__: check for check in functions}
-    parser = argparse.ArgumentParser(description=description)
+def main() -> None:
+    checks = {check.__name__: check for check in (loss, images, clients, lab)}
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("check", choices=checks)
     parser.add_argument("--program", type=Path, default=ROOT / "target/release/hcddl")
     arguments = parser.parse_args()
@@ -183,4 +182,4 @@ def main(description: str, *functions: Callable[[str], None]) -> None:
 
 
 if __name__ == "__main__":
-    main(__doc__, loss, images, clients, lab)
+    main()

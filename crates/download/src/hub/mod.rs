@@ -47,7 +47,6 @@ pub struct Hub {
     client: Client,
     endpoint: String,
     cache: PathBuf,
-    assets: PathBuf,
     offline: bool,
 }
 
@@ -91,7 +90,6 @@ impl Hub {
                 .trim_end_matches('/')
                 .to_owned(),
             cache: std::path::absolute(&cache).unwrap_or(cache),
-            assets: path(&["HF_ASSETS_CACHE"], home.join("assets")),
             offline: is_on(&["HF_HUB_OFFLINE", "TRANSFORMERS_OFFLINE"]),
         }
     }
@@ -106,12 +104,6 @@ impl Hub {
     #[must_use]
     pub fn cache(&self) -> &Path {
         &self.cache
-    }
-
-    /// Where libraries keep what they derive from models.
-    #[must_use]
-    pub fn assets(&self) -> &Path {
-        &self.assets
     }
 
     /// The model in the folder `from`, or else the one of that name, at a branch, tag or commit (`main` by default).

@@ -142,12 +142,8 @@ impl<R: Runner> Conductor<'_, R> {
             }
             return reached.version.0;
         }
-        let version = self.plan.last_whole(Version(self.commits()));
-        if self.has_long_jobs && self.finished == Some(Reason::Interrupted) {
-            self.probe.abandon(version);
-            return self.commits();
-        }
         self.probe.stop_asking_sites();
+        let version = self.plan.last_whole(Version(self.commits()));
         if !self.probe.has_evaluated(version) {
             let models = self.last_models();
             self.evaluate_of(self.probe.state.committed, version, &models);
