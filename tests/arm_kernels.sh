@@ -1,20 +1,21 @@
 #!/bin/sh
-# The tests of the kernels on ARM under qemu-user: 64 bits with NEON, 32 bits with fused multiply-add (Cortex-A7, as in a Raspberry
-# Pi 2) and without (Cortex-A9). A few minutes; not part of `cargo test`. Needs
-#
-#   rustup target add aarch64-unknown-linux-gnu armv7-unknown-linux-gnueabihf
-#   apt-get install qemu-user-static gcc-aarch64-linux-gnu gcc-arm-linux-gnueabihf
+# The tests of the kernels on ARM under qemu-user: 64 bits with `sdot` (Cortex-A76, as in a Raspberry Pi 5) and without (Cortex-A72),
+# 32 bits with fused multiply-add (Cortex-A7) and without (Cortex-A9). With 64 bits, also the pinned digests of pretrained models.
+# `.ci/full arm` installs what this needs, and runs it.
 set -eu
 cd "$(dirname "$0")/.."
 
-# A dependency whose assembly needs inlining. Type checks cannot show that the development profile builds it.
-cargo build --package gemm-f16 --target aarch64-unknown-linux-gnu
-
-# Rust's name of the target, Debian's, and the processor.
+# Rust's name of the target, Debian's, the processor, and what to test.
 on() {
-    cargo test --package hcddl-kernels --lib --target "$1" \
-        --config "target.$1.linker='$2-gcc'" --config "target.$1.runner='qemu-${2%%-*}-static -cpu $3 -L /usr/$2'"
+    target=$1 debian=$2 cpu=$3
+    shift 3
+    cargo test --target "$target" --config "target.$target.linker='$debian-gcc'" \
+        --config "target.$target.runner='qemu-${debian%%-*} -cpu $cpu -L /usr/$debian'" "$@"
 }
-on aarch64-unknown-linux-gnu aarch64-linux-gnu cortex-a72
-on armv7-unknown-linux-gnueabihf arm-linux-gnueabihf cortex-a7
-on armv7-unknown-linux-gnueabihf arm-linux-gnueabihf cortex-a9
+for cpu in cortex-a72 cortex-a76; do
+    on aarch64-unknown-linux-gnu aarch64-linux-gnu $cpu --package hcddl-kernels --lib
+    on aarch64-unknown-linux-gnu aarch64-linux-gnu $cpu --package hcddl-pretrained --test models one_digest
+done
+for cpu in cortex-a7 cortex-a9; do
+    on armv7-unknown-linux-gnueabihf arm-linux-gnueabihf $cpu --package hcddl-kernels --lib
+done

@@ -39,6 +39,16 @@ pub(super) trait Lanes: Copy {
         unsafe { chains(terms, stride) }
     }
 
+    /// [`Lanes::chains`] where the rows of the left factor are contiguous. Each factor is its start and the distance of its rows.
+    #[inline(always)]
+    unsafe fn row_chains<const R: usize, const V: usize>(
+        depth: usize,
+        (a, a_stride): (*const f32, usize),
+        (b, b_stride): (*const f32, usize),
+    ) -> [[Self; V]; R] {
+        unsafe { Self::chains((0..depth).map(move |p| (a.add(p), b.add(p * b_stride))), a_stride) }
+    }
+
     /// Rows of values become columns that lie `to_stride` apart; both sides are 8 to 16.
     #[inline(always)]
     unsafe fn transpose(

@@ -3,9 +3,11 @@
 //! The right factor comes from main memory, one panel at a time: each is widened to f32 and multiplied with a block of rows,
 //! while the next is prefetched. The left factor is read in place.
 
+mod integer;
+
 use crate::cache::prefetch_line;
 use crate::lanes::{K_BLOCK, LANES, Lanes};
-use crate::matrix::{Matrix, Precision};
+use crate::matrix::{BLOCK, Matrix, Precision};
 use crate::{Isa, team, transpose};
 use std::cell::RefCell;
 
@@ -22,6 +24,8 @@ const SCRATCH: [usize; 3] = [K_BLOCK * PANEL, LANES * LEFT_STRIDE, ROWS * LEFT_S
 
 /// C += A B, where A is m x k, B is k x n and C is m x n. No bit depends on `threads`, or on the other rows.
 ///
+/// If B is quantised, A is rounded to 8 bits in blocks too, and must be rows of unquantised values.
+///
 /// # Panics
 /// If a matrix does not fit its slice.
 pub fn matmul(isa: Isa, threads: usize, [m, n, k]: [usize; 3], a: Matrix, b: Matrix, c: &mut [f32]) {
@@ -30,6 +34,7 @@ pub fn matmul(isa: Isa, threads: usize, [m, n, k]: [usize; 3], a: Matrix, b: Mat
         return;
     }
     assert!(a.at(m - 1, k - 1).bytes.len() >= a.precision.bytes(), "the left factor exceeds its slice");
+    assert!(a.blocks.is_none(), "only the right factor can be quantised");
     let whole = Part { m, n, k, a, b, c: c.as_mut_ptr(), c_stride: n };
     // Widening costs about as much as eight rows.
     let threads = threads.min((m + 8).saturating_mul(n).saturating_mul(k) / WORK_PER_THREAD);
@@ -41,7 +46,7 @@ pub fn matmul(isa: Isa, threads: usize, [m, n, k]: [usize; 3], a: Matrix, b: Mat
         let part = |i| Part { m: rows.min(m - i), a: a.at(i, 0), c: whole.c.wrapping_add(i * n), ..whole };
         team::each((0..m).step_by(rows).map(part), |part| part.run(isa));
     } else {
-        let columns = n.div_ceil(threads).next_multiple_of(LANES);
+        let columns = n.div_ceil(threads).next_multiple_of(if b.blocks.is_some() { BLOCK } else { LANES });
         let part = |j| Part { n: columns.min(n - j), b: b.at(0, j), c: whole.c.wrapping_add(j), ..whole };
         team::each((0..n).step_by(columns).map(part), |part| part.run(isa));
     }
@@ -66,6 +71,9 @@ impl Part<'_> {
         thread_local! {
             static MEMORY: RefCell<Vec<f32>> = RefCell::new(vec![0.0; SCRATCH.iter().sum::<usize>() + LANES]);
         }
+        if let Some(format) = self.b.blocks {
+            return integer::multiply(self, isa, format);
+        }
         MEMORY.with_borrow_mut(|memory| {
             let start = memory.as_ptr().align_offset(LANES * size_of::<f32>()).min(LANES);
             let scratch = &mut memory[start..];
@@ -77,7 +85,7 @@ impl Part<'_> {
                     #[cfg(target_arch = "x86_64")]
                     Isa::Avx2 => self.avx2(scratch),
                     #[cfg(target_arch = "aarch64")]
-                    Isa::Neon => self.blocks::<crate::lanes::arm::Quad, 6, 1>(scratch),
+                    Isa::Neon => self.blocks::<crate::lanes::arm::Quad, 5, 1>(scratch),
                     #[cfg(target_arch = "x86_64")]
                     _ => self.blocks::<crate::sse2::Four, 4, 1>(scratch),
                     #[cfg(not(target_arch = "x86_64"))]
@@ -242,7 +250,7 @@ impl Panel {
         let (within, b_stride) = (j % self.b_stride, self.b_stride);
         unsafe {
             let (a, b) = (self.a.add(i * self.a_stride), self.b.add((j - within) * self.depth + within));
-            L::chains((0..self.depth).map(move |p| (a.add(p), b.add(p * b_stride))), self.a_stride)
+            L::row_chains(self.depth, (a, self.a_stride), (b, b_stride))
         }
     }
 

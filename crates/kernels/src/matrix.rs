@@ -1,4 +1,9 @@
-//! Matrices as model files store them: 16 or 32 bits a value, little-endian, at any alignment.
+//! Matrices as model files store them: 16 or 32 bits a value or quantised blocks, little-endian, at any alignment.
+
+mod blocks;
+
+#[doc(hidden)]
+pub use blocks::{BLOCK, BlockFormat};
 
 /// The number format of stored values. Each converts to f32 exactly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +32,8 @@ pub struct Matrix<'a> {
     /// Values from one stored row to the next.
     pub(crate) stride: usize,
     pub(crate) is_transposed: bool,
+    /// Applies instead of `precision`.
+    pub(crate) blocks: Option<BlockFormat>,
 }
 
 impl<'a> Matrix<'a> {
@@ -42,7 +49,27 @@ impl<'a> Matrix<'a> {
     /// Rows of `columns` stored values.
     #[must_use]
     pub fn stored(bytes: &'a [u8], precision: Precision, columns: usize) -> Self {
-        Self { bytes, precision, stride: columns, is_transposed: false }
+        Self { bytes, precision, stride: columns, is_transposed: false, blocks: None }
+    }
+
+    /// Rows of `columns` quantised values. A part of such a matrix starts at a block.
+    ///
+    /// # Panics
+    /// If a row is not whole blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn quantised(bytes: &'a [u8], format: BlockFormat, columns: usize) -> Self {
+        assert!(columns.is_multiple_of(BLOCK), "a quantised row is whole blocks");
+        Self { blocks: Some(format), ..Self::stored(bytes, Precision::F16, columns) }
+    }
+
+    /// The size of so many stored values.
+    #[inline(always)]
+    pub(crate) fn bytes_of(&self, values: usize) -> usize {
+        match self.blocks {
+            Some(format) => values / BLOCK * format.bytes(),
+            None => values * self.precision.bytes(),
+        }
     }
 
     /// Rows as columns.
@@ -56,7 +83,8 @@ impl<'a> Matrix<'a> {
     #[must_use]
     pub fn at(self, row: usize, column: usize) -> Self {
         let (row, column) = self.as_stored(row, column);
-        Self { bytes: &self.bytes[(row * self.stride + column) * self.precision.bytes()..], ..self }
+        assert!(self.blocks.is_none() || column.is_multiple_of(BLOCK), "a part starts inside a block");
+        Self { bytes: &self.bytes[self.bytes_of(row * self.stride + column)..], ..self }
     }
 
     /// Swaps rows and columns if the matrix is transposed.
@@ -71,10 +99,13 @@ impl<'a> Matrix<'a> {
     /// If the matrix ends before `to` is full.
     #[inline(never)]
     pub fn read(&self, row: usize, to: &mut [f32]) {
-        self.widen(row, to);
+        match self.blocks {
+            Some(format) => format.widen(&self.bytes[self.bytes_of(row * self.stride)..], to),
+            None => self.widen(row, to),
+        }
     }
 
-    /// [`Self::read`] with the caller's instruction set.
+    /// [`Self::read`] of unquantised values, with the caller's instruction set.
     #[inline(always)]
     pub(crate) fn widen(&self, row: usize, to: &mut [f32]) {
         match self.precision {

@@ -5,7 +5,7 @@ use std::arch::aarch64::*;
 
 /// Four NEON registers.
 #[derive(Clone, Copy)]
-pub struct Quad([float32x4_t; 4]);
+pub struct Quad(pub [float32x4_t; 4]);
 
 impl Lanes for Quad {
     type Mask = usize;
@@ -57,11 +57,58 @@ impl Lanes for Quad {
         }
         self
     }
+    /// Loads four terms of each row at once and multiplies by lane: a broadcast would take a slot of the multipliers.
+    #[inline(always)]
+    #[allow(clippy::needless_range_loop, reason = "the indexes are constants that name registers")]
+    unsafe fn row_chains<const R: usize, const V: usize>(
+        depth: usize,
+        (a, a_stride): (*const f32, usize),
+        (b, b_stride): (*const f32, usize),
+    ) -> [[Self; V]; R] {
+        unsafe {
+            let (mut sums, mut left) = ([[Self::splat(0.0); V]; R], [vdupq_n_f32(0.0); R]);
+            for four in 0..depth / 4 {
+                let p = 4 * four;
+                for r in 0..R {
+                    left[r] = vld1q_f32(a.add(r * a_stride + p));
+                }
+                add_term::<0, R, V>(&mut sums, &left, b.add(p * b_stride));
+                add_term::<1, R, V>(&mut sums, &left, b.add((p + 1) * b_stride));
+                add_term::<2, R, V>(&mut sums, &left, b.add((p + 2) * b_stride));
+                add_term::<3, R, V>(&mut sums, &left, b.add((p + 3) * b_stride));
+            }
+            for p in depth / 4 * 4..depth {
+                for r in 0..R {
+                    left[r] = vld1q_dup_f32(a.add(r * a_stride + p));
+                }
+                add_term::<0, R, V>(&mut sums, &left, b.add(p * b_stride));
+            }
+            sums
+        }
+    }
     #[inline(always)]
     unsafe fn interleave(self, other: Self) -> (Self, Self) {
         let (a, b) = (self.0, other.0);
         let low = |i: usize| unsafe { vzip1q_f32(a[i], b[i]) };
         let high = |i: usize| unsafe { vzip2q_f32(a[i], b[i]) };
         (Self([low(0), high(0), low(1), high(1)]), Self([low(2), high(2), low(3), high(3)]))
+    }
+}
+
+/// Adds one lane of each row of the left factor times a row of the right one.
+#[inline(always)]
+#[allow(clippy::needless_range_loop, reason = "the indexes are constants that name registers")]
+unsafe fn add_term<const LANE: i32, const R: usize, const V: usize>(
+    sums: &mut [[Quad; V]; R],
+    left: &[float32x4_t; R],
+    right: *const f32,
+) {
+    for v in 0..V {
+        let right = unsafe { Quad::load(right.add(v * LANES)) };
+        for r in 0..R {
+            for i in 0..4 {
+                sums[r][v].0[i] = unsafe { vfmaq_laneq_f32::<LANE>(sums[r][v].0[i], right.0[i], left[r]) };
+            }
+        }
     }
 }

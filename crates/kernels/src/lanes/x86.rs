@@ -95,7 +95,7 @@ impl Lanes for __m512 {
 
 /// Two AVX registers.
 #[derive(Clone, Copy)]
-pub struct Pair(__m256, __m256);
+pub struct Pair(pub __m256, pub __m256);
 
 /// Sixteen ones, then sixteen zeros: a mask is a window on it.
 static WINDOW: [i32; 2 * LANES] = {
