@@ -18,6 +18,7 @@ import resource
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -168,9 +169,9 @@ def lab(program: str) -> None:
     assert max(workers) < 1024
 
 
-def main() -> None:
-    checks = {check.__name__: check for check in (loss, images, clients, lab)}
-    parser = argparse.ArgumentParser(description=__doc__)
+def main(description: str, *functions: Callable[[str], None]) -> None:
+    checks = {check.__name__: check for check in functions}
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("check", choices=checks)
     parser.add_argument("--program", type=Path, default=ROOT / "target/release/hcddl")
     arguments = parser.parse_args()
@@ -182,4 +183,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(__doc__, loss, images, clients, lab)

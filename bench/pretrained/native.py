@@ -23,6 +23,7 @@ class Case:
     classes: int = 0
     tuning: str = "lora"
     layers: tuple[str, ...] = ()
+    bits: int | None = None
 
 
 class Native:
@@ -33,7 +34,7 @@ class Native:
         self.scratch = tempfile.TemporaryDirectory()
         self.weights = torch.zeros(0)
         self.weights, reply = self.call(
-            "open", folder=case.folder, classes=case.classes, tuning=case.tuning, layers=case.layers
+            "open", folder=case.folder, classes=case.classes, tuning=case.tuning, layers=case.layers, bits=case.bits
         )
         self.shapes: dict[str, list[int]] = dict(reply["parameters"])
 

@@ -17,6 +17,9 @@ MODELS = {
     "llama": "HuggingFaceTB/SmolLM2-135M-Instruct",
     "gpt2": "distilbert/distilgpt2",
     "bert": "sentence-transformers/all-MiniLM-L6-v2",
+    "distilbert": "distilbert/distilbert-base-uncased",
+    "roberta": "FacebookAI/roberta-base",
+    "vit": "google/vit-base-patch16-224",
     "resnet": "timm/resnet18.a1_in1k",
 }
 
@@ -25,32 +28,36 @@ def make_case(family: str, rows: int, length: int) -> Case:
     """The first tokens of tinyshakespeare, or random images."""
     folder = snapshot_download(MODELS[family], allow_patterns=["config.json", "model.safetensors", "tokenizer*.json"])
     labels = torch.arange(rows) % 3
-    if family == "resnet":
+    if family in ("resnet", "vit"):
         return Case(folder, torch.randn(rows, 3, 224, 224), labels, classes=3)
     text = Path(os.environ["HCDDL_DATA"], "tinyshakespeare/input.txt").read_text()[: 10 * rows * length]
     tokens = transformers.AutoTokenizer.from_pretrained(folder)(text)["input_ids"]
     ids = torch.tensor(tokens[: rows * length]).view(rows, length)
-    return Case(folder, ids, labels, classes=3) if family == "bert" else Case(folder, ids, shifted(ids))
+    return Case(folder, ids, labels, classes=3) if "bert" in family else Case(folder, ids, shifted(ids))
 
 
 def seconds(reference: Reference) -> float:
     started = time.perf_counter()
-    reference.backward()
+    if reference.case.tuning == "head":
+        with torch.no_grad():
+            reference.features()
+    else:
+        reference.backward()
     return time.perf_counter() - started
 
 
 def speed(case: Case, arguments: argparse.Namespace) -> str:
-    """The three take turns, so that load hits them alike. The first turn warms up."""
+    """The two take turns, so that load hits them alike. The first turn warms up."""
     native = Native(case)
-    references = [Reference(native, dtype) for dtype in (torch.float32, torch.bfloat16)]
-    turns = []
+    reference = Reference(native)
+    turns, call = [], "features" if case.tuning == "head" else "gradient"
     for _ in range(1 + arguments.pairs):
-        reply = native.call("gradient", threads=arguments.threads, recompute=arguments.recompute)[1]
-        turns.append([reply["seconds"], *map(seconds, references)])
-    ours, f32, bf16 = map(median, zip(*turns[1:], strict=True))
+        reply = native.call(call, threads=arguments.threads, recompute=arguments.recompute)[1]
+        turns.append([reply["seconds"], seconds(reference)])
+    ours, f32 = map(median, zip(*turns[1:], strict=True))
     ratios = [turn[0] / turn[1] for turn in turns[1:]]
     return (
-        f"{ours:.3f} s ({reply['flops'] / ours / 1e9:.0f} GFLOP/s), PyTorch f32 {f32:.3f} s, bf16 {bf16:.3f} s; "
+        f"{ours:.3f} s, PyTorch f32 {f32:.3f} s; "
         f"ratio to f32 {median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
     )
 
@@ -66,19 +73,24 @@ def memory(case: Case, arguments: argparse.Namespace) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("measure", choices=["gradients", "adamw", "speed", "memory"], nargs="?", default="speed")
+    parser.add_argument(
+        "measure", choices=["gradients", "adamw", "speed", "features", "memory"], nargs="?", default="speed"
+    )
     parser.add_argument("--models", choices=MODELS, nargs="+", default=["llama"])
     parser.add_argument("--recompute", action="store_true")
+    parser.add_argument("--bits", type=int, choices=[8, 4])
     for name, default in {"threads": 1, "pairs": 3, "rows": 4, "length": 128}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     arguments = parser.parse_args()
     torch.set_num_threads(arguments.threads)
     for family in arguments.models:
         torch.manual_seed(0)
-        case = make_case(family, arguments.rows, arguments.length)
+        case = replace(make_case(family, arguments.rows, arguments.length), bits=arguments.bits)
         if arguments.measure == "gradients":
             for tuning in ["lora", "all"] + (["head"] if case.classes else []):
                 print(f"{family}, {tuning}:", compare(replace(case, tuning=tuning)))
+        elif arguments.measure == "features":
+            print(f"{family}:", speed(replace(case, tuning="head"), arguments))
         elif arguments.measure == "adamw":
             print(f"{family}:", follow(case, lr=1e-3))
         else:

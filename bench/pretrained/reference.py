@@ -1,5 +1,7 @@
 """The same model in transformers or timm, with peft, and the comparisons with it."""
 
+import re
+from pathlib import Path
 from typing import Any
 
 import peft
@@ -8,7 +10,7 @@ import torch
 import transformers
 from native import IGNORE, Case, Native
 
-HEADS = ("classifier.", "score.", "fc.")
+HEADS = ("classifier.", "pre_classifier.", "score.", "fc.")
 TOLERANCE = 1e-3
 
 
@@ -18,6 +20,9 @@ def shifted(ids: torch.Tensor) -> torch.Tensor:
 
 
 def load(case: Case, dtype: torch.dtype) -> Any:
+    if case.inputs.is_floating_point() and "model_type" in Path(case.folder, "config.json").read_text():
+        options = {"dtype": dtype, "num_labels": case.classes, "ignore_mismatched_sizes": True}
+        return transformers.AutoModelForImageClassification.from_pretrained(case.folder, **options)
     if case.inputs.is_floating_point():
         return timm.create_model(f"local-dir:{case.folder}", pretrained=True, num_classes=case.classes).to(dtype)
     if not case.classes:
@@ -50,7 +55,8 @@ class Reference:
         inputs = self.case.inputs
         self.model.zero_grad()
         if inputs.is_floating_point():
-            logits = self.model(inputs.to(self.dtype))
+            output = self.model(inputs.to(self.dtype))
+            logits = getattr(output, "logits", output)
         else:
             logits = self.model(input_ids=inputs.clamp(min=0), attention_mask=inputs != IGNORE).logits
         targets = self.case.targets.flatten()
@@ -60,6 +66,8 @@ class Reference:
 
     def features(self) -> Any:
         inputs = self.case.inputs
+        if hasattr(self.model, "vit"):
+            return self.model.vit(inputs).last_hidden_state[:, 0]
         if inputs.is_floating_point():
             return self.model.forward_features(inputs).mean((2, 3))
         mask = inputs != IGNORE
@@ -87,8 +95,9 @@ def compare(case: Case) -> str:
     assert reply["correct"] == (logits.argmax(-1) == case.targets).sum(), reply
     errors = {}
     for name, ours in native.named(gradient).items():
-        # Softmax cancels BERT's key bias, so its gradient is rounding noise; the query's gives the scale.
-        scale = reference.trained[name.replace("key.bias", "query.bias")].grad.norm()
+        # Softmax cancels an encoder's key bias, so its gradient is rounding noise; the query's gives the scale.
+        query = re.sub(r"k(_lin|_proj)\.bias", r"q\1.bias", name.replace("key.bias", "query.bias"))
+        scale = reference.trained[query].grad.norm()
         errors[name] = float((ours - reference.trained[name].grad).norm() / scale)
         assert errors[name] < TOLERANCE, (name, errors[name])
     if not case.classes:

@@ -3,8 +3,8 @@
 use crate::compute::locked;
 use crate::fields::Fields;
 use crate::{Config, Error};
-use hcddl_kernels::matrix::{Matrix, Precision};
-use memmap2::Mmap;
+use hcddl_kernels::matrix::{BLOCK, BlockFormat, Matrix, Precision};
+use memmap2::{Mmap, UncheckedAdvice};
 use safetensors::tensor::TensorInfo;
 use safetensors::{Dtype, SafeTensors};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::SystemTime;
 use std::{fmt, fs, io};
 
-const SINGLE: &str = "model.safetensors";
+pub(crate) const SINGLE: &str = "model.safetensors";
 const INDEX: &str = "model.safetensors.index.json";
 
 /// A pretrained model's description and frozen weights. The files must not be overwritten while it is open.
@@ -37,19 +37,50 @@ struct Entry {
 pub(crate) struct Stored {
     map: Arc<Mmap>,
     range: Range<usize>,
-    precision: Precision,
+    encoding: Encoding,
+    pub len: usize,
+}
+
+#[derive(Clone, Copy)]
+enum Encoding {
+    Plain(Precision),
+    Blocks(BlockFormat),
 }
 
 impl Stored {
     pub fn matrix(&self, columns: usize) -> Matrix<'_> {
-        Matrix::stored(&self.map[self.range.clone()], self.precision, columns)
+        let bytes = &self.map[self.range.clone()];
+        match self.encoding {
+            Encoding::Plain(precision) => Matrix::stored(bytes, precision, columns),
+            Encoding::Blocks(format) => Matrix::quantised(bytes, format, columns),
+        }
+    }
+
+    pub fn is_quantised(&self) -> bool {
+        matches!(self.encoding, Encoding::Blocks(_))
     }
 
     pub fn to_vec(&self) -> Vec<f32> {
-        let mut values = vec![0.0; self.range.len() / self.precision.bytes()];
-        self.matrix(values.len()).read(0, &mut values);
+        let mut values = vec![0.0; self.len];
+        self.matrix(self.len).read(0, &mut values);
         values
     }
+
+    /// Takes its pages out of the resident memory, until they are read again.
+    pub fn release(&self) {
+        // SAFETY: the map is read-only, so the file has the same bytes. A failure costs only memory.
+        let _ = unsafe {
+            self.map.unchecked_advise_range(UncheckedAdvice::DontNeed, self.range.start, self.range.len())
+        };
+    }
+}
+
+/// A quantised tensor is stored as bytes `[rows, blocks, bytes of a block]`. `None` unless its rows are whole blocks.
+pub(crate) fn block_shape(shape: &[usize], format: BlockFormat) -> Option<Vec<usize>> {
+    let (rows, rest) = shape.split_first()?;
+    let columns: usize = rest.iter().product();
+    (*rows > 1 && columns > 0 && columns.is_multiple_of(BLOCK))
+        .then(|| vec![*rows, columns / BLOCK, format.bytes()])
 }
 
 impl Base {
@@ -137,6 +168,25 @@ impl Base {
         Ok(())
     }
 
+    fn entry(&self, name: &str) -> Option<&Entry> {
+        self.tensors
+            .get(&canonical(name))
+            .or_else(|| self.tensors.get(&canonical(&self.config.stored_name(name))))
+    }
+
+    pub(crate) fn contains(&self, name: &str) -> bool {
+        self.entry(name).is_some()
+    }
+
+    /// The names and shapes of its unquantised weights.
+    pub(crate) fn floats(&self) -> impl Iterator<Item = (&String, &Vec<usize>)> {
+        let is_float = |entry: &Entry| matches!(entry.info.dtype, Dtype::F32 | Dtype::F16 | Dtype::BF16);
+        self.tensors
+            .iter()
+            .filter(move |(_, entry)| is_float(entry))
+            .map(|(name, entry)| (name, &entry.info.shape))
+    }
+
     pub(crate) fn tensor(&self, name: &str, shape: &[usize]) -> Result<Stored, Error> {
         if !self.has_weights() {
             return Err(Error::NoWeights);
@@ -144,21 +194,31 @@ impl Base {
         let refuse = |problem: String| Error::file(&self.folder, format!("tensor `{name}` {problem}"));
         let advice = "use weights and a config.json of the same model";
         let Entry { map, data_start, info } =
-            self.tensors.get(&canonical(name)).ok_or_else(|| refuse(format!("is missing; {advice}")))?;
-        let precision = match info.dtype {
-            Dtype::F32 => Precision::F32,
-            Dtype::F16 => Precision::F16,
-            Dtype::BF16 => Precision::Bf16,
-            other => return Err(refuse(format!("is stored as {other:?}; supported: F32, F16, BF16"))),
+            self.entry(name).ok_or_else(|| refuse(format!("is missing; {advice}")))?;
+        let is_stored_as = |format: &BlockFormat| {
+            info.dtype == Dtype::U8 && block_shape(shape, *format).as_ref() == Some(&info.shape)
         };
-        if info.shape != shape {
+        let blocks = [BlockFormat::Q8, BlockFormat::Q4].into_iter().find(is_stored_as);
+        let encoding = match (info.dtype, blocks) {
+            (_, Some(format)) => Encoding::Blocks(format),
+            (Dtype::F32, _) => Encoding::Plain(Precision::F32),
+            (Dtype::F16, _) => Encoding::Plain(Precision::F16),
+            (Dtype::BF16, _) => Encoding::Plain(Precision::Bf16),
+            (other, _) => return Err(refuse(format!("is stored as {other:?}; supported: F32, F16, BF16"))),
+        };
+        if info.shape != shape && blocks.is_none() {
             return Err(refuse(format!(
                 "has shape {:?}, but config.json implies {shape:?}; {advice}",
                 info.shape
             )));
         }
         let (start, end) = info.data_offsets;
-        Ok(Stored { map: Arc::clone(map), range: data_start + start..data_start + end, precision })
+        Ok(Stored {
+            map: Arc::clone(map),
+            range: data_start + start..data_start + end,
+            encoding,
+            len: shape.iter().product(),
+        })
     }
 }
 
@@ -173,16 +233,14 @@ impl fmt::Debug for Base {
 
 /// Files that were saved without a head lack the encoder's prefix, and early BERT files use TensorFlow's names.
 fn canonical(name: &str) -> String {
-    let name = ["model.", "transformer.", "bert."]
+    let name = ["model.", "bert.", "distilbert.", "roberta.", "vit.", "transformer."]
         .iter()
-        .find_map(|prefix| name.strip_prefix(prefix))
-        .unwrap_or(name);
+        .fold(name, |name, prefix| name.strip_prefix(prefix).unwrap_or(name));
     name.replace("LayerNorm.gamma", "LayerNorm.weight").replace("LayerNorm.beta", "LayerNorm.bias")
 }
 
 fn shards(index: &Path) -> Result<BTreeSet<String>, Error> {
-    let text = fs::read_to_string(index).map_err(|error| Error::unreadable(index, &error))?;
-    let fields = Fields::parse(&text, index)?;
+    let fields = Fields::open(index)?;
     let is_plain = |name: &&str| Path::new(name).file_name().is_some_and(|last| last == *name);
     let names = fields.get("weight_map").and_then(|map| {
         map.as_object()?.values().map(|name| name.as_str().filter(is_plain).map(str::to_owned)).collect()

@@ -81,6 +81,11 @@ pub(crate) fn split(model: &Model, input: Input, targets: Option<&[u32]>) -> Res
             split_tokens(model, ids, length, targets)
         }
         Input::Images { pixels, height, width } if reads_images => {
+            if let Some(size) = config.fixed_size().filter(|size| *size != [height, width]) {
+                return Err(Error::Input(format!(
+                    "the images have {height} x {width} pixels; resize them to {size:?}"
+                )));
+            }
             check_sizes(model, pixels.len(), CHANNELS * height * width, targets)?;
             Ok(split_images(pixels, height, width, targets.unwrap_or_default()))
         }
@@ -96,7 +101,7 @@ pub(crate) fn split(model: &Model, input: Input, targets: Option<&[u32]>) -> Res
             let kind = if reads_images { "images" } else { "text" };
             Err(Error::Input(format!(
                 "this {} model reads {kind}; use other data or another model",
-                config.family().name()
+                config.name()
             )))
         }
     }

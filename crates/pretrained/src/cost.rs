@@ -93,6 +93,7 @@ impl Survey {
         let samples = rows.min(if reads_images { PIXELS } else { TOKENS } / height / width).max(1);
         let mut batch = MicroBatch::default();
         if reads_images {
+            let [height, width] = model.base.config().fixed_size().unwrap_or([height, width]);
             batch.values = Some(Values::new(Vec::new(), &[samples, height, width, CHANNELS]));
         } else {
             let row = vec![0; width.min(model.base.config().positions())];

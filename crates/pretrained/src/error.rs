@@ -33,6 +33,10 @@ impl Error {
         Self::File { path: path.to_owned(), problem: problem.into() }
     }
 
+    pub(crate) fn unwritable(path: &Path, error: &std::io::Error) -> Self {
+        Self::file(path, format!("cannot be written ({error}); check the free space and the permissions"))
+    }
+
     pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> Self {
         Self::file(path, format!("cannot be read ({error}); check the model's folder, or download it again"))
     }

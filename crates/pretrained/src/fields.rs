@@ -11,10 +11,14 @@ pub(crate) const COUNT_MAX: usize = 1024;
 
 pub(crate) struct Fields<'a> {
     path: &'a Path,
-    root: Value,
+    pub root: Value,
 }
 
 impl<'a> Fields<'a> {
+    pub fn open(path: &'a Path) -> Result<Self, Error> {
+        Self::parse(&std::fs::read_to_string(path).map_err(|error| Error::unreadable(path, &error))?, path)
+    }
+
     pub fn parse(text: &str, path: &'a Path) -> Result<Self, Error> {
         match serde_json::from_str(text.trim_start_matches('\u{feff}')) {
             Ok(root) => Ok(Self { path, root }),

@@ -6,8 +6,8 @@
 use crate::compute::locked;
 use crate::graph::Values;
 use crate::ops::{
-    Activate, AddScaled, Attention, BatchNorm, CrossEntropy, Gather, Heads, MatMul, MaxPool, Mean, RowNorm,
-    SwiGlu, Unfold, Windows,
+    Activate, AddScaled, Attention, BatchNorm, CrossEntropy, Gather, Heads, MatMul, MaxPool, Mean, Multiply,
+    RowNorm, Sequence, SwiGlu, Unfold, Windows,
 };
 use crate::scope::{Scope, Weight};
 use candle_core::{D, Result, Tensor};
@@ -15,6 +15,7 @@ use candle_nn::{Func, Module, func};
 use hcddl_kernels::activation::Activation;
 use hcddl_kernels::rowwise::Normalisation;
 use hcddl_kernels::{Window, math};
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 /// A linear layer, with its adapter if it has one.
@@ -68,7 +69,7 @@ impl Linear<'_> {
         )?;
         let Some(adapter) = &self.adapter else { return Ok(y) };
         let low = adapter.a.forward(x)?;
-        let scaled = self.scope.apply(AddScaled(adapter.scale), [Some(&low), None, None], low.dims())?;
+        let scaled = self.scope.scale(adapter.scale, &low)?;
         adapter.b.forward_onto(&scaled, &y)
     }
 
@@ -137,6 +138,35 @@ impl<'a> Scope<'a> {
         }))
     }
 
+    /// The tokens of a vision transformer: a class token and square patches, each with its position.
+    pub fn patch_tokens(&self, images: &Tensor, size: usize, width: usize) -> Result<Tensor> {
+        let mut windows = windows(images, size, size)?;
+        windows.window.padding = 0;
+        let shape @ [count, rows, columns, _] = windows.shape(windows.channels * size * size);
+        let tokens = 1 + rows * columns;
+        let class = self.builder.get((1, 1, width), "cls_token")?;
+        let positions = self.builder.get((1, tokens, width), "position_embeddings")?;
+        let projection = self
+            .pp("patch_embeddings.projection")
+            .plain_linear(&[width, windows.channels, size, size], true)?;
+        let patches = self.apply(Unfold(windows), [Some(images), None, None], &shape)?.apply(&projection)?;
+        self.apply(
+            Sequence { tokens, width },
+            [Some(&patches), Some(&class), Some(&positions)],
+            &[count, tokens, width],
+        )
+    }
+
+    /// Gemma's RMS normalisation, which stores its scale minus 1.
+    pub fn offset_rms_norm(self, width: usize, epsilon: f32) -> Result<Func<'a>> {
+        let ones = Values::new(vec![1.0; width], &[width]).into_tensor();
+        let (scale, how) = (
+            self.add(&self.builder.get(width, "weight")?, &ones)?,
+            Normalisation { is_centred: false, epsilon },
+        );
+        Ok(func(move |x| self.apply(RowNorm(how), [Some(x), Some(&scale), None], x.dims())))
+    }
+
     pub fn layer_norm(self, width: usize, epsilon: f32) -> Result<Func<'a>> {
         self.row_norm(width, Normalisation { is_centred: true, epsilon })
     }
@@ -183,8 +213,16 @@ impl Scope<'_> {
         self.apply(Activate(function), [Some(x), None, None], x.dims())
     }
 
-    pub fn swiglu(&self, gate: &Tensor, x: &Tensor) -> Result<Tensor> {
-        self.apply(SwiGlu, [Some(gate), Some(x), None], x.dims())
+    pub fn scale(&self, factor: f32, x: &Tensor) -> Result<Tensor> {
+        self.apply(AddScaled(factor), [Some(x), None, None], x.dims())
+    }
+
+    /// function(gate) x.
+    pub fn gated(&self, function: Activation, gate: &Tensor, x: &Tensor) -> Result<Tensor> {
+        match function {
+            Activation::Silu => self.apply(SwiGlu, [Some(gate), Some(x), None], x.dims()),
+            _ => self.apply(Multiply, [Some(&self.activate(function, gate)?), Some(x), None], x.dims()),
+        }
     }
 
     pub fn max_pool(&self, x: &Tensor, size: usize, stride: usize) -> Result<Tensor> {
@@ -193,7 +231,7 @@ impl Scope<'_> {
     }
 
     pub fn select(&self, x: &Tensor, rows: &[u32]) -> Result<Tensor> {
-        let width = x.dim(1)?;
+        let width = x.dim(D::Minus1)?;
         self.apply(
             Gather { rows: rows.to_vec(), width, frozen: None, padding: None },
             [Some(x), None, None],
@@ -201,14 +239,25 @@ impl Scope<'_> {
         )
     }
 
-    /// The mean over each sample's tokens or pixels.
-    pub fn mean(&self, x: &Tensor) -> Result<Tensor> {
-        let spans = match *x.dims() {
-            [images, height, width, _] => {
-                (0..images).map(|i| i * height * width..(i + 1) * height * width).collect()
+    /// The rows of each sample: its tokens, patches or pixels.
+    fn spans(&self, x: &Tensor) -> Vec<Range<usize>> {
+        match x.dims() {
+            [images, sides @ .., _] if !sides.is_empty() => {
+                let rows: usize = sides.iter().product();
+                (0..*images).map(|i| i * rows..(i + 1) * rows).collect()
             }
             _ => self.batch().spans.clone(),
-        };
+        }
+    }
+
+    /// The first row of each sample.
+    pub fn first(&self, x: &Tensor) -> Result<Tensor> {
+        self.select(x, &self.spans(x).iter().map(|span| span.start as u32).collect::<Vec<_>>())
+    }
+
+    /// The mean over each sample's rows.
+    pub fn mean(&self, x: &Tensor) -> Result<Tensor> {
+        let spans = self.spans(x);
         let shape = [spans.len(), x.dim(D::Minus1)?];
         self.apply(Mean { spans, width: shape[1] }, [Some(x), None, None], &shape)
     }
@@ -219,16 +268,19 @@ impl Scope<'_> {
         let frequencies = frequencies.filter(|_| pass.survey.is_none());
         let op = Attention {
             heads,
-            spans: pass.batch.spans.clone(),
+            spans: self.spans(&qkv[0]),
             is_fused: qkv.len() == 1,
-            angles: frequencies
-                .map(|frequencies| Arc::clone(pass.angles.get_or_init(|| self.angles(frequencies)))),
+            angles: frequencies.map(|frequencies| {
+                Arc::clone(
+                    pass.angles[usize::from(heads.window.is_some())].get_or_init(|| self.angles(frequencies)),
+                )
+            }),
             cache: pass.caches.get(self.stage.number - 1).cloned(),
         };
         self.apply(
             op,
             [0, 1, 2].map(|index| qkv.get(index)),
-            &[pass.batch.ids.len(), heads.queries * heads.size],
+            &[&qkv[0].dims()[..qkv[0].rank() - 1], &[heads.queries * heads.size]].concat(),
         )
     }
 

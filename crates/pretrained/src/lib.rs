@@ -1,4 +1,4 @@
-//! Pretrained Llama, GPT-2, BERT and ResNet models on candle, as functions of a flat vector of trainable weights.
+//! Pretrained transformers and ResNets on candle, as functions of a flat vector of trainable weights.
 //!
 //! The frozen weights stay memory-mapped in their stored precision. Every result has the same bits on every instruction set
 //! and number of threads.
@@ -25,6 +25,7 @@ mod compute;
 mod config;
 mod cost;
 mod error;
+mod export;
 mod fields;
 mod generate;
 mod graph;
@@ -34,8 +35,9 @@ mod models;
 mod ops;
 mod options;
 mod pass;
-mod peft;
+mod quantise;
 mod scope;
+mod tensor_file;
 mod tiny;
 
 pub use base::Base;
@@ -44,10 +46,11 @@ pub use compute::{Compute, disable_candle_threads};
 pub use config::{Config, Family, ImageInput};
 pub use cost::{Cost, Extent};
 pub use error::Error;
+pub use export::{Merged, Peft};
 pub use generate::Generation;
 pub use hcddl_kernels::loss::{BatchLoss, IGNORE};
+pub use hcddl_kernels::matrix::BlockFormat;
 pub use model::{Model, Parameter};
-pub use options::{Lora, Options, Task, Tuning};
-pub use peft::Peft;
+pub use options::{Lora, Options, Pooling, Task, Tuning};
 #[doc(hidden)]
 pub use tiny::write_tiny;

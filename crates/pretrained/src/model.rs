@@ -5,7 +5,7 @@ use crate::cost::Survey;
 use crate::models::Architecture;
 use crate::ops::product;
 use crate::pass::Pass;
-use crate::{Base, BatchLoss, Compute, Error, Extent, IGNORE, Input, Options, Tuning};
+use crate::{Base, BatchLoss, Compute, Error, Extent, IGNORE, Input, Options, Pooling, Tuning};
 use hcddl_domain::rng::Stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -28,6 +28,8 @@ pub(crate) enum Role {
     LoraA,
     LoraB,
     Head,
+    /// A dense layer before the head that the base may lack.
+    Pooler,
 }
 
 impl Role {
@@ -40,6 +42,7 @@ impl Role {
 pub struct Model {
     pub(crate) base: Arc<Base>,
     pub(crate) options: Options,
+    pub(crate) pooling: Pooling,
     pub(crate) survey: Survey,
     /// Where each parameter lies in the flat vector.
     pub(crate) ranges: BTreeMap<String, Range<usize>>,
@@ -53,10 +56,20 @@ impl Model {
     /// # Errors
     /// The options do not fit the architecture, or a tensor is missing or has another shape or type.
     pub fn new(base: Arc<Base>, options: Options) -> Result<Self, Error> {
+        Self::with_pooling(base, options, Pooling::Mean)
+    }
+
+    /// As [`Self::new`], with a choice of what a head on frozen text features reads.
+    ///
+    /// # Errors
+    /// As [`Self::new`].
+    pub fn with_pooling(base: Arc<Base>, options: Options, pooling: Pooling) -> Result<Self, Error> {
+        let has_choice = options.tuning == Tuning::Head && base.config().image().is_none();
         let options = options.resolve(base.config())?;
         let mut model = Self {
             base,
             options,
+            pooling: if has_choice { pooling } else { Pooling::Model },
             survey: Survey::default(),
             ranges: BTreeMap::new(),
             parameters: Vec::new(),
@@ -70,7 +83,7 @@ impl Model {
         let mut seen = BTreeSet::new();
         survey.tensors.retain(|tensor| seen.insert(tensor.name.clone()));
         for tensor in &survey.tensors {
-            if model.base.has_weights() && model.role(&tensor.name).is_stored() {
+            if model.base.has_weights() && model.is_loaded(&tensor.name) {
                 model.base.tensor(&tensor.name, &tensor.shape)?;
             }
             if model.is_trained(&tensor.name) {
@@ -171,7 +184,7 @@ impl Model {
         Ok(logits)
     }
 
-    /// The frozen encoder's mean output for each sample. It does not depend on the other samples, so it can be cached.
+    /// The frozen encoder's pooled output for each sample. It does not depend on the other samples, so it can be cached.
     ///
     /// # Errors
     /// More than the head is trained, or as [`Self::gradient`].
@@ -213,23 +226,82 @@ impl Model {
     /// The name of the classification head, and whether it has a bias.
     pub(crate) fn classifier(&self) -> (&'static str, bool) {
         let (name, has_bias) = self.architecture().classifier();
-        (name, has_bias || self.options.tuning == Tuning::Head)
+        (name, has_bias || self.pooling == Pooling::Mean)
     }
 
     pub(crate) fn role(&self, name: &str) -> Role {
+        let pooler = self.architecture().pooler();
         match name.rsplit_once('.') {
             Some((_, "running_mean" | "running_var")) => Role::Statistics,
             Some((module, _)) if module.ends_with(".lora_A") => Role::LoraA,
             Some((module, _)) if module.ends_with(".lora_B") => Role::LoraB,
             Some((module, _)) if module == self.classifier().0 => Role::Head,
+            Some((module, _))
+                if pooler.is_some_and(|it| it.name == module && (it.is_in_head || self.lacks(name))) =>
+            {
+                Role::Pooler
+            }
             _ => Role::Pretrained,
         }
+    }
+
+    fn lacks(&self, name: &str) -> bool {
+        self.base.has_weights() && !self.base.contains(name)
+    }
+
+    /// Whether a tensor starts from the base's values.
+    fn is_loaded(&self, name: &str) -> bool {
+        match self.role(name) {
+            Role::Pooler => self.base.contains(name) && !self.base.config().labels().is_empty(),
+            role => role.is_stored(),
+        }
+    }
+
+    /// What its classifier reads.
+    #[must_use]
+    pub fn pooling(&self) -> Pooling {
+        self.pooling
+    }
+
+    /// Whether a dense layer before the classifier is random and is not trained, because the base lacks it.
+    #[must_use]
+    pub fn has_random_pooler(&self) -> bool {
+        self.survey.tensors.iter().any(|Parameter { name, .. }| {
+            self.role(name) == Role::Pooler && self.lacks(name) && !self.is_trained(name)
+        })
+    }
+
+    /// Copies the base's trained classifier into `weights`. Each class names its place in [`crate::Config::labels`], if it has one.
+    ///
+    /// # Errors
+    /// The base has no classifier of those labels, or the weights are not this model's.
+    pub fn load_classifier(&self, weights: &mut [f32], places: &[Option<usize>]) -> Result<(), Error> {
+        self.check_size(weights)?;
+        for Parameter { name, shape } in
+            self.parameters.iter().filter(|tensor| self.role(&tensor.name) == Role::Head)
+        {
+            let stored = self
+                .base
+                .tensor(name, &[&[self.base.config().labels().len()], &shape[1..]].concat())?
+                .to_vec();
+            let width = shape[1..].iter().product();
+            for (row, place) in weights[self.ranges[name].clone()].chunks_mut(width).zip(places) {
+                place
+                    .and_then(|place| stored.chunks(width).nth(place))
+                    .inspect(|trained| row.copy_from_slice(trained));
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn is_trained(&self, name: &str) -> bool {
         match self.role(name) {
             Role::Pretrained => self.options.tuning == Tuning::All,
             Role::Statistics => false,
+            Role::Pooler => match self.options.tuning {
+                Tuning::Lora(_) => self.architecture().pooler().is_some_and(|pooler| pooler.is_in_head),
+                ref tuning => *tuning == Tuning::All,
+            },
             Role::LoraA => self.options.lora().is_some_and(|lora| !lora.freeze_a),
             Role::LoraB | Role::Head => true,
         }
@@ -246,7 +318,7 @@ impl Model {
     /// New matrices are uniform within 1 / sqrt(inputs), as in PyTorch and peft. Stored runs with a frozen A rely on these draws.
     fn initial_values(&self, name: &str, shape: &[usize]) -> Result<Vec<f32>, Error> {
         let (role, len) = (self.role(name), shape.iter().product());
-        if role.is_stored() {
+        if self.is_loaded(name) {
             return Ok(self.base.tensor(name, shape)?.to_vec());
         }
         if role == Role::LoraB || shape.len() == 1 {

@@ -32,12 +32,22 @@ pub enum Task {
 /// Which weights are trained. A classification head always is.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Tuning {
-    /// Only a linear head on the frozen encoder's mean output.
+    /// Only a linear head on the frozen encoder's pooled output.
     Head,
     /// Low-rank adapters.
     Lora(Lora),
     /// All weights. Batch normalisation keeps its stored statistics.
     All,
+}
+
+/// How the outputs for a text's tokens become the input of a classifier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Pooling {
+    /// Their mean. It applies only where a head is trained on text.
+    Mean,
+    /// As the architecture's own classifier does: from an encoder's first token, or a decoder's last.
+    Model,
 }
 
 /// Low-rank adaptation (Hu et al., 2021): a layer computes W x + (alpha / rank) B A x.
@@ -64,8 +74,8 @@ impl Options {
         let family = config.family();
         let problem = match (self.task, &self.tuning) {
             (Task::NextToken, _) if matches!(family, Family::Bert | Family::ResNet) => format!(
-                "a {} model cannot predict the next token; use data with labels, or a Llama or GPT-2 model",
-                family.name()
+                "a {} model cannot predict the next token; use data with labels, or a Llama, Qwen, Gemma or GPT-2 model",
+                config.name()
             ),
             (Task::NextToken, Tuning::Head) => {
                 "training only a head needs data with labels; to predict tokens, train LoRA or all weights"

@@ -9,7 +9,7 @@ use crate::cost::Survey;
 use crate::graph::{self, Graph, Values};
 use crate::ops::LayerCache;
 use crate::scope::{Scope, Stage};
-use crate::{BatchLoss, Compute, Model, Task, Tuning};
+use crate::{BatchLoss, Compute, Model, Pooling, Task};
 use candle_core::{Context, Result, Tensor};
 use hcddl_kernels::elementwise::add_scaled;
 use hcddl_kernels::loss::softmax_cross_entropy;
@@ -25,8 +25,8 @@ pub(crate) struct Pass<'a> {
     pub survey: Option<Mutex<Survey>>,
     /// One for each layer during generation.
     pub caches: &'a [LayerCache],
-    /// The rotary table, which all layers share.
-    pub angles: OnceLock<Arc<[f32]>>,
+    /// The rotary tables of the layers without and with a sliding window.
+    pub angles: [OnceLock<Arc<[f32]>>; 2],
 }
 
 /// The ends of a stage's graph.
@@ -52,7 +52,7 @@ impl<'a> Pass<'a> {
             is_training: false,
             survey: None,
             caches: &[],
-            angles: OnceLock::new(),
+            angles: Default::default(),
         }
     }
 
@@ -71,7 +71,7 @@ impl<'a> Pass<'a> {
         match (s.stage.number, options.task) {
             (0, _) => architecture.embed(s, x),
             (number, _) if number <= sizes.layers => architecture.layer(s, number - 1, x),
-            (number, _) if number < self.head() && options.tuning == Tuning::Head => {
+            (number, _) if number < self.head() && self.model.pooling == Pooling::Mean => {
                 s.mean(&architecture.final_norm(s, x)?)
             }
             (number, _) if number < self.head() => architecture.pool(s, x),

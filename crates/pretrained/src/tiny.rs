@@ -1,6 +1,6 @@
 //! Tiny random models for tests.
 
-use crate::{Base, Config, Family, Model, Options, Parameter, Task, Tuning, peft};
+use crate::{Base, Config, Family, Model, Options, Parameter, Task, Tuning, export::peft};
 use hcddl_domain::rng::Stream;
 use serde_json::{Value, json};
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! GPT-2 (Radford et al., 2019), as transformers' `GPT2Model`.
 
-use super::{Architecture, Sizes};
+use super::{Architecture, MeanLayer, Sizes};
 use crate::Error;
 use crate::fields::Fields;
 use crate::ops::Heads;
@@ -33,7 +33,7 @@ impl Gpt2 {
                 vocabulary: fields.size("vocab_size", None)?,
                 positions: fields.size("n_positions", Some(1024))?,
             },
-            heads: Heads { queries: heads, keys: heads, size: width / heads, is_causal: true },
+            heads: Heads::new(heads, width / heads, true),
             inner: fields.size("n_inner", Some(4 * width))?,
             epsilon: fields.positive("layer_norm_epsilon", Some(1e-5))? as f32,
             activation: fields.activation("activation_function", Activation::GeluTanh)?,
@@ -72,6 +72,19 @@ impl Architecture for Gpt2 {
 
     fn language_head(&self) -> Option<&'static str> {
         Some(if self.is_tied { EMBEDDING } else { "lm_head" })
+    }
+
+    fn mean_layer(&self) -> Option<MeanLayer> {
+        let module = |name: &str| format!("transformer.h.{}.{name}", self.sizes.layers);
+        Some(MeanLayer {
+            config: serde_json::json!({"n_layer": self.sizes.layers + 1}),
+            heads: self.heads,
+            values: module("attn.c_attn"),
+            output: module("attn.c_proj"),
+            moved_norm: Some(["transformer.ln_f".to_owned(), module("ln_1")]),
+            output_norm: None,
+            neutral_scale: 1.0,
+        })
     }
 
     fn lora_targets(&self) -> &'static [&'static str] {

@@ -35,7 +35,13 @@ impl ResNet {
             })?;
         fields.only("global_pool", "avg")?;
         fields.read("model_args", Some(()), "the keys `layers` and `channels`", |arguments| {
-            arguments.as_object()?.keys().all(|key| key == "layers" || key == "channels").then_some(())
+            let is_known = |(key, value): (&String, &Value)| match key.as_str() {
+                "in_chans" => *value == CHANNELS,
+                "global_pool" => value == "avg",
+                key => ["layers", "channels", "num_classes", "zero_init_last", "drop_rate", "drop_path_rate"]
+                    .contains(&key),
+            };
+            arguments.as_object()?.iter().all(is_known).then_some(())
         })?;
         let four = |key, default: [usize; 4]| {
             fields.read(key, Some(default), "four positive integers", |list| {

@@ -26,15 +26,20 @@ pub(crate) struct Heads {
     pub keys: usize,
     pub size: usize,
     pub is_causal: bool,
+    /// The factor on the scores.
+    pub scale: f32,
+    /// How many keys a token sees at most, its own included.
+    pub window: Option<usize>,
 }
 
 impl Heads {
-    fn group(self) -> usize {
-        self.queries / self.keys
+    /// As many heads of keys as of queries, without a window.
+    pub fn new(count: usize, size: usize, is_causal: bool) -> Self {
+        Self { queries: count, keys: count, size, is_causal, scale: 1.0 / (size as f32).sqrt(), window: None }
     }
 
-    fn scale(self) -> f32 {
-        1.0 / (self.size as f32).sqrt()
+    fn group(self) -> usize {
+        self.queries / self.keys
     }
 }
 
@@ -201,7 +206,10 @@ impl Group {
                 &mut scores,
             );
             for (row, scores) in scores.chunks_exact_mut(keys).enumerate() {
-                masked_softmax(self.isa, scores, visible(first + row / group), self.heads.scale());
+                let visible = visible(first + row / group);
+                scores[..visible.saturating_sub(self.heads.window.unwrap_or(visible))]
+                    .fill(f32::NEG_INFINITY);
+                masked_softmax(self.isa, scores, visible, self.heads.scale);
             }
             visit(at, [rows, keys], &scores);
         }
@@ -229,7 +237,7 @@ impl Group {
             let (dy, mut dscores) = (self.matrix(&dy[at..]), vec![0.0; p.len()]);
             matmul(isa, 1, [keys, size, rows], Matrix::new(p, keys).transpose(), dy, &mut dv);
             matmul(isa, 1, [rows, keys, size], dy, self.matrix(&self.v).transpose(), &mut dscores);
-            softmax_backward(isa, p, &mut dscores, keys, self.heads.scale());
+            softmax_backward(isa, p, &mut dscores, keys, self.heads.scale);
             let dscores = Matrix::new(&dscores, keys);
             matmul(isa, 1, [rows, size, keys], dscores, self.matrix(&self.k), &mut dq[at..]);
             matmul(isa, 1, [keys, size, rows], dscores.transpose(), self.matrix(&self.q[at..]), &mut dk);

@@ -67,6 +67,12 @@ impl Softmax {
 }
 
 impl CrossEntropy {
+    /// Whether the target's share of the expectation is added apart. Once a token is learned, that share and the target's
+    /// embedding cancel, and only the rounding of a quantised multiplication would be left.
+    fn omits_target(&self) -> bool {
+        self.frozen.as_ref().is_some_and(Stored::is_quantised)
+    }
+
     /// Calls `visit(first token, tokens, logits)` for each chunk.
     fn sweep(&self, compute: Compute, x: &[f32], w: Matrix, visit: &mut dyn FnMut(usize, usize, &mut [f32])) {
         let (rows, x) = (self.targets.len(), Matrix::new(x, self.width));
@@ -100,6 +106,11 @@ impl Op for CrossEntropy {
                     softmaxes.iter_mut().zip(logits.chunks_mut(count)).zip(expected.chunks_mut(width))
                 {
                     softmax.absorb(isa, first, logits, expected);
+                    if self.omits_target()
+                        && let Some(term) = logits.get_mut(softmax.target.wrapping_sub(first))
+                    {
+                        *term = 0.0;
+                    }
                 }
             });
             if self.is_training {
@@ -129,6 +140,9 @@ impl Op for CrossEntropy {
             each_row().zip(dx.chunks_mut(width).zip(expected.chunks(width)))
         {
             w.read(softmax.target, dx);
+            if self.omits_target() {
+                scale(isa, dx, 1.0 - math::exp(softmax.target_logit - softmax.largest) / softmax.total);
+            }
             add_scaled(isa, dx, -1.0 / softmax.total, expected);
             scale(isa, dx, -dloss);
         }

@@ -4,6 +4,7 @@ use super::{Gradients, Inputs, Op};
 use crate::Compute;
 use hcddl_kernels::activation::{Activation, activate, activate_backward, swiglu, swiglu_backward};
 use hcddl_kernels::elementwise::add_scaled;
+use hcddl_kernels::rowwise::add_column_products;
 use hcddl_kernels::team;
 
 /// y = factor a + b, where b is optional.
@@ -22,6 +23,21 @@ impl Op for AddScaled {
 
     fn reads(&self, _: [bool; 3]) -> [bool; 3] {
         [false; 3]
+    }
+}
+
+/// y = a b.
+pub(crate) struct Multiply;
+
+impl Op for Multiply {
+    fn forward(&self, compute: Compute, [a, b, _]: Inputs, y: &mut [f32]) {
+        add_column_products(compute.isa, a, b, y);
+    }
+
+    fn backward(&self, compute: Compute, [a, b, _]: Inputs, dy: &[f32], [da, db, _]: Gradients) {
+        for (gradient, other) in [(da, b), (db, a)].into_iter().filter(|(gradient, _)| !gradient.is_empty()) {
+            add_column_products(compute.isa, dy, other, gradient);
+        }
     }
 }
 

@@ -10,10 +10,10 @@ mod window;
 
 pub(crate) use attention::{Attention, Heads, LayerCache};
 pub(crate) use cross_entropy::CrossEntropy;
-pub(crate) use elementwise::{Activate, AddScaled, SwiGlu};
+pub(crate) use elementwise::{Activate, AddScaled, Multiply, SwiGlu};
 pub(crate) use linear::MatMul;
 pub(crate) use norm::{BatchNorm, RowNorm};
-pub(crate) use rows::{Gather, Mean};
+pub(crate) use rows::{Gather, Mean, Sequence};
 pub(crate) use window::{MaxPool, Unfold, Windows};
 
 use crate::Compute;

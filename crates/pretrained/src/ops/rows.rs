@@ -1,4 +1,4 @@
-//! Selecting and averaging rows.
+//! Selecting, joining and averaging rows.
 
 use super::{Gradients, Inputs, Op, weight};
 use crate::Compute;
@@ -60,6 +60,35 @@ impl Op for Mean {
                     dy,
                 );
             }
+        }
+    }
+
+    fn reads(&self, _: [bool; 3]) -> [bool; 3] {
+        [false; 3]
+    }
+}
+
+/// Of the inputs patches, class token and positions: for each image the token and then its patches, plus the positions.
+pub(crate) struct Sequence {
+    pub tokens: usize,
+    pub width: usize,
+}
+
+impl Op for Sequence {
+    fn forward(&self, compute: Compute, [patches, class, positions]: Inputs, y: &mut [f32]) {
+        for (y, patches) in y.chunks_mut(positions.len()).zip(patches.chunks(positions.len() - self.width)) {
+            y[..self.width].copy_from_slice(class);
+            y[self.width..].copy_from_slice(patches);
+            add_scaled(compute.isa, y, 1.0, positions);
+        }
+    }
+
+    fn backward(&self, compute: Compute, _: Inputs, dy: &[f32], [dpatches, dclass, dpositions]: Gradients) {
+        let mut dpatches = dpatches.chunks_mut((self.tokens - 1) * self.width);
+        for dy in dy.chunks(self.tokens * self.width) {
+            dpatches.next().into_iter().for_each(|dpatches| dpatches.copy_from_slice(&dy[self.width..]));
+            add_scaled(compute.isa, dclass, 1.0, &dy[..dclass.len()]);
+            add_scaled(compute.isa, dpositions, 1.0, &dy[..dpositions.len()]);
         }
     }
 

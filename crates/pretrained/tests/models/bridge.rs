@@ -1,7 +1,7 @@
 //! Runs a script of bench/pretrained and computes what it asks for. Its end of the pipe is `native.py`.
 
 use hcddl_pretrained::{
-    Base, BatchLoss, Compute, Extent, Generation, Input, Lora, Model, Options, Task, Tuning,
+    Base, BatchLoss, BlockFormat, Compute, Extent, Generation, Input, Lora, Model, Options, Task, Tuning,
 };
 use serde_json::{Value, from_value, json};
 use std::fs;
@@ -43,6 +43,13 @@ pub fn serve(script: &str, arguments: &[String]) {
     assert!(child.wait().unwrap().success() && model.is_some(), "{script} failed");
 }
 
+pub fn quantised(base: &Base, format: BlockFormat) -> std::sync::Arc<Base> {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy(&base.files()[0], folder.path().join("config.json")).unwrap();
+    base.quantise(format, folder.path()).unwrap();
+    Base::open(folder.path()).unwrap()
+}
+
 fn open(request: &Value) -> Model {
     let tuning = match request["tuning"].as_str().unwrap() {
         "head" => Tuning::Head,
@@ -56,7 +63,10 @@ fn open(request: &Value) -> Model {
         0 => Task::NextToken,
         classes => Task::Classify { classes },
     };
-    let base = Base::open(Path::new(request["folder"].as_str().unwrap())).unwrap();
+    let mut base = Base::open(Path::new(request["folder"].as_str().unwrap())).unwrap();
+    if let Some(bits) = request["bits"].as_u64() {
+        base = quantised(&base, if bits == 4 { BlockFormat::Q4 } else { BlockFormat::Q8 });
+    }
     Model::new(base, Options { task, tuning, seed: 1 }).unwrap()
 }
 

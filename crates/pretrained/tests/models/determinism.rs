@@ -5,7 +5,7 @@ use hcddl_kernels::Isa;
 use hcddl_pretrained::{Compute, Family, Generation, Input, Tuning};
 
 /// Of the weights after two steps; the second has a B that is not zero.
-fn digest(case: &Case, compute: Compute) -> u64 {
+pub fn digest(case: &Case, compute: Compute) -> u64 {
     let (mut weights, mut gradient) = (case.model.initial().unwrap(), vec![f32::NAN; case.model.size()]);
     for _ in 0..2 {
         case.model.gradient(&weights, case.input(0), &case.targets, &mut gradient, compute).unwrap();

@@ -3,6 +3,7 @@
 mod bridge;
 mod determinism;
 mod memory;
+mod quantised;
 mod refusals;
 
 use hcddl_pretrained::{Base, Family, IGNORE, Input, Lora, Model, Options, Task, Tuning, write_tiny};
@@ -36,9 +37,14 @@ impl Case {
     const ROWS: usize = 5;
 
     fn new(family: Family, tuning: Tuning) -> Self {
+        Self::on(Base::open(folder(family).path()).unwrap(), tuning)
+    }
+
+    fn on(base: std::sync::Arc<Base>, tuning: Tuning) -> Self {
+        let family = base.config().family();
         let generates = matches!(family, Family::Llama | Family::Gpt2) && tuning != Tuning::Head;
         let options = Options { task: if generates { Task::NextToken } else { CLASSIFY }, tuning, seed: 3 };
-        let model = Model::new(Base::open(folder(family).path()).unwrap(), options).unwrap();
+        let model = Model::new(base, options).unwrap();
         let text = |shift: usize| {
             let token = |i: usize| {
                 if i % LENGTH + i / LENGTH < LENGTH { ((i + shift) * 37 % VOCABULARY) as u32 } else { IGNORE }

@@ -1,5 +1,6 @@
 //! Adapters in the format of the peft library.
 
+use crate::model::Role;
 use crate::{Error, Family, Model, Parameter, Task};
 use safetensors::tensor::TensorView;
 use safetensors::{Dtype, SafeTensorError};
@@ -26,17 +27,25 @@ impl Model {
             ));
         };
         self.check_size(weights)?;
-        let mut tensors = Vec::new();
+        let adapted: Vec<_> = self.survey.adaptable.iter().filter(|layer| lora.adapts(layer)).collect();
+        let (mut tensors, mut saved) = (Vec::new(), std::collections::BTreeSet::new());
         for Parameter { name, shape } in
             self.survey.tensors.iter().filter(|tensor| !self.role(&tensor.name).is_stored())
         {
-            let exported = Parameter { name: format!("base_model.model.{name}"), shape: shape.clone() };
+            let (module, last) = name.rsplit_once('.').unwrap_or_default();
+            let inner = if adapted.iter().any(|layer| *layer == module) { ".base_layer" } else { "" };
+            if matches!(self.role(name), Role::Head | Role::Pooler) && inner.is_empty() {
+                // RoBERTa's two layers are one module.
+                saved.insert(if module.starts_with("classifier.") { "classifier" } else { module });
+            }
+            let exported =
+                Parameter { name: format!("base_model.model.{module}{inner}.{last}"), shape: shape.clone() };
             tensors.push((exported, self.values(weights, name, shape)?));
         }
         let (family, classifies) = (self.base.config().family(), self.options.task != Task::NextToken);
         let config = json!({
             "peft_type": "LORA",
-            "task_type": (family != Family::ResNet).then_some(if classifies { "SEQ_CLS" } else { "CAUSAL_LM" }),
+            "task_type": self.base.config().image().is_none().then_some(if classifies { "SEQ_CLS" } else { "CAUSAL_LM" }),
             "base_model_name_or_path": base_name,
             "revision": revision,
             "r": lora.rank,
@@ -45,8 +54,8 @@ impl Model {
             "bias": "none",
             "fan_in_fan_out": family == Family::Gpt2,
             // Full names, so that peft cannot match further modules.
-            "target_modules": self.survey.adaptable.iter().filter(|layer| lora.adapts(layer)).collect::<Vec<_>>(),
-            "modules_to_save": classifies.then(|| [self.classifier().0]),
+            "target_modules": adapted,
+            "modules_to_save": classifies.then_some(saved),
             "inference_mode": true,
         });
         let weights = serialize(&tensors).map_err(|error| Error::Internal(error.to_string()))?;
