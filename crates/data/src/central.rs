@@ -101,7 +101,7 @@ pub(crate) fn reader_of(
         return Err(super::protection::overlapping_windows());
     }
     protection.map_or(Ok(()), |protection| protection.check(data))?;
-    if choice.name != "table" {
+    if !["table", "documents"].contains(&choice.name.as_str()) {
         ModelNeeds::take(&mut choice);
     }
     // Only these hold out test samples themselves.

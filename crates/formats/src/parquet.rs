@@ -1,12 +1,16 @@
 //! Parquet, in batches of each column. The library's row interface would allocate a name for every cell.
 
-use hcddl_data::dataset::readers::{Cell, DAY_SECONDS, Record, Result, Source, TableError, Visit, listed};
+use hcddl_data::dataset::readers::{
+    Cell, DAY_SECONDS, Record, Result, Source, TableError, Visit, VisitObject, listed,
+};
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl};
 use parquet::data_type::DataType;
 use parquet::errors::ParquetError;
 use parquet::file::reader::{FileReader, SerializedFileReader};
+use parquet::record::{Field, Row};
 use parquet::schema::types::ColumnDescriptor;
+use serde_json::{Map, Value};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -178,7 +182,37 @@ impl Parquet {
     }
 }
 
+/// Leaves out nulls: Parquet gives every record the fields that any of them has.
+fn object(row: &Row) -> Map<String, Value> {
+    let present = row.get_column_iter().filter(|(_, field)| **field != Field::Null);
+    present.map(|(name, field)| (name.clone(), value(field))).collect()
+}
+
+fn value(field: &Field) -> Value {
+    match field {
+        Field::Str(text) => text.as_str().into(),
+        Field::Bytes(bytes) => bytes.as_utf8().ok().into(),
+        Field::Group(row) => object(row).into(),
+        Field::ListInternal(list) => list.elements().iter().map(value).collect(),
+        Field::MapInternal(map) => map
+            .entries()
+            .iter()
+            .map(|(key, field)| {
+                (value(key).as_str().map_or_else(|| key.to_string(), str::to_owned), value(field))
+            })
+            .collect(),
+        other => other.to_string().parse().unwrap_or_else(|_| other.to_string().into()),
+    }
+}
+
 impl Source for Parquet {
+    fn objects(&self, visit: VisitObject<'_>) -> Result<()> {
+        let (damaged, file) =
+            (|error| TableError::damaged(&self.path, "Parquet", error), reader(&self.path)?);
+        let rows = file.get_row_iter(None).map_err(damaged)?;
+        rows.zip(1..).try_for_each(|(row, number)| visit(number, Ok(object(&row.map_err(damaged)?))))
+    }
+
     fn scan(&self, visit: Visit<'_>) -> Result<()> {
         let damaged = |error: ParquetError| TableError::damaged(&self.path, "Parquet", error);
         let file = reader(&self.path)?;

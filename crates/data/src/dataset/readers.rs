@@ -5,7 +5,7 @@ pub use super::files::{Unpacked, open, wrong};
 pub use super::table::cell::{Cell, Record};
 pub use super::table::date::{DAY_SECONDS, days};
 pub use super::table::error::{Result, TableError, listed, quoted};
-pub use super::table::format::{Source, Visit, head, unpacked};
+pub use super::table::format::{Source, Visit, VisitObject, head, unpacked};
 
 use hcddl_domain::OptionError;
 use hcddl_domain::addition::Addition;

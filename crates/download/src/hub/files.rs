@@ -35,7 +35,10 @@ pub fn collect(
         return Err(no_weights(name, listed));
     }
     let optional = OPTIONAL.into_iter().filter(|file| listed.contains(*file));
-    let small: Vec<&str> = [CONFIG].into_iter().chain(optional).chain(sharded.then_some(INDEX)).collect();
+    // Early BERT models have only their vocabulary.
+    let words = Some("vocab.txt").filter(|file| listed.contains(*file) && !listed.contains("tokenizer.json"));
+    let small: Vec<&str> =
+        [CONFIG].into_iter().chain(optional).chain(words).chain(sharded.then_some(INDEX)).collect();
     small.iter().try_for_each(|file| obtain(file))?;
     let shards = if sharded { shards(&folder.join(INDEX))? } else { [WEIGHTS.to_owned()].into() };
     shards.iter().try_for_each(|file| require(name, listed, file))?;

@@ -47,6 +47,7 @@ pub struct Hub {
     client: Client,
     endpoint: String,
     cache: PathBuf,
+    assets: PathBuf,
     offline: bool,
 }
 
@@ -90,6 +91,7 @@ impl Hub {
                 .trim_end_matches('/')
                 .to_owned(),
             cache: std::path::absolute(&cache).unwrap_or(cache),
+            assets: path(&["HF_ASSETS_CACHE"], home.join("assets")),
             offline: is_on(&["HF_HUB_OFFLINE", "TRANSFORMERS_OFFLINE"]),
         }
     }
@@ -104,6 +106,12 @@ impl Hub {
     #[must_use]
     pub fn cache(&self) -> &Path {
         &self.cache
+    }
+
+    /// Where libraries keep what they derive from models.
+    #[must_use]
+    pub fn assets(&self) -> &Path {
+        &self.assets
     }
 
     /// The model in the folder `from`, or else the one of that name, at a branch, tag or commit (`main` by default).

@@ -35,7 +35,7 @@ struct Blob {
 
 impl Repository<'_> {
     pub fn list(&self, retry: bool) -> Result<Listing, HubError> {
-        let Hub { client, endpoint, offline, cache } = self.hub;
+        let Hub { client, endpoint, offline, cache, .. } = self.hub;
         if *offline {
             return Err(HubError::Offline {
                 name: self.name.into(),

@@ -1,10 +1,9 @@
 //! The training and test documents of a scenario or a site.
 
-use super::read::{self, Content, Document, Format};
+use super::files::{EXTENSIONS, Files};
+use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
-use crate::dataset::files::wrong;
-use crate::dataset::images::{name, select};
 use crate::dataset::unit::RecordKeys;
 use crate::dataset::{DataSet, Samples, shuffled};
 use crate::shape::{DataShape, Input, Output};
@@ -14,42 +13,15 @@ use std::path::{Path, PathBuf};
 
 /// Documents that were read, but not tokenised yet.
 pub struct Corpus {
-    train: Vec<Document>,
+    pub(super) train: Vec<Document>,
     test: Vec<Document>,
     options: Options,
-    /// Entries of folders that are not text files.
-    unread: usize,
-}
-
-/// The file itself, or the text files in a folder.
-fn files(path: &Path, unread: &mut Vec<PathBuf>) -> Result<Vec<PathBuf>, OptionError> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let found = select(path, |file| !file.is_dir() && Format::of(file).is_some(), unread)?;
-    if found.is_empty() {
-        Err(wrong(path, "holds no text files", ".txt, .md, .jsonl, .csv or .tsv"))
-    } else {
-        Ok(found)
-    }
-}
-
-fn is_named_test(path: &Path) -> bool {
-    name(path).to_lowercase().split(|c: char| !c.is_alphabetic()).any(|word| word == "test")
+    files: Files,
 }
 
 impl Corpus {
     pub(super) fn open(train: &Path, test: Option<&Path>, options: &Options) -> Result<Self, OptionError> {
-        let mut unread = Vec::new();
-        let mut train_files = files(train, &mut unread)?;
-        let test_files = match test {
-            Some(test) => files(test, &mut unread)?,
-            None if options.train.is_some() => Vec::new(),
-            None => train_files.iter().filter(|file| is_named_test(file)).cloned().collect(),
-        };
-        if train.is_dir() {
-            train_files.retain(|file| !test_files.contains(file));
-        }
+        let files = Files::find(train, test, options)?;
         let read = |files: &[PathBuf]| -> Result<Vec<Document>, OptionError> {
             let mut documents = Vec::new();
             for file in files {
@@ -57,12 +29,8 @@ impl Corpus {
             }
             Ok(documents)
         };
-        let corpus = Self {
-            train: read(&train_files)?,
-            test: read(&test_files)?,
-            options: options.clone(),
-            unread: unread.len(),
-        };
+        let corpus =
+            Self { train: read(&files.train)?, test: read(&files.test)?, options: options.clone(), files };
         corpus.check_labels()?;
         if options.isolates_records
             && matches!(corpus.train[..], [Document { content: Content::Plain(_), .. }])
@@ -96,11 +64,15 @@ impl Corpus {
     fn check_labels(&self) -> Result<(), OptionError> {
         let Options { label, classes, assistant_only, .. } = &self.options;
         match (label, self.documents().find(|document| document.label.is_none())) {
-            (None, _) if classes.is_some() => Err(refusal("classes", "classes need labelled text", "set `label`")),
-            (Some(_), _) if *assistant_only => Err(refusal("assistant_only", "a classifier has no loss per token", "remove it")),
+            (None, _) if classes.is_some() => {
+                Err(refusal("classes", "classes need labelled text", "set `label`"))
+            }
+            (Some(_), _) if *assistant_only => {
+                Err(refusal("assistant_only", "a classifier has no loss per token", "remove it"))
+            }
             (Some(field), Some(document)) => Err(document.place.error(
                 &format!("has no class in a field `{field}`"),
-                "classification needs JSON Lines or CSV with one label per record; name its field in `dataset.label`",
+                "classification needs records with one label each; name its field in `dataset.label`",
             )),
             _ => Ok(()),
         }
@@ -130,7 +102,7 @@ impl Corpus {
             let message = format!("the number of classes is {}", classes.len());
             return Err(OptionError::new("label", message, "2 to 65536"));
         }
-        let notes = self.notes(train.truncated + test.truncated, train.skipped + test.skipped);
+        let notes = self.notes([&train, &test], encoder);
         let (train, test) = match self.test.is_empty() {
             true => self.hold_out(train, seed),
             false => (train.into_samples(is_labelled), test.into_samples(is_labelled)),
@@ -190,14 +162,24 @@ impl Corpus {
         (all.select(&train), all.select(&test))
     }
 
-    fn notes(&self, truncated: usize, skipped: usize) -> Vec<String> {
-        let Self { options, unread, .. } = self;
+    fn notes(&self, [train, test]: [&Rows; 2], encoder: &Encoder) -> Vec<String> {
+        let (options, unread, left_out) = (&self.options, self.files.unread.len(), self.files.left_out);
+        let (truncated, split, skipped) =
+            (train.truncated + test.truncated, train.split + test.split, train.skipped + test.skipped);
+        let (all, longest) = (self.documents().count(), train.longest.max(test.longest));
+        let is_labelled = options.label.is_some();
         let has_unused_labels =
             options.label.is_none() && self.documents().any(|document| document.label.is_some());
         let notes = [
-            (truncated > 0).then(|| format!("{truncated} texts are truncated to {} tokens (`dataset.length`)", options.length())),
+            (truncated > 0 && !is_labelled).then(|| {
+                let length = options.length.unwrap_or(encoder.positions);
+                format!("{truncated} of {all} chats are truncated to {length} tokens (`dataset.length`); the longest has {longest}")
+            }),
+            (split > 0).then(|| format!("{split} of {all} records are longer than `dataset.length`, and are cut into rows that do not see each other; the longest has {longest} tokens")),
+            (left_out > 0).then(|| format!("{left_out} files are not trained on, because they are named as a README, a licence, or test or validation data")),
+            (truncated > 0 && is_labelled).then(|| format!("{truncated} texts are truncated to {} tokens (`dataset.length`)", options.length())),
             (skipped > 0).then(|| format!("{skipped} documents have no token to predict and are skipped")),
-            (*unread > 0).then(|| format!("{unread} files or subfolders are not read: text must be in .txt, .md, .jsonl, .csv or .tsv files")),
+            (unread > 0).then(|| format!("{unread} files or subfolders are not read: text must be in {EXTENSIONS} files")),
             has_unused_labels.then(|| "the model learns to predict the next token and ignores the field `label`; to classify, set `dataset.label: label`".to_owned()),
         ];
         notes.into_iter().flatten().collect()

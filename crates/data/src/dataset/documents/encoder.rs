@@ -2,14 +2,10 @@
 
 use super::read::Place;
 use super::tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
-use super::{TEXT_MODEL, refusal};
-use crate::dataset::files::{read_text, wrong};
+use super::{Chat, LENGTH, TEXT_MODEL, TextModel, refusal};
 use hcddl_domain::addition::Addition;
 use hcddl_domain::{Choice, OptionError};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use std::collections::BTreeMap;
-use std::path::Path;
+use serde::Deserialize;
 
 /// Long texts are tokenised in pieces of about this many bytes, because the tokenizer needs `WORKING_BYTES` for each.
 const PIECE_BYTES: usize = 1 << 14;
@@ -18,63 +14,15 @@ const WORKING_BYTES: u64 = 200;
 const CONTEXT_CHARS: usize = 64;
 const CUTS_TRIED: usize = 16;
 
-/// What a dataset needs of a model.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TextModel {
-    tokenizer: String,
-    chat_template: Option<String>,
-    special_tokens: BTreeMap<String, String>,
-    vocabulary: usize,
-    end_token: Option<u32>,
-}
-
-impl TextModel {
-    /// The files of a model's folder that it is read from.
-    pub const FILES: [&str; 3] = ["tokenizer.json", "tokenizer_config.json", "chat_template.jinja"];
-
-    /// Reads it from a model's folder. `end_token` applies if the tokenizer names none.
-    ///
-    /// # Errors
-    /// The tokenizer is missing, or a file cannot be read.
-    pub fn read(folder: &Path, vocabulary: usize, end_token: Option<u32>) -> Result<Self, OptionError> {
-        let [tokenizer, config, template] = Self::FILES.map(|name| folder.join(name));
-        if !tokenizer.is_file() {
-            let message = format!("`{}` has no tokenizer.json", folder.display());
-            return Err(refusal(
-                "",
-                message,
-                "save the model's tokenizer there with `tokenizer.save_pretrained`",
-            ));
-        }
-        let optional = |path: &Path| path.is_file().then(|| read_text(path)).transpose();
-        let settings: Value = serde_json::from_str(optional(&config)?.as_deref().unwrap_or("{}"))
-            .map_err(|error| wrong(&config, &format!("is damaged: {error}"), ""))?;
-        let special = |name: &str| {
-            let token = settings[name].as_str().or(settings[name]["content"].as_str())?;
-            Some((name.to_owned(), token.to_owned()))
-        };
-        let inline = &settings["chat_template"];
-        let default = inline.as_array().and_then(|named| named.iter().find(|one| one["name"] == "default"));
-        let inline = default.map_or(inline, |one| &one["template"]).as_str().map(str::to_owned);
-        Ok(Self {
-            tokenizer: read_text(&tokenizer)?,
-            chat_template: optional(&template)?.or(inline),
-            special_tokens: ["bos_token", "eos_token", "unk_token", "pad_token"]
-                .into_iter()
-                .filter_map(special)
-                .collect(),
-            vocabulary,
-            end_token,
-        })
-    }
-}
-
 /// Turns text into token ids and back.
 pub struct Encoder {
     tokenizer: Box<dyn Tokenizer>,
     /// A template that cannot be parsed matters only for chats.
     template: Result<Box<dyn ChatTemplate>, String>,
+    has_template: bool,
     pub(super) vocabulary: usize,
+    /// The most tokens in a row.
+    pub(super) positions: usize,
     end_token: Option<u32>,
     /// Whether errors leave out what the template says, since it may quote a message.
     is_redacting: bool,
@@ -100,14 +48,23 @@ impl Encoder {
     pub fn new(model: TextModel) -> Result<Self, OptionError> {
         let tools = TextTools::linked("tokenizers")?;
         let tokenizer = (tools.tokenizer)(&model.tokenizer).map_err(failed)?;
+        let has_template = model.chat_template.is_some();
         let template = model.chat_template.ok_or_else(|| "the model has no chat template".to_owned());
         let template = template.and_then(|source| {
-            (tools.template)(source, &model.special_tokens)
+            (tools.template)(source, &model.special_tokens, model.date.as_deref())
                 .map_err(|error| format!("the model's chat template is not supported: {error}"))
         });
         let named = model.special_tokens.get("eos_token").and_then(|token| tokenizer.id(token));
         let end_token = named.or(model.end_token).filter(|id| (*id as usize) < model.vocabulary);
-        Ok(Self { tokenizer, template, vocabulary: model.vocabulary, end_token, is_redacting: false })
+        Ok(Self {
+            tokenizer,
+            template,
+            has_template,
+            positions: model.positions.unwrap_or(LENGTH),
+            vocabulary: model.vocabulary,
+            end_token,
+            is_redacting: false,
+        })
     }
 
     pub(crate) fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
@@ -127,6 +84,12 @@ impl Encoder {
     #[must_use]
     pub fn end_token(&self) -> Option<u32> {
         self.end_token
+    }
+
+    /// The id of one token.
+    #[must_use]
+    pub fn id(&self, token: &str) -> Option<u32> {
+        self.tokenizer.id(token)
     }
 
     /// The text that `new` tokens add to a prompt.
@@ -214,24 +177,37 @@ impl Encoder {
         })
     }
 
+    /// A prompt, and any completion with the end token, as one text. Each id comes with whether it is of the completion.
+    fn completion(&self, chat: &Chat) -> Result<Vec<(u32, bool)>, OptionError> {
+        let texts = || {
+            chat.messages.iter().map(|message| {
+                (message["content"].as_str().unwrap_or_default(), message["role"] == "assistant")
+            })
+        };
+        let (text, prompt): (String, usize) = (
+            texts().map(|(text, _)| text).collect(),
+            texts().filter(|(_, is_answer)| !is_answer).map(|(text, _)| text.len()).sum(),
+        );
+        let Tokens { ids, ends } = self.encode(&text, true)?;
+        let end = self.end_token.filter(|_| text.len() > prompt).map(|id| (id, true));
+        Ok(self.checked(ids)?.into_iter().zip(ends.iter().map(|end| *end > prompt)).chain(end).collect())
+    }
+
     /// The ids of a chat. The template writes the special tokens itself.
-    pub(super) fn chat(
-        &self,
-        messages: &[Value],
-        is_prompt: bool,
-        place: &Place,
-    ) -> Result<Vec<u32>, OptionError> {
-        self.ids(&self.with_template(place, |template| template.render(messages, is_prompt))?, false)
+    pub(super) fn chat(&self, chat: &Chat, is_prompt: bool, place: &Place) -> Result<Vec<u32>, OptionError> {
+        if chat.is_completion && !self.has_template {
+            return Ok(self.completion(chat)?.into_iter().map(|(id, _)| id).collect());
+        }
+        self.ids(&self.with_template(place, |template| template.render(chat, is_prompt))?, false)
     }
 
     /// The ids of a chat, each with whether the assistant wrote it.
-    pub(super) fn attributed(
-        &self,
-        messages: &[Value],
-        place: &Place,
-    ) -> Result<Vec<(u32, bool)>, OptionError> {
-        let text = self.with_template(place, |template| template.render(messages, false))?;
-        let spans = self.with_template(place, |template| template.assistant_spans(messages, &text))?;
+    pub(super) fn attributed(&self, chat: &Chat, place: &Place) -> Result<Vec<(u32, bool)>, OptionError> {
+        if chat.is_completion && !self.has_template {
+            return self.completion(chat);
+        }
+        let text = self.with_template(place, |template| template.render(chat, false))?;
+        let spans = self.with_template(place, |template| template.assistant_spans(chat, &text))?;
         let Tokens { ids, ends } = self.encode(&text, false)?;
         let is_inside = |end: &usize| spans.iter().any(|span| span.start < *end && *end <= span.end);
         Ok(self.checked(ids)?.into_iter().zip(ends.iter().map(is_inside)).collect())

@@ -2,7 +2,7 @@
 
 use super::read::{self, Content, Document, Place};
 use super::rows::Rows;
-use super::{Encoder, Options};
+use super::{Chat, Encoder, Options};
 use crate::dataset::raw::Inputs;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
@@ -10,14 +10,21 @@ use serde_json::json;
 use std::path::Path;
 
 /// How records are read. Model files store it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Fields {
     pub(super) text: String,
     pub(super) label: Option<String>,
     /// New text needs no group.
     #[serde(skip)]
     pub(super) group: Option<String>,
-    /// Tokens per row.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) assistant_only: bool,
+    #[serde(skip)]
+    pub(super) is_former: bool,
+    /// A question needs no answer.
+    #[serde(skip)]
+    pub(super) is_input: bool,
+    /// Tokens per row of a classifier.
     pub length: usize,
 }
 
@@ -32,8 +39,8 @@ pub struct Prompt {
 fn shown(content: &Content) -> String {
     match content {
         Content::Plain(text) | Content::Text(text) => text.clone(),
-        Content::Chat(messages) => {
-            messages.last().and_then(|last| last["content"].as_str()).unwrap_or_default().to_owned()
+        Content::Chat(chat) => {
+            chat.messages.last().and_then(|last| last["content"].as_str()).unwrap_or_default().to_owned()
         }
     }
 }
@@ -41,12 +48,12 @@ fn shown(content: &Content) -> String {
 impl Fields {
     pub(in crate::dataset) fn of(choice: &Choice) -> Option<Self> {
         let mut choice = choice.clone();
-        choice.options.retain(|key, _| ["text", "label", "length"].contains(&key.as_str()));
+        choice.options.retain(|key, _| ["text", "label", "length", "assistant_only"].contains(&key.as_str()));
         Options::from_choice(&choice).ok().map(|options| options.fields())
     }
 
     fn documents(&self, path: &Path) -> Result<Vec<Document>, OptionError> {
-        let documents = read::file(path, self)?;
+        let documents = read::file(path, &Self { is_input: true, ..self.clone() })?;
         let [Document { content: Content::Plain(text), place, .. }] = &documents[..] else {
             return Ok(documents);
         };
@@ -98,13 +105,13 @@ impl Fields {
     ) -> Result<Vec<Prompt>, OptionError> {
         let prompt = |Document { mut content, place, .. }: Document| {
             let ids = match &mut content {
-                Content::Chat(messages) => {
+                Content::Chat(chat) => {
                     // A held-out chat ends with the answer that the model is asked for.
-                    messages.pop_if(|last| last["role"] == "assistant");
-                    encoder.chat(messages, true, &place)?
+                    chat.messages.pop_if(|last| last["role"] == "assistant");
+                    encoder.chat(chat, true, &place)?
                 }
                 Content::Text(text) if is_chat => {
-                    encoder.chat(&[json!({"role": "user", "content": text})], true, &place)?
+                    encoder.chat(&Chat::new(vec![json!({"role": "user", "content": text})]), true, &place)?
                 }
                 Content::Plain(text) | Content::Text(text) => encoder.ids(text, true)?,
             };

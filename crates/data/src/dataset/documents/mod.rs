@@ -5,21 +5,31 @@
 
 mod corpus;
 mod encoder;
+mod files;
 mod inputs;
+mod outline;
 mod read;
+mod record;
 mod rows;
+mod text_model;
 mod tokenizer;
 
 pub use corpus::Corpus;
-pub use encoder::{Encoder, TextModel};
+pub use encoder::Encoder;
 pub use inputs::{Fields, Prompt};
+pub use outline::{Outline, outline, size};
 pub(crate) use rows::empty_set;
-pub use tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
+pub use text_model::TextModel;
+pub use tokenizer::{
+    Chat, ChatTemplate, Failure, SpecialTokens, TemplateError, TextTools, Tokenizer, Tokens,
+};
 
 use super::BuildData;
 use super::files::given;
+use super::table::ModelNeeds;
 use crate::protection::Protection;
 use hcddl_domain::{Choice, OptionError, Row, options};
+use read::Content;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -29,25 +39,28 @@ pub const NAME: &str = "documents";
 /// The internal option that holds the [`TextModel`]. It holds contents and no paths, so that a site can be asked about its
 /// text before the model is pushed to it.
 pub const TEXT_MODEL: &str = "text model";
-/// The default of `length`.
+/// The default of `length` for plain text.
 pub const LENGTH: usize = 128;
+/// The same for records of text. A record may be a whole book, and memory grows with a row.
+pub const RECORD_LENGTH: usize = 512;
 const TEST_FRACTION: f64 = 0.1;
 
 #[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Options {
-    /// A text file, JSON Lines (`.jsonl`) with `text` or `messages`, a CSV file with a header, or a folder of such files.
-    /// At a site, the default is every such file without `test` in its name.
+    /// A text file; records of text or chats in JSON, JSON Lines, CSV, Parquet or xlsx; or a folder of such files, whose test
+    /// files are held out. At a site, the default is its folder.
     train: Option<PathBuf>,
     /// The test file or folder. Without it, `test_fraction` is held out.
     test: Option<PathBuf>,
     /// The fraction of records, or of rows of plain text, that is held out if there is no test file. Default: 0.1.
     test_fraction: Option<f64>,
-    /// Tokens per row. Labelled text is truncated to it. Default: 128, or the model's limit if that is lower.
+    /// The most tokens in a row. Chats and labelled text are truncated to it, and other text fills several rows. Default: the
+    /// model's limit for chats, 512 for records of text and 128 for plain text.
     length: Option<usize>,
     /// The field or column with the text.
     text: String,
-    /// The field or column with the class. Without it, a language model predicts the next token. Default for BERT: `label`.
+    /// The field or column with the class. Without it, a language model predicts the next token. Default for encoders: `label`.
     label: Option<String>,
     /// The class names, in the order of the model's outputs. Default: all labels, sorted.
     classes: Option<Vec<String>>,
@@ -58,6 +71,9 @@ pub(crate) struct Options {
     group: Option<String>,
     #[serde(skip)]
     isolates_records: bool,
+    /// The run began under 0.2.0, and keeps the rows that it had.
+    #[serde(skip)]
+    is_former: bool,
 }
 
 impl Default for Options {
@@ -73,6 +89,7 @@ impl Default for Options {
             assistant_only: false,
             group: None,
             isolates_records: false,
+            is_former: false,
         }
     }
 }
@@ -83,7 +100,8 @@ impl Options {
         let options = own.map(|(key, value)| (key.clone(), value.clone())).collect();
         let mut own = Choice { options, ..Choice::named(NAME) };
         let isolates_records = Protection::take(&mut own).is_some_and(Protection::isolates_units);
-        let options = Self { isolates_records, ..own.options()? };
+        let is_former = ModelNeeds::take(&mut own).is_former;
+        let options = Self { isolates_records, is_former, ..own.options()? };
         OptionError::check(options.length() >= 2, "length", options.length(), "2 or more tokens")?;
         if let Some(fraction) = options.test_fraction {
             OptionError::check((0.0..1.0).contains(&fraction), "test_fraction", fraction, "0 to below 1")?;
@@ -106,12 +124,24 @@ impl Options {
         self.length.unwrap_or(LENGTH)
     }
 
+    fn length_of(&self, content: &Content, encoder: &Encoder) -> usize {
+        let default = match content {
+            Content::Plain(_) => LENGTH,
+            Content::Text(_) => RECORD_LENGTH,
+            Content::Chat(_) => usize::MAX,
+        };
+        self.length.unwrap_or(default.min(encoder.positions))
+    }
+
     fn fields(&self) -> Fields {
         Fields {
             text: self.text.clone(),
             label: self.label.clone(),
             group: self.group.clone(),
             length: self.length(),
+            assistant_only: self.assistant_only,
+            is_former: self.is_former,
+            is_input: false,
         }
     }
 
@@ -132,7 +162,7 @@ fn refusal(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Op
 pub(super) fn row() -> Row<BuildData> {
     Row {
         name: NAME,
-        summary: "your own text for a `pretrained` model: plain text, JSON Lines of text or chats, or labelled text",
+        summary: "your own text for a `pretrained` model: plain text, labelled text, or chats as messages, Alpaca, ShareGPT or prompt and completion",
         example: "{name: documents, train: notes.txt, text: text, assistant_only: false}",
         positional: &["train"],
         options: options::<Options>,

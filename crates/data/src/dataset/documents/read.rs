@@ -1,8 +1,10 @@
 //! Reads documents from files. Errors name the file and line, and never quote the text: they may leave a site.
 
-use super::{Fields, refusal};
+use super::record::document;
+use super::{Chat, Fields, refusal};
 use crate::dataset::files::{read_text, wrong};
 use crate::dataset::images::name;
+use crate::dataset::table::format::{Damage, objects};
 use crate::dataset::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
 use serde_json::{Map, Value, json};
@@ -13,16 +15,20 @@ use std::sync::Arc;
 pub(super) enum Format {
     Plain,
     JsonLines,
-    Delimited(u8),
+    Json,
+    Delimited,
+    /// Parquet or a workbook.
+    Binary,
 }
 
 impl Format {
     pub fn of(path: &Path) -> Option<Self> {
         match name(path).to_lowercase().trim_end_matches(".gz").rsplit_once('.')?.1 {
             "txt" | "md" | "text" => Some(Self::Plain),
-            "jsonl" | "ndjson" | "json" => Some(Self::JsonLines),
-            "csv" => Some(Self::Delimited(b',')),
-            "tsv" => Some(Self::Delimited(b'\t')),
+            "jsonl" | "ndjson" => Some(Self::JsonLines),
+            "json" => Some(Self::Json),
+            "csv" | "tsv" => Some(Self::Delimited),
+            "parquet" | "pq" | "xlsx" => Some(Self::Binary),
             _ => None,
         }
     }
@@ -32,8 +38,7 @@ pub(super) enum Content {
     /// A whole file.
     Plain(String),
     Text(String),
-    /// Messages that all have a `role` and a `content`.
-    Chat(Vec<Value>),
+    Chat(Chat),
 }
 
 pub(super) struct Document {
@@ -57,7 +62,7 @@ impl Document {
         }
         let content = match &self.content {
             Content::Plain(text) | Content::Text(text) => json!([text, self.label]),
-            Content::Chat(messages) => json!([messages, self.label]),
+            Content::Chat(chat) => json!([chat.messages, self.label]),
         };
         Ok(records.key(content.to_string().as_bytes()))
     }
@@ -71,118 +76,57 @@ pub(super) struct Place {
 
 impl Place {
     pub fn error(&self, problem: &str, hint: &str) -> OptionError {
-        refusal("", format!("line {} of `{}` {problem}", self.line, self.file.display()), hint)
+        let unit = if matches!(Format::of(&self.file), Some(Format::Json | Format::Binary)) {
+            "record"
+        } else {
+            "line"
+        };
+        refusal("", format!("{unit} {} of `{}` {problem}", self.line, self.file.display()), hint)
     }
 }
 
 /// The documents of a file; at least one.
 pub(super) fn file(path: &Path, fields: &Fields) -> Result<Vec<Document>, OptionError> {
-    let (text, start) = (read_text(path)?, Place { file: path.into(), line: 1 });
-    let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    let documents = match Format::of(path).unwrap_or(Format::Plain) {
-        _ if first.is_empty() => Vec::new(),
-        Format::JsonLines => json_lines(&text, &start, fields)?,
-        Format::Delimited(separator) => delimited(&text, separator, &start, fields)?,
-        Format::Plain if text.contains('\0') => return Err(wrong(path, "is a binary file", "text in UTF-8")),
-        Format::Plain if json_lines(first, &start, fields).is_ok() => {
-            return Err(start.error("is a JSON record", "give a JSON Lines file the extension .jsonl"));
-        }
-        Format::Plain => {
-            vec![Document { content: Content::Plain(text), label: None, group: None, place: start }]
-        }
-    };
+    let mut documents = Vec::new();
+    match Format::of(path).unwrap_or(Format::Plain) {
+        Format::Plain => documents.extend(plain(path, fields)?),
+        _ => records(path, &mut |object, place| {
+            document(object, place, fields).map(|one| documents.push(one))
+        })?,
+    }
     if documents.is_empty() { Err(wrong(path, "holds no text", "")) } else { Ok(documents) }
 }
 
-fn json_lines(text: &str, start: &Place, fields: &Fields) -> Result<Vec<Document>, OptionError> {
-    let hint = "write one JSON object per line";
-    let lines = text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty());
-    let parse = |(text, line): (&str, u64)| {
-        let place = Place { line, ..start.clone() };
-        match serde_json::from_str(text) {
-            Ok(Value::Object(object)) => record(object, place, fields),
-            Ok(_) => Err(place.error("is not a JSON object", hint)),
-            Err(error) => Err(place.error(&format!("is not valid JSON at column {}", error.column()), hint)),
-        }
-    };
-    lines.map(parse).collect()
-}
-
-fn delimited(
-    text: &str,
-    separator: u8,
-    start: &Place,
-    fields: &Fields,
-) -> Result<Vec<Document>, OptionError> {
-    let header = text.lines().next().unwrap_or_default();
-    // Spreadsheets also save files with semicolons or tabs as .csv.
-    let separator = [separator, b';', b'\t']
-        .into_iter()
-        .find(|one| header.contains(char::from(*one)))
-        .unwrap_or(separator);
-    let mut reader =
-        csv::ReaderBuilder::new().delimiter(separator).flexible(true).from_reader(text.as_bytes());
-    let at = |position: Option<&csv::Position>| Place {
-        line: position.map_or(1, csv::Position::line),
-        ..start.clone()
-    };
-    let hint = "put text that holds separators or quotes in double quotes, and double the quotes in it";
-    let unreadable = |error: csv::Error| at(error.position()).error("cannot be read", hint);
-    let names = reader.headers().map_err(unreadable)?.clone();
-    let (mut documents, mut row) = (Vec::new(), csv::StringRecord::new());
-    let mut begin = reader.position().byte() as usize;
-    while reader.read_record(&mut row).map_err(unreadable)? {
-        let end = reader.position().byte() as usize;
-        let quotes = text.as_bytes()[begin..end].iter().filter(|byte| **byte == b'"').count();
-        // The reader would silently take the following rows for part of the text.
-        if quotes % 2 == 1 && row.as_slice().contains('\n') {
-            return Err(at(row.position()).error("opens a quote that is not closed", hint));
-        }
-        begin = end;
-        if row.as_slice().trim().is_empty() {
-            continue;
-        }
-        if row.len() != names.len() {
-            return Err(at(row.position()).error("has another number of fields than the header", hint));
-        }
-        let cells = names.iter().zip(&row).map(|(name, cell)| (name.trim().to_owned(), cell.into()));
-        documents.push(record(cells.collect(), at(row.position()), fields)?);
+fn plain(path: &Path, fields: &Fields) -> Result<Option<Document>, OptionError> {
+    let (text, place) = (read_text(path)?, Place { file: path.into(), line: 1 });
+    let Some(first) = text.lines().find(|line| !line.trim().is_empty()) else { return Ok(None) };
+    if text.contains('\0') {
+        return Err(wrong(path, "is a binary file", "text in UTF-8"));
     }
-    Ok(documents)
+    if serde_json::from_str(first).is_ok_and(|object| document(object, place.clone(), fields).is_ok()) {
+        return Err(place.error("is a JSON record", "give a JSON Lines file the extension .jsonl"));
+    }
+    Ok(Some(Document { content: Content::Plain(text), label: None, group: None, place }))
 }
 
-fn record(mut object: Map<String, Value>, place: Place, fields: &Fields) -> Result<Document, OptionError> {
-    let is_message = |message: &Value| message["role"].is_string() && message["content"].is_string();
-    let mut take = |name: &str| {
-        let similar = object.keys().find(|key| key.eq_ignore_ascii_case(name))?.clone();
-        object.remove(name).or_else(|| object.remove(&similar)).filter(|value| !value.is_null())
-    };
-    let label = take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
-    let group = fields.group.as_deref().and_then(&mut take).as_ref().and_then(class_name);
-    let content = match take(&fields.text).or_else(|| take("messages")) {
-        Some(Value::String(text)) => Content::Text(text),
-        Some(Value::Array(messages)) if !messages.is_empty() && messages.iter().all(is_message) => {
-            Content::Chat(messages)
-        }
-        Some(_) => {
-            let hint = r#"write a string, or messages such as [{"role": "user", "content": "Hello"}]"#;
-            return Err(place.error("has neither a text nor a list of messages", hint));
-        }
-        None => {
-            let problem = format!("has no field `{}` or `messages`", fields.text);
-            return Err(place.error(&problem, "add it, or name the field with the text in `dataset.text`"));
-        }
-    };
-    Ok(Document { content, label, group, place })
-}
+type Visit<'a> = &'a mut dyn FnMut(Map<String, Value>, Place) -> Result<(), OptionError>;
 
-fn class_name(value: &Value) -> Option<String> {
-    let name = match value {
-        Value::String(name) => name.trim().to_owned(),
-        Value::Number(_) | Value::Bool(_) => value.to_string(),
-        _ => return None,
-    };
-    // pandas writes 1 as 1.0 in a column that once had gaps.
-    let whole = name.strip_suffix(".0").filter(|whole| whole.parse::<i64>().is_ok());
-    (!name.is_empty()).then(|| whole.unwrap_or(&name).to_owned())
+pub(super) fn records(path: &Path, visit: Visit<'_>) -> Result<(), OptionError> {
+    let quoting = "put text that holds separators or quotes in double quotes, and double the quotes in it";
+    let (file, is_json) =
+        (Arc::<Path>::from(path), matches!(Format::of(path), Some(Format::JsonLines | Format::Json)));
+    let read = objects(path, is_json, &mut |line, object| {
+        let place = Place { file: Arc::clone(&file), line };
+        let object = object.map_err(|damage| match damage {
+            Damage::Json => place.error(
+                "is not a valid JSON object",
+                "write one object per line in UTF-8, or one array of them",
+            ),
+            Damage::OpenQuote => place.error("opens a quote that is not closed", quoting),
+            Damage::Width => place.error("has another number of fields than the header", quoting),
+        })?;
+        Ok(visit(object, place)?)
+    });
+    // The parser of JSON names a line and a column, and quotes nothing.
+    read.map_err(|error| if is_json { error } else { error.redacted() }.into_option_error())
 }

@@ -17,7 +17,11 @@ pub(super) struct Rows {
     pub records: Vec<u32>,
     /// For each row, the key of its unit; empty if records have no units.
     pub units: Vec<u64>,
+    /// Documents that lost their end, and the tokens of the longest document that was cut.
     pub truncated: usize,
+    pub longest: usize,
+    /// Records that fill several rows.
+    pub split: usize,
     /// Documents that gave no row.
     pub skipped: usize,
 }
@@ -44,7 +48,7 @@ impl Rows {
         let (mut ids, is_truncated) = match &document.content {
             Content::Text(text) if text.trim().is_empty() => (Vec::new(), false),
             Content::Plain(text) | Content::Text(text) => encoder.truncated(text, length)?,
-            Content::Chat(messages) => (encoder.chat(messages, false, &document.place)?, false),
+            Content::Chat(chat) => (encoder.chat(chat, false, &document.place)?, false),
         };
         if ids.is_empty() {
             return Err(document.place.error("has no text to classify", "remove the line"));
@@ -56,7 +60,7 @@ impl Rows {
         Ok(())
     }
 
-    /// Adds a document as consecutive rows for next-token prediction.
+    /// Adds a chat as one row for next-token prediction, and a text as consecutive rows.
     pub fn add(
         &mut self,
         document: &Document,
@@ -64,7 +68,19 @@ impl Rows {
         options: &Options,
     ) -> Result<(), OptionError> {
         let (first, is_plain) = (self.record_count(), matches!(document.content, Content::Plain(_)));
-        for row in tokens(document, encoder, options)?.chunks(options.length()) {
+        let (mut tokens, length) =
+            (tokens(document, encoder, options)?, options.length_of(&document.content, encoder));
+        if tokens.len() > length && !is_plain {
+            self.longest = self.longest.max(tokens.len());
+            // The rest of a chat would be an answer without its question.
+            if matches!(document.content, Content::Chat(_)) && !options.is_former {
+                tokens.truncate(length);
+                self.truncated += 1;
+            } else {
+                self.split += 1;
+            }
+        }
+        for row in tokens.chunks(length) {
             // Nothing precedes a row's first token, so it is never predicted.
             let tags = row[1..].iter().map(|(_, counts)| u16::from(*counts));
             if tags.clone().any(|tag| tag == 1) {
@@ -89,10 +105,10 @@ fn tokens(
     encoder: &Encoder,
     options: &Options,
 ) -> Result<Vec<(u32, bool)>, OptionError> {
-    let (place, length) = (&document.place, options.length());
+    let (place, length) = (&document.place, options.length_of(&document.content, encoder));
     let ids = match &document.content {
-        Content::Chat(messages) if options.assistant_only => return encoder.attributed(messages, place),
-        Content::Chat(messages) => encoder.chat(messages, false, place)?,
+        Content::Chat(chat) if options.assistant_only => return encoder.attributed(chat, place),
+        Content::Chat(chat) => encoder.chat(chat, false, place)?,
         _ if options.assistant_only => return Err(place.error("is not a chat", "remove `assistant_only`")),
         Content::Text(text) if text.trim().is_empty() => Vec::new(),
         Content::Text(text) => {

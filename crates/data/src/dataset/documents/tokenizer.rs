@@ -1,18 +1,21 @@
 //! The tokenizers and chat templates that `hcddl-finetune` adds.
 
 use hcddl_domain::addition::Addition;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// An error of the library that does the work.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
+/// By names such as `eos_token`.
+pub type SpecialTokens = BTreeMap<String, String>;
 type Parsed<T> = Result<Box<T>, Failure>;
 
 /// Parses a model's files.
 pub struct TextTools {
     pub tokenizer: fn(json: &str) -> Parsed<dyn Tokenizer>,
-    pub template: fn(source: String, special_tokens: &BTreeMap<String, String>) -> Parsed<dyn ChatTemplate>,
+    /// `date` is what `strftime_now` gives.
+    pub template: fn(source: String, &SpecialTokens, date: Option<&str>) -> Parsed<dyn ChatTemplate>,
 }
 
 inventory::collect!(TextTools);
@@ -40,6 +43,25 @@ pub trait Tokenizer: Send + Sync {
     fn decode(&self, ids: &[u32]) -> Result<String, Failure>;
 }
 
+/// What a template renders.
+pub struct Chat {
+    /// Each has a `role` and a `content`.
+    pub messages: Vec<Value>,
+    /// Further variables of the template.
+    pub variables: Map<String, Value>,
+    /// A prompt and its completion, which a model without a template reads as one text.
+    pub(super) is_completion: bool,
+}
+
+impl Chat {
+    pub(super) fn new(messages: Vec<Value>) -> Self {
+        // transformers always defines these.
+        let variables =
+            ["tools", "documents"].into_iter().map(|name| (name.to_owned(), Value::Null)).collect();
+        Self { messages, variables, is_completion: false }
+    }
+}
+
 /// Why a template refused a chat.
 pub struct TemplateError {
     /// Never quotes the chat.
@@ -50,7 +72,7 @@ pub struct TemplateError {
 /// A model's chat template.
 pub trait ChatTemplate: Send + Sync {
     /// With `is_prompt`, the text ends where the assistant's next message would begin.
-    fn render(&self, messages: &[Value], is_prompt: bool) -> Result<String, TemplateError>;
+    fn render(&self, chat: &Chat, is_prompt: bool) -> Result<String, TemplateError>;
     /// The bytes of the assistant's messages, with their end markers, in the rendered chat.
-    fn assistant_spans(&self, messages: &[Value], whole: &str) -> Result<Vec<Range<usize>>, TemplateError>;
+    fn assistant_spans(&self, chat: &Chat, whole: &str) -> Result<Vec<Range<usize>>, TemplateError>;
 }

@@ -1,6 +1,6 @@
 //! JSON Lines, or one array of objects. Nested values become columns such as `address.city`.
 
-use super::{Record, Result, Source, TableError, TextFile, Visit};
+use super::{Damage, Record, Result, Source, TableError, TextFile, Visit, VisitObject};
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::vocabulary::Counter;
 use serde_json::Value;
@@ -18,12 +18,10 @@ pub(super) struct Json {
 impl Json {
     /// Reads the whole file, because any row may bring a new key.
     pub fn open(file: TextFile, start: &[u8], is_former: bool) -> Result<Self> {
-        let lines = || start.split(|byte| *byte == b'\n').filter(|line| !is_blank(line)).take(10);
-        let has_lines = lines().next().is_some_and(|line| !line.trim_ascii().starts_with(b"["))
-            && 2 * lines().filter_map(object).count() > lines().count();
+        let has_lines = has_lines(start);
         let (mut columns, mut rows) = (Counter::default(), 0);
         let mut is_columnar = false;
-        objects(&file, has_lines, &mut |object| {
+        objects(&file, has_lines, &mut |_, object| {
             let Some(object) = object else { return Ok(true) };
             rows += 1;
             is_columnar = rows == 1
@@ -40,6 +38,22 @@ impl Json {
         }
         Ok(Self { file, columns, is_former, has_lines })
     }
+}
+
+fn has_lines(start: &[u8]) -> bool {
+    let lines = || start.split(|byte| *byte == b'\n').filter(|line| !is_blank(line)).take(10);
+    lines().next().is_some_and(|line| !line.trim_ascii().starts_with(b"["))
+        && 2 * lines().filter_map(object).count() > lines().count()
+}
+
+/// As [`Source::objects`].
+pub(super) fn whole_objects(file: &TextFile, start: &[u8], visit: VisitObject<'_>) -> Result<()> {
+    // A record may be longer than `start`, and a damaged one is reported with its line.
+    let first =
+        start.split(|byte| *byte == b'\n').find(|line| !is_blank(line)).unwrap_or_default().trim_ascii();
+    objects(file, !first.starts_with(b"[") && first != b"{", &mut |number, object| {
+        visit(number, object.and_then(Value::as_object).cloned().ok_or(Damage::Json)).map(|()| true)
+    })
 }
 
 fn not_records(file: &TextFile) -> TableError {
@@ -94,14 +108,14 @@ pub(super) fn object(line: &[u8]) -> Option<Value> {
     serde_json::from_slice(&with_nulls(line.rsplit(|byte| *byte == 0).next()?)).ok().filter(Value::is_object)
 }
 
-/// Visits `None` for a torn line.
+/// Visits each object with its line, or its number if there are no lines; `None` for a torn line.
 fn objects(
     file: &TextFile,
     has_lines: bool,
-    visit: &mut dyn FnMut(Option<&Value>) -> Result<bool>,
+    visit: &mut dyn FnMut(u64, Option<&Value>) -> Result<bool>,
 ) -> Result<()> {
     if has_lines {
-        for line in BufReader::new(file.reader()?).split(b'\n') {
+        for (line, number) in BufReader::new(file.reader()?).split(b'\n').zip(1..) {
             let line = line.map_err(|error| TableError::io(&file.path, &error))?;
             let objects = match object(&line) {
                 Some(object) => vec![Some(object)],
@@ -115,13 +129,14 @@ fn objects(
                 .collect(),
             };
             for object in objects {
-                if !visit(object.as_ref())? {
+                if !visit(number, object.as_ref())? {
                     return Ok(());
                 }
             }
         }
         return Ok(());
     }
+    let mut number = 0;
     let lenient = Lenient { from: BufReader::new(file.reader()?), line: Cursor::default() };
     for value in serde_json::Deserializer::from_reader(BufReader::new(lenient)).into_iter::<Value>() {
         let value = value.map_err(|error| TableError::damaged(&file.path, "JSON Lines", error))?;
@@ -129,7 +144,8 @@ fn objects(
             if !object.is_object() {
                 return Err(not_records(file));
             }
-            if !visit(Some(object))? {
+            number += 1;
+            if !visit(number, Some(object))? {
                 return Ok(());
             }
         }
@@ -175,7 +191,7 @@ pub(super) fn fill(record: &mut Record, object: &Value, columns: &Counter, is_fo
 impl Source for Json {
     fn scan(&self, visit: Visit<'_>) -> Result<()> {
         let mut record = Record::default();
-        objects(&self.file, self.has_lines, &mut |object| {
+        objects(&self.file, self.has_lines, &mut |_, object| {
             record.start(record.row + 1);
             let Some(object) = object else { return visit(&Record::torn(record.row)) };
             fill(&mut record, object, &self.columns, self.is_former);

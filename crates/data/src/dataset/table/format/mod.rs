@@ -9,10 +9,11 @@ pub(super) mod stream;
 use super::cell::Record;
 use super::error::{Result, TableError};
 use super::options::Format;
-use super::snapshot::FixedFile;
+use super::snapshot::{FixedFile, fix};
 use crate::dataset::files::Unpacked;
 use crate::dataset::readers::Readers;
 use encoding_rs::Encoding;
+use serde_json::{Map, Value};
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -20,9 +21,36 @@ use std::path::{Path, PathBuf};
 /// Receives a row, and returns whether it wants more.
 pub type Visit<'a> = &'a mut dyn FnMut(&Record) -> Result<bool>;
 
+/// Receives the line or row of a record, and its fields or what is wrong with it.
+pub type VisitObject<'a> = &'a mut dyn FnMut(u64, Result<Map<String, Value>, Damage>) -> Result<()>;
+
+/// Why a record cannot be read.
+#[derive(Clone, Copy, Debug)]
+pub enum Damage {
+    Json,
+    OpenQuote,
+    Width,
+}
+
 pub trait Source: std::fmt::Debug + Send + Sync {
     /// Reads the rows from the start, including titles and the header.
     fn scan(&self, visit: Visit<'_>) -> Result<()>;
+
+    /// Reads the rows as records whose text and lists stay whole. The first row is the header.
+    fn objects(&self, visit: VisitObject<'_>) -> Result<()> {
+        let mut names = self.names();
+        self.scan(&mut |record| {
+            let cells = record.cells().map(|cell| cell.to_string());
+            match &names {
+                _ if record.filled().next().is_none() => {}
+                None => names = Some(cells.collect()),
+                Some(names) => {
+                    visit(record.row, Ok(names.iter().cloned().zip(cells.map(Value::from)).collect()))?
+                }
+            }
+            Ok(true)
+        })
+    }
 
     fn describe(&self) -> String;
 
@@ -59,18 +87,48 @@ const UNSUPPORTED: [(&[u8], &str); 9] = [
 ];
 const SAVE_AS: &str = "save it as CSV (plain or gzip), Parquet, xlsx or JSON Lines";
 
+/// Visits the records of a file. Without `is_json`, the format is recognised.
+pub(in crate::dataset) fn objects(path: &Path, is_json: bool, visit: VisitObject<'_>) -> Result<()> {
+    for file in fix(path, None, &[])? {
+        match recognise(&file, &Format::default(), &[])? {
+            Recognised::Text { file, start, has_objects } if has_objects || is_json => {
+                json::whole_objects(&file, &start, visit)?
+            }
+            Recognised::Text { file, .. } => delimited::objects(&file, visit)?,
+            Recognised::Binary(source) => source.objects(visit)?,
+        }
+    }
+    Ok(())
+}
+
+enum Recognised {
+    Binary(Box<dyn Source>),
+    Text { file: TextFile, start: Vec<u8>, has_objects: bool },
+}
+
 /// Opens a file. The names of `wanted` columns help to find the table in a workbook.
 pub(super) fn open(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result<Box<dyn Source>> {
+    Ok(match recognise(file, format, wanted)? {
+        Recognised::Binary(source) => source,
+        Recognised::Text { file, start, has_objects: true } => {
+            Box::new(json::Json::open(file, &start, format.is_former)?)
+        }
+        Recognised::Text { file, start, .. } => Box::new(delimited::Delimited::new(file, &start, format)),
+    })
+}
+
+fn recognise(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result<Recognised> {
     let path = file.path.as_path();
     let start = head(path, file.reader()?, 64)?;
     if let Some((_, what)) = UNSUPPORTED.iter().find(|(magic, _)| start.starts_with(magic)) {
         return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
     }
     if start.starts_with(b"PAR1\x15") {
-        return (Readers::of("Parquet files", path)?.parquet)(path, format.is_former);
+        return (Readers::of("Parquet files", path)?.parquet)(path, format.is_former).map(Recognised::Binary);
     }
     if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
-        return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted);
+        return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted)
+            .map(Recognised::Binary);
     }
     let text = TextFile { path: path.to_owned(), file: file.clone(), encoding: encoding(&start, format)? };
     let start = head(path, text.reader()?, 1 << 20)?;
@@ -81,10 +139,8 @@ pub(super) fn open(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result
     }
     let comments = start.split_inclusive(|byte| *byte == b'\n').take_while(|line| json::is_comment(line));
     let first = start[comments.map(<[u8]>::len).sum()..].trim_ascii_start();
-    if first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{") {
-        return Ok(Box::new(json::Json::open(text, &start, format.is_former)?));
-    }
-    Ok(Box::new(delimited::Delimited::new(text, &start, format)))
+    let has_objects = first.strip_prefix(b"[").unwrap_or(first).trim_ascii_start().starts_with(b"{");
+    Ok(Recognised::Text { file: text, start, has_objects })
 }
 
 pub fn head(path: &Path, reader: impl Read, len: u64) -> Result<Vec<u8>> {

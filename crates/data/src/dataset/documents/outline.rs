@@ -1,0 +1,89 @@
+//! Whether files hold text to fine-tune on, as far as that can be told without a model.
+
+use super::files::Files;
+use super::read::{self, Content, Format};
+use super::record::has_chat;
+use super::{Corpus, Options, refusal};
+use crate::dataset::files::read_text;
+use crate::dataset::{DataOptions, DataSet};
+use hcddl_domain::{Choice, OptionError, Tables};
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+const RECORDS_SEEN: usize = 200;
+/// Free text has at least so many words on average.
+const WORDS_MIN: usize = 3;
+
+/// The kind of a user's text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outline {
+    Plain,
+    Chats,
+    /// Records whose only input is the text in this field.
+    Texts(String),
+}
+
+/// What a file or a folder holds, apart from the `ignored` fields; `None` for anything else, such as a table. `field` is
+/// where the user says that the text is.
+#[must_use]
+pub fn outline(path: &Path, ignored: &[&str], is_labelled: bool, field: Option<&str>) -> Option<Outline> {
+    let files = Files::find(path, None, &Options::default()).ok()?.train;
+    let file = files.iter().find(|file| Format::of(file) != Some(Format::Plain)).or(files.first())?;
+    if Format::of(file)? == Format::Plain {
+        let is_prose = |text: String| {
+            2 * text.chars().filter(|c| c.is_alphabetic()).count()
+                > text.chars().filter(|c| !c.is_whitespace()).count()
+        };
+        return (!is_labelled && read_text(file).is_ok_and(is_prose)).then_some(Outline::Plain);
+    }
+    let mut records = Vec::new();
+    // An error ends the scan. Loading the data reports a real one.
+    let _ = read::records(file, &mut |mut record, _| {
+        record.retain(|name, _| !ignored.iter().any(|other| other.eq_ignore_ascii_case(name)));
+        records.push(record);
+        if records.len() < RECORDS_SEEN { Ok(()) } else { Err(refusal("", "", "")) }
+    });
+    let first = records.first()?;
+    if let Some(field) = field {
+        return Some(if first.get(field).is_some_and(Value::is_array) {
+            Outline::Chats
+        } else {
+            Outline::Texts(field.to_owned())
+        });
+    }
+    if has_chat(first) && !is_labelled {
+        return Some(Outline::Chats);
+    }
+    let named = first.keys().find(|name| name.eq_ignore_ascii_case("text") && !is_labelled);
+    let inputs: Vec<_> =
+        named.map_or_else(|| first.keys().filter(|name| !is_identifier(name)).collect(), |name| vec![name]);
+    let [name] = inputs[..] else { return None };
+    is_free_text(&records, name).then(|| Outline::Texts(name.clone()))
+}
+
+/// The number of documents to train on, and of their bytes. Relative paths start in `folder`.
+///
+/// # Errors
+/// An option or a record is wrong.
+pub fn size(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<(usize, usize), OptionError> {
+    let (_, own, _) = crate::options::taken::<DataSet, DataOptions>(data, tables)?;
+    let documents = Corpus::of_site(folder, &Options::from_choice(&own)?)?.train;
+    let bytes = |content: &Content| match content {
+        Content::Plain(text) | Content::Text(text) => text.len(),
+        Content::Chat(chat) => {
+            chat.messages.iter().filter_map(|message| message["content"].as_str()).map(str::len).sum()
+        }
+    };
+    Ok((documents.len(), documents.iter().map(|document| bytes(&document.content)).sum()))
+}
+
+fn is_identifier(name: &str) -> bool {
+    ["", "id", "idx", "index", "unnamed: 0", "__index_level_0__"].contains(&name.to_lowercase().as_str())
+}
+
+fn is_free_text(records: &[Map<String, Value>], name: &str) -> bool {
+    let texts: BTreeSet<&str> = records.iter().filter_map(|record| record.get(name)?.as_str()).collect();
+    let words: usize = texts.iter().map(|text| text.split_whitespace().count()).sum();
+    4 * texts.len() > records.len() && (words >= WORDS_MIN * texts.len() || name.eq_ignore_ascii_case("text"))
+}
