@@ -10,8 +10,7 @@ use hcddl_learn::model::pretrained::{Passes, PretrainedModel, Sampling};
 use hcddl_learn::model::{self, Workspace};
 use hcddl_pretrained::{Compute, Generation, IGNORE, Input, Tuning};
 use std::collections::BTreeMap;
-use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const CHECKED: &str = "the samples were checked against the model";
 
@@ -21,14 +20,8 @@ const CHECKED: &str = "the samples were checked against the model";
 pub(super) struct FeatureCache(Mutex<BTreeMap<Digest, Vec<f32>>>);
 
 impl FeatureCache {
-    fn get(&self, key: Digest, compute: impl FnOnce() -> Vec<f32>) -> Vec<f32> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let cached = lock().get(&key).cloned();
-        cached.unwrap_or_else(|| {
-            let features = compute();
-            lock().insert(key, features.clone());
-            features
-        })
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Digest, Vec<f32>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -51,13 +44,19 @@ impl FineTuned {
         Compute { isa: work.isa, threads: work.threads, recompute: self.source.settings.recompute }
     }
 
-    fn pixels<'a>(&self, batch: &'a Batch, samples: Range<usize>) -> &'a [f32] {
-        &batch.x[samples.start * self.shape.row_len()..samples.end * self.shape.row_len()]
+    fn pixels<'a>(&self, batch: &'a Batch, sample: usize) -> &'a [f32] {
+        &batch.x[sample * self.shape.row_len()..][..self.shape.row_len()]
     }
 
-    fn with_input<T>(&self, batch: &Batch, samples: Range<usize>, call: impl FnOnce(Input<'_>) -> T) -> T {
+    fn with_input<T>(
+        &self,
+        batch: &Batch,
+        samples: impl Iterator<Item = usize>,
+        call: impl FnOnce(Input<'_>) -> T,
+    ) -> T {
         if let model::Input::Values { height, width, .. } = self.shape.input {
-            return call(Input::Images { pixels: self.pixels(batch, samples), height, width });
+            let pixels = samples.map(|sample| self.pixels(batch, sample)).collect::<Vec<_>>().concat();
+            return call(Input::Images { pixels: &pixels, height, width });
         }
         let ids: Vec<u32> = samples.flat_map(|sample| tokens(batch, sample)).map(id).collect();
         call(Input::Tokens { ids: &ids, length: batch.steps })
@@ -76,23 +75,22 @@ impl FineTuned {
     }
 
     fn features(&self, batch: &Batch, compute: Compute, is_cached: bool) -> Vec<f32> {
-        let of_sample = |sample: usize| {
-            let encode = || {
-                self.with_input(batch, sample..sample + 1, |input| self.model.features(input, compute))
-                    .expect(CHECKED)
-            };
-            if !is_cached {
-                return encode();
-            }
-            let key = match self.shape.sequence {
-                true => {
-                    of_values(&tokens(batch, sample).take_while(|token| *token > 0.0).collect::<Vec<_>>())
-                }
-                false => of_values(self.pixels(batch, sample..sample + 1)),
-            };
-            self.cache.get(key, encode)
+        let encode = |input: Input<'_>| self.model.features(input, compute).expect(CHECKED);
+        if !is_cached {
+            return self.with_input(batch, 0..batch.samples, encode);
+        }
+        let key = |sample: usize| match self.shape.sequence {
+            true => of_values(&tokens(batch, sample).take_while(|token| *token > 0.0).collect::<Vec<_>>()),
+            false => of_values(self.pixels(batch, sample)),
         };
-        (0..batch.samples).flat_map(of_sample).collect()
+        let keys: Vec<Digest> = (0..batch.samples).map(key).collect();
+        // Encoded together, samples share one pass over the weights. No bit of a sample depends on the others.
+        let new: BTreeMap<Digest, usize> =
+            keys.iter().copied().zip(0..).filter(|(key, _)| !self.cache.lock().contains_key(key)).collect();
+        let encoded = self.with_input(batch, new.values().copied(), encode);
+        let mut cache = self.cache.lock();
+        cache.extend(new.into_keys().zip(encoded.chunks(self.source.config.features()).map(<[f32]>::to_vec)));
+        keys.iter().flat_map(|key| &cache[key]).copied().collect()
     }
 }
 

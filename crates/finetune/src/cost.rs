@@ -77,7 +77,7 @@ impl Costs for FineTuned {
 
     fn working_set(&self, batch: usize, steps: usize) -> f64 {
         let step = if self.trains_head() {
-            self.counted(1, steps).forward_bytes
+            self.counted(batch, steps).forward_bytes
         } else {
             self.counted(batch, steps).step_bytes
         };

@@ -4,6 +4,7 @@ use super::files::Source;
 use super::model::misfit;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::documents;
+use hcddl_learn::data::table::ModelNeeds;
 use hcddl_pretrained::{Config, Family};
 use serde_json::{Value, json};
 
@@ -15,7 +16,8 @@ pub(super) fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionErr
     }
     let mut data = with_defaults(config, data);
     if is_text {
-        let (length, limit) = (data.options["length"].as_u64().unwrap_or(0), config.positions());
+        let (length, limit) =
+            (data.options.get("length").and_then(Value::as_u64).unwrap_or(0), config.positions());
         OptionError::check(
             length <= limit as u64,
             "data.length",
@@ -35,14 +37,19 @@ pub(super) fn with_defaults(config: &Config, data: &Choice) -> Choice {
         (Some(image), "folders" | "cinic10" | "cifar10" | "cifar100") => {
             defaults.push(("normalise", json!([image.mean, image.deviation])));
             if data.name == "folders" {
-                defaults.extend([
-                    ("resize", json!([image.size[2], image.size[1]])),
-                    ("centre_crop", json!(image.crop)),
-                ]);
+                defaults.push(("resize", json!([image.size[2], image.size[1]])));
+                defaults.extend(config.fixed_size().is_none().then(|| ("centre_crop", json!(image.crop))));
             }
         }
         (None, documents::NAME) => {
-            defaults.push(("length", documents::LENGTH.min(config.positions()).into()));
+            // A classifier truncates new text as it did in training, so its length is recorded.
+            let is_labelled =
+                config.family() == Family::Bert || data.options.get("label").is_some_and(Value::is_string);
+            let length = match ModelNeeds::take(&mut data.clone()).is_former {
+                true => Some(documents::LENGTH),
+                false => is_labelled.then_some(documents::RECORD_LENGTH),
+            };
+            defaults.extend(length.map(|length| ("length", length.min(config.positions()).into())));
             defaults.extend((config.family() == Family::Bert).then(|| ("label", "label".into())));
         }
         _ => {}

@@ -1,22 +1,19 @@
 //! Finds a pretrained model's files, and keeps a run on those that it began with.
 
-use super::refusal;
 use super::settings::{Settings, Trained};
-use hcddl_domain::digest::{Digest, of_bytes};
+use super::{checksum, quantised, refusal};
+use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_download::hub::{Hub, Progress};
 use hcddl_learn::data::documents::TextModel;
-use hcddl_learn::model::pretrained::{PUSHED, is_named};
+use hcddl_learn::model::pretrained::{PUSHED, checksum_parts, is_named};
 use hcddl_pretrained::{Base, Config};
-use std::io::Read;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-const CONFIG: &str = "config.json";
-/// Part of the checksum's definition, which runs store.
-const BLOCK_BYTES: u64 = 1 << 20;
+pub(super) const CONFIG: &str = "config.json";
 
-fn unavailable(error: impl ToString) -> OptionError {
+pub(super) fn unavailable(error: impl ToString) -> OptionError {
     refusal("from", error, "")
 }
 
@@ -27,7 +24,8 @@ pub(super) struct Source {
     pub settings: Settings,
     pub config: Config,
     choice: Choice,
-    folder: PathBuf,
+    pub folder: PathBuf,
+    is_pushed: bool,
     has_weights: bool,
 }
 
@@ -40,47 +38,94 @@ impl Source {
             .shift_remove(PUSHED)
             .and_then(|value| serde_json::from_value::<(PathBuf, bool)>(value).ok());
         let mut settings = Settings::from_choice(&choice)?;
+        let is_pushed = pushed.is_some();
         let (folder, computes) = match pushed {
             Some(pushed) => pushed,
             None => (fetch(&mut settings, progress)?, true),
         };
         let config = Config::read(&folder.join(CONFIG)).map_err(unavailable)?;
-        let has_weights = computes || settings.train == Some(Trained::All);
-        Ok(Self { settings, config, choice, folder, has_weights })
+        let mut source = Self { settings, config, choice, folder, has_weights: computes, is_pushed };
+        source.has_weights |= source.starts_from_base();
+        Ok(source)
     }
 
-    /// Maps the weights and verifies their checksum.
-    pub fn open(&self) -> Result<(Arc<Base>, Option<Digest>), OptionError> {
+    /// Whether the base has a classifier to go on training.
+    pub fn is_classifier(&self) -> bool {
+        !self.config.labels().is_empty() && !self.settings.are_former()
+    }
+
+    /// Whether the first model, which every node makes itself, has values of the base.
+    fn starts_from_base(&self) -> bool {
+        self.settings.train == Some(Trained::All) || self.is_classifier()
+    }
+
+    /// Maps the weights, quantised if that is asked for, and returns them with the digest of the original's.
+    pub fn open(&mut self) -> Result<(Arc<Base>, Option<Digest>), OptionError> {
         if !self.has_weights {
             return Ok((Base::without_weights(self.config.clone()), None));
         }
         let base = Base::open(&self.folder).map_err(unavailable)?;
-        let folder = self.folder.display();
-        let found = checksum(base.files())
-            .map_err(|error| unavailable(format!("cannot read `{folder}`: {error}")))?;
-        if self.settings.checksum.as_ref().is_some_and(|recorded| *recorded != checksum_text(found)) {
-            let message = format!(
-                "the model in `{folder}` has changed since the run began: its checksum is {}",
-                checksum_text(found)
-            );
-            return Err(refusal(
-                "checksum",
-                message,
-                "restore the original files, or start a new run without `checksum`",
-            ));
+        let (digest, bits) = quantised::identify(&base, &self.folder)?;
+        self.verify(digest)?;
+        match (bits, self.settings.quantise) {
+            (None, Some(bits)) => Ok((quantised::cached(&base, digest, bits)?, Some(digest))),
+            (Some(bits), wanted) if wanted != Some(bits) => {
+                let message = format!("`{}` is quantised to {bits} bits", self.folder.display());
+                Err(refusal(
+                    "quantise",
+                    message,
+                    &format!("set `quantise: {bits}`, or name the original model"),
+                ))
+            }
+            _ => Ok((base, Some(digest))),
         }
-        Ok((base, Some(found)))
+    }
+
+    /// Compares the files with the recorded checksum, or records theirs.
+    fn verify(&mut self, weights: Digest) -> Result<(), OptionError> {
+        let text_files = TextModel::files_in(&self.folder);
+        let found = checksum::text(weights, checksum::of_files(&text_files)?);
+        let (was, is) = (
+            checksum_parts(self.settings.checksum.get_or_insert_with(|| found.clone())),
+            checksum_parts(&found),
+        );
+        // A host that is given tokens gets no tokenizer.
+        let changed = match was.1.filter(|_| !(self.is_pushed && text_files.is_empty())) {
+            _ if was.0 != is.0 => "model",
+            Some(tokenizer) if Some(tokenizer) != is.1 => "tokenizer or chat template",
+            _ => return Ok(()),
+        };
+        let message = format!(
+            "the {changed} in `{}` has changed since the run began: its checksum is {found}",
+            self.folder.display()
+        );
+        Err(refusal("checksum", message, "restore the original files, or start a new run without `checksum`"))
     }
 
     pub fn text_model(&self) -> Result<TextModel, OptionError> {
-        TextModel::read(&self.folder, self.config.vocabulary(), self.config.end_tokens().first().copied())
+        let mut model = TextModel::read(
+            &self.folder,
+            self.config.vocabulary(),
+            self.config.end_tokens().first().copied(),
+        )?;
+        let today =
+            || chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now()).date_naive().to_string();
+        model.positions = Some(self.config.positions());
+        model.date = self
+            .settings
+            .date
+            .clone()
+            .or_else(|| (model.needs_date() && !self.settings.are_former()).then(today));
+        Ok(model)
     }
 
-    /// The choice that names exactly these files.
-    pub fn pinned(&self, checksum: Option<Digest>) -> Choice {
-        let (mut choice, Settings { from, revision, .. }) = (self.choice.clone(), self.settings.clone());
+    /// The choice that names exactly these files, once they were opened.
+    pub fn pinned(&self) -> Choice {
+        let (mut choice, Settings { from, revision, checksum, .. }) =
+            (self.choice.clone(), self.settings.clone());
+        let date = self.text_model().ok().and_then(|model| model.date);
         for (key, value) in
-            [("from", Some(from)), ("revision", revision), ("checksum", checksum.map(checksum_text))]
+            [("from", Some(from)), ("revision", revision), ("checksum", checksum), ("date", date)]
         {
             choice.options.extend(value.map(|value| (key.to_owned(), value.into())));
         }
@@ -100,27 +145,10 @@ fn fetch(settings: &mut Settings, progress: Progress<'_>) -> Result<PathBuf, Opt
     Ok(snapshot.folder)
 }
 
-/// Reads the files in blocks: hashing the memory map would make every page resident.
-fn checksum(files: &[PathBuf]) -> std::io::Result<Digest> {
-    let (mut digests, mut block) = (Vec::new(), Vec::new());
-    for path in files {
-        let file = std::fs::File::open(path)?;
-        while (&file).take(BLOCK_BYTES).read_to_end(&mut block)? > 0 {
-            digests.extend(of_bytes(&block).0.to_le_bytes());
-            block.clear();
-        }
-    }
-    Ok(of_bytes(&digests))
-}
-
-/// The prefix keeps YAML from reading it as a number.
-fn checksum_text(digest: Digest) -> String {
-    format!("xxh3-{digest}")
-}
-
 pub(super) fn pin(model: &Choice, progress: Progress<'_>) -> Result<Choice, OptionError> {
-    let source = Source::find(model, progress)?;
-    Ok(source.pinned(source.open()?.1))
+    let mut source = Source::find(model, progress)?;
+    source.open()?;
+    Ok(source.pinned())
 }
 
 /// A file of the model that hosts need.
@@ -139,17 +167,17 @@ pub fn deployed_files(model: &Choice, with_tokenizer: bool) -> Result<Vec<Deploy
     if !is_named(model) {
         return Ok(Vec::new());
     }
-    let source = Source::find(model, &mut |_, _, _| {})?;
-    // The base is then the first model, which every node makes itself.
-    let trains_all = source.settings.train == Some(Trained::All);
+    let mut source = Source::find(model, &mut |_, _, _| {})?;
     let (base, _) = source.open()?;
+    let origin = source.settings.quantise.map(|_| base.files()[0].with_file_name(quantised::ORIGIN));
     let weights = base
         .files()
         .iter()
-        .map(|path| Deployed { path: path.clone(), is_for_all: trains_all || path.ends_with(CONFIG) });
-    let tokenizer = TextModel::FILES
-        .iter()
-        .map(|name| source.folder.join(name))
-        .filter(|path| with_tokenizer && path.is_file());
-    Ok(weights.chain(tokenizer.map(|path| Deployed { path, is_for_all: true })).collect())
+        .cloned()
+        .chain(origin)
+        .map(|path| Deployed { is_for_all: source.starts_from_base() || path.ends_with(CONFIG), path });
+    let companions =
+        Config::COMPANIONS.into_iter().map(|name| source.folder.join(name)).filter(|path| path.is_file());
+    let small = companions.chain(TextModel::files_in(&source.folder).into_iter().filter(|_| with_tokenizer));
+    Ok(weights.chain(small.map(|path| Deployed { path, is_for_all: true })).collect())
 }

@@ -1,12 +1,17 @@
 //! `model: pretrained`: a model from Hugging Face or a folder, with its tokenizer. A program that links this crate, as with
 //! `use hcddl_finetune as _`, has it in its registry.
 
+mod adapter;
 mod chat;
+mod checksum;
+mod classifier;
 mod compute;
 mod cost;
 mod dataset;
+mod export;
 mod files;
 mod model;
+mod quantised;
 mod settings;
 mod tokenizer;
 
@@ -21,11 +26,16 @@ inventory::submit!(Provider {
     build: |choice, shape| Ok(Box::new(model::FineTuned::new(choice, shape)?)),
     dataset: dataset::dataset,
     pin: files::pin,
+    adopt: adapter::adopt,
 });
 
 inventory::submit!(TextTools {
     tokenizer: |json| Ok(Box::new(tokenizer::Tokenizer::new(json)?)),
-    template: |source, special_tokens| Ok(Box::new(chat::Template::new(source, special_tokens)?)),
+    template: |source, special_tokens, date| Ok(Box::new(chat::Template::new(
+        &source,
+        special_tokens,
+        date
+    )?)),
 });
 
 fn refusal(key: &str, message: impl ToString, hint: &str) -> OptionError {

@@ -1,14 +1,13 @@
 //! A pretrained model, fitted to a dataset.
 
 use super::files::Source;
-use super::settings::Settings;
-use super::{compute, dataset, refusal};
+use super::{classifier, compute, dataset, refusal};
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::documents::Encoder;
-use hcddl_learn::model::pretrained::PretrainedModel;
+use hcddl_learn::model::pretrained::{Export, Exported, PretrainedModel};
 use hcddl_learn::model::{DataShape, Input, Output};
-use hcddl_pretrained::{Base, Config, Family, Model, Options, Peft, Task, Tuning};
+use hcddl_pretrained::{Base, Config, Model, Options, Pooling, Task};
 use std::sync::Arc;
 
 /// The seed of LoRA's A if it is frozen. It is fixed, so that runs with different seeds can share a learner and a model
@@ -24,6 +23,8 @@ pub(super) struct FineTuned {
     /// `None` on a server that holds no weights.
     checksum: Option<Digest>,
     pub shape: DataShape,
+    /// The place of each class in the base's classifier, if training starts from that.
+    pub trained_classes: Option<Vec<Option<usize>>>,
     pub cache: compute::FeatureCache,
     /// Whether training samples differ in every epoch, so that their features are not worth keeping.
     pub is_augmented: bool,
@@ -31,12 +32,14 @@ pub(super) struct FineTuned {
 
 impl FineTuned {
     pub fn new(choice: &Choice, shape: DataShape) -> Result<Self, OptionError> {
-        let source = Source::find(choice, &mut |_, _, _| {})?;
+        let mut source = Source::find(choice, &mut |_, _, _| {})?;
         let task = task(&source.config, shape)?;
         let tuning = source.settings.tuning(matches!(task, Task::NextToken))?;
+        let pooling = classifier::pooling(&source, &tuning)?;
         let options = Options { task, tuning, seed: FROZEN_SEED };
         let (base, checksum) = source.open()?;
-        let model = Model::new(Arc::clone(&base), options.clone()).map_err(|error| refusal("", error, ""))?;
+        let model = Model::with_pooling(Arc::clone(&base), options.clone(), pooling)
+            .map_err(|error| refusal("", error, ""))?;
         Ok(Self {
             model,
             base,
@@ -46,6 +49,7 @@ impl FineTuned {
             shape,
             cache: compute::FeatureCache::default(),
             is_augmented: false,
+            trained_classes: None,
         })
     }
 }
@@ -53,6 +57,19 @@ impl FineTuned {
 impl PretrainedModel for FineTuned {
     fn set_augmented(&mut self, is_augmented: bool) {
         self.is_augmented = is_augmented;
+    }
+
+    fn set_classes(&mut self, classes: &[String]) -> Vec<String> {
+        let pooler =
+            "`model.from` has no pooler, so a random one is made, as in transformers; exports carry it";
+        self.match_classes(classes)
+            .into_iter()
+            .chain(self.model.has_random_pooler().then(|| pooler.to_owned()))
+            .collect()
+    }
+
+    fn order_classes(&self, loaded: &mut std::collections::BTreeMap<String, Vec<f32>>) -> Option<String> {
+        self.reorder(loaded)
     }
 
     fn is_generative(&self) -> bool {
@@ -80,37 +97,52 @@ impl PretrainedModel for FineTuned {
     }
 
     fn init(&self, seed: u64) -> Vec<f32> {
-        let model = Model::new(Arc::clone(&self.base), Options { seed, ..self.options.clone() });
-        model
+        let model = Model::with_pooling(
+            Arc::clone(&self.base),
+            Options { seed, ..self.options.clone() },
+            self.model.pooling(),
+        );
+        let mut weights = model
             .and_then(|model| model.initial())
-            .expect("it was built with these options, and `train: all` has the weights")
+            .expect("it was built with these options, and `train: all` has the weights");
+        if let Some(places) = &self.trained_classes {
+            self.model
+                .load_classifier(&mut weights, places)
+                .expect("it was loaded when the classes were matched");
+        }
+        weights
     }
 
     fn recorded(&self, data: &Choice) -> (Choice, Choice) {
-        (self.source.pinned(self.checksum), dataset::with_defaults(&self.source.config, data))
+        let mut model = self.source.pinned();
+        if self.trains_head() && self.shape.sequence {
+            let pooling = if self.model.pooling() == Pooling::Mean { "mean" } else { "model" };
+            model.options.insert("pooling".to_owned(), pooling.into());
+        }
+        (model, dataset::with_defaults(&self.source.config, data))
     }
 
     fn encoder(&self) -> Result<Encoder, OptionError> {
         Encoder::new(self.source.text_model()?)
     }
 
-    fn peft(&self, weights: &[f32]) -> Result<Vec<(String, Vec<u8>)>, OptionError> {
-        if !matches!(self.options.tuning, Tuning::Lora(_)) {
-            let hint =
-                "train with `lora`, or load this run's model.safetensors, which holds the trained tensors";
-            return Err(refusal("", "the run trained no LoRA adapters", hint));
-        }
-        let Settings { from, revision, .. } = &self.source.settings;
-        let Peft { config, weights, .. } =
-            self.model.peft(weights, from, revision.as_deref()).map_err(|error| refusal("", error, ""))?;
-        Ok(vec![
-            ("adapter_config.json".to_owned(), config.into_bytes()),
-            ("adapter_model.safetensors".to_owned(), weights),
-        ])
+    fn export(&self, export: &Export<'_>) -> Result<Exported, OptionError> {
+        if export.is_adapter { self.export_adapter(export) } else { self.export_merged(export) }
     }
 }
 
 fn task(config: &Config, shape: DataShape) -> Result<Task, OptionError> {
+    if let (Some(size), Input::Values { height, width, .. }) = (config.fixed_size(), shape.input)
+        && size != [height, width]
+    {
+        let message = format!(
+            "this {} model takes images of {} x {} pixels, not {width} x {height}",
+            config.name(),
+            size[1],
+            size[0]
+        );
+        return Err(refusal("", message, "use `dataset: folders` without `resize`"));
+    }
     let fits = match (config.image(), shape.input) {
         (Some(image), Input::Values { channels, height, .. }) => {
             channels == image.size[0] && height > 1 && !shape.sequence
@@ -126,11 +158,9 @@ fn task(config: &Config, shape: DataShape) -> Result<Task, OptionError> {
 }
 
 pub(super) fn misfit(config: &Config, data: &str) -> OptionError {
-    let hint = match config.family() {
-        Family::ResNet => {
-            "use colour images with classes, as in `dataset: {name: folders, directory: images}`"
-        }
+    let hint = match config.image() {
+        Some(_) => "use colour images with classes, as in `dataset: {name: folders, directory: images}`",
         _ => "use `dataset: {name: documents, train: FILE}`",
     };
-    refusal("", format!("a {} model cannot train on {data}", config.family().name()), hint)
+    refusal("", format!("a {} model cannot train on {data}", config.name()), hint)
 }

@@ -2,6 +2,7 @@
 
 use super::refusal;
 use hcddl_domain::{Choice, OptionError};
+use hcddl_learn::model::pretrained::checksum_parts;
 use hcddl_pretrained::{Lora, Tuning};
 use serde::Deserialize;
 
@@ -10,7 +11,7 @@ const RANK_MAX: usize = 1024;
 #[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Settings {
-    /// A Hugging Face name, or a folder with config.json and safetensors weights.
+    /// A Hugging Face name, a folder with config.json and safetensors weights, or the folder of a peft adapter.
     pub from: String,
     /// A branch, tag or commit of the Hugging Face model. A run records the commit. Default: `main`.
     pub revision: Option<String>,
@@ -21,7 +22,13 @@ pub(super) struct Settings {
     /// Whether to recompute activations in the backward pass, which saves memory and costs time.
     #[serde(default)]
     pub recompute: bool,
-    /// The digest of the configuration and weights. A run records it, and refuses other files.
+    /// Stores the frozen weights in 8 or 4 bits and multiplies in integers, which saves memory and time. Default: as stored.
+    pub quantise: Option<u8>,
+    /// What a head on text reads. Default: `model` if `from` is a trained classifier, otherwise `mean`.
+    pub pooling: Option<Pooled>,
+    /// The day that a chat template writes, as YYYY-MM-DD. A run records it. Default: today, in UTC.
+    pub date: Option<String>,
+    /// The digest of the configuration, weights, tokenizer and chat template. A run records it, and refuses other files.
     pub checksum: Option<String>,
 }
 
@@ -36,14 +43,26 @@ pub(super) enum Trained {
     All,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Pooled {
+    /// The mean over the tokens.
+    Mean,
+    /// What the architecture's own classifier reads: an encoder's first token, or a decoder's last.
+    Model,
+}
+
 #[derive(Clone, Debug, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct LoraSettings {
-    /// The rank of the adapters.
+    /// The rank of the adapters; also `r`.
+    #[serde(alias = "r")]
     rank: usize,
-    /// The adapters are scaled by `alpha / rank`. Default: the rank.
+    /// The adapters are scaled by `alpha / rank`; also `lora_alpha`. Default: the rank.
+    #[serde(alias = "lora_alpha")]
     alpha: Option<f32>,
     /// The layers to adapt, as in peft's `target_modules`; `[all-linear]` for all. Default: peft's for the architecture.
+    #[serde(alias = "target_modules")]
     targets: Vec<String>,
     /// Whether to train only B, so that averaging adapters is exact (FFA-LoRA).
     freeze_a: bool,
@@ -75,7 +94,30 @@ impl Settings {
                 ));
             }
         }
+        if let Some(bits) = settings.quantise {
+            OptionError::check(matches!(bits, 8 | 4), "quantise", bits, "8 or 4 bits")?;
+            if settings.train == Some(Trained::All) {
+                return Err(refusal(
+                    "quantise",
+                    "quantised weights cannot be trained",
+                    "use `train: lora`, or remove `quantise`",
+                ));
+            }
+        }
+        if let Some(date) = &settings.date {
+            OptionError::check(
+                date.parse::<chrono::NaiveDate>().is_ok(),
+                "date",
+                date,
+                "a day such as 2025-01-31",
+            )?;
+        }
         Ok(settings)
+    }
+
+    /// Whether a run of 0.2.0 recorded these. It had a new classifier on any base, and no date in chats.
+    pub fn are_former(&self) -> bool {
+        self.checksum.as_deref().is_some_and(|text| checksum_parts(text).1.is_none())
     }
 
     pub fn tuning(&self, is_generative: bool) -> Result<Tuning, OptionError> {

@@ -60,7 +60,7 @@ pub enum ModelError {
     )]
     Architecture(OptionError),
     /// Its pretrained base is missing or has changed.
-    #[error("needs its pretrained model: {0}")]
+    #[error("needs its pretrained model: {0}; if that has moved, name its folder with --base")]
     Base(OptionError),
     /// The training diverged.
     #[error("has weights that are NaN; train again with a lower learning rate")]

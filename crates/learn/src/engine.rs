@@ -189,14 +189,28 @@ impl Engine {
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
+        let mut untrained = Vec::new();
         if let Some(model) = network.pretrained_mut() {
             pretrained::check(plan, model)?;
             model.set_augmented(!augment.is_empty());
+            untrained = model.set_classes(&data.names.classes);
         }
         network.class_weights =
             data.table_schema().map(|schema| schema.class_weights().to_vec()).unwrap_or_default();
         let description = Description::of(&network, &written, &plan.data, &data, tables);
+        let is_undescribed = plan
+            .init_from
+            .as_deref()
+            .and_then(crate::safetensors::header)
+            .is_some_and(|header| header["__metadata__"][crate::safetensors::DESCRIPTION].is_null());
         let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &network.tensors())?;
+        start.warnings.extend(untrained.into_iter().filter(|_| plan.init_from.is_none()));
+        start.warnings.extend(
+            network
+                .pretrained()
+                .filter(|_| is_undescribed)
+                .and_then(|model| model.order_classes(&mut start.values)),
+        );
         let steps = data.train.mean_steps().round() as usize;
         let frozen = freeze::apply(plan, &mut network, &mut start, seeds.init, steps)
             .map_err(|error| LearnError::at("freeze", error))?;

@@ -3,7 +3,7 @@
 use crate::description::Description;
 use crate::initial::{Alignment, Record};
 use crate::plan::LearningPlan;
-use crate::safetensors::Tensors;
+use crate::safetensors::{PEFT_PREFIX, Tensors};
 use crate::tables::LearnError;
 use half::{bf16, f16};
 use hcddl_domain::OptionError;
@@ -66,7 +66,11 @@ impl Pretrained {
         }
         for (name, shape) in tensors {
             let shape = &alignment.stored_shape(name, shape);
-            match file.tensor(name).or_else(|_| file.tensor(in_module(name))) {
+            match file
+                .tensor(name)
+                .or_else(|_| file.tensor(in_module(name)))
+                .or_else(|_| file.tensor(&format!("{PEFT_PREFIX}{name}")))
+            {
                 Ok(found) if found.shape() == shape => {
                     values.insert(name.clone(), alignment.apply(name, shape.clone(), widen(name, &found)?));
                     has_matrix |= shape.len() > 1;
@@ -137,7 +141,9 @@ fn unused(file: &SafeTensors<'_>, tensors: &Tensors) -> Vec<String> {
     let mut names = file.names();
     names.retain(|name| {
         !name.ends_with("num_batches_tracked")
-            && tensors.iter().all(|(own, _)| own != name && in_module(own) != *name)
+            && tensors.iter().all(|(own, _)| {
+                own != name.trim_start_matches(PEFT_PREFIX) && own != name && in_module(own) != *name
+            })
     });
     names.sort_unstable();
     names.iter().map(|name| name.escape_debug().to_string()).collect()

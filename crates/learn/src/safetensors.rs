@@ -2,6 +2,7 @@
 
 use crate::Learner;
 use safetensors::{Dtype, SafeTensors, tensor::TensorView};
+use std::io::Read;
 use std::path::Path;
 
 /// Names and shapes of the tensors in flat order, as [`super::Learner::tensors`] gives them.
@@ -110,6 +111,26 @@ pub const THRESHOLD: &str = "decision_threshold";
 /// The metadata key of the site that a model of a log was delivered to.
 #[doc(hidden)]
 pub const SITE: &str = "site";
+
+/// The metadata key of a model's description.
+#[doc(hidden)]
+pub const DESCRIPTION: &str = crate::description::KEY;
+
+/// What peft puts before the name of each tensor.
+#[doc(hidden)]
+pub const PEFT_PREFIX: &str = "base_model.model.";
+
+/// The header of a file, without reading its tensors; `None` if it is missing or damaged.
+#[doc(hidden)]
+#[must_use]
+pub fn header(path: &Path) -> Option<serde_json::Value> {
+    /// The limit of the format.
+    const BYTES_MAX: u64 = 100_000_000;
+    let (mut file, mut len, mut header) = (std::fs::File::open(path).ok()?, [0; 8], Vec::new());
+    file.read_exact(&mut len).ok()?;
+    file.take(u64::from_le_bytes(len).min(BYTES_MAX)).read_to_end(&mut header).ok()?;
+    serde_json::from_slice(&header).ok()
+}
 
 /// An entry of a file's metadata.
 #[doc(hidden)]

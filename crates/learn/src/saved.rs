@@ -84,8 +84,9 @@ impl SavedModel {
         let width = self.signature.shape.output_len();
         let mut columns = vec![Vec::new(); width];
         let all: Vec<usize> = (0..samples.len()).collect();
-        // Only sequences of one length share a batch: padding would change the last step.
-        let runs = all.chunk_by(|a, b| samples.steps(*a) == samples.steps(*b));
+        // Only sequences of one length share a batch: padding would change the last step. Pretrained models skip it.
+        let runs = all
+            .chunk_by(|a, b| self.network.pretrained().is_some() || samples.steps(*a) == samples.steps(*b));
         for indexes in
             runs.flat_map(|run| run.chunks(crate::engine::EVAL_BATCH_SAMPLES)).take_while(|_| go_on())
         {

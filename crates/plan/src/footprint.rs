@@ -149,7 +149,7 @@ fn ensure(bytes: u64, what: &str, learner: &dyn Learner) -> Result<(), OptionErr
     hcddl_learn::memory::ensure(bytes, what).map_err(|mut error| {
         if learner.capabilities().pretrained.is_some() {
             error.hint +=
-                "; a lower `dataset.length` or `model.lora.rank`, and `model.recompute: true`, save memory";
+                "; a lower `dataset.length` or `model.lora.rank`, `model.recompute: true` and `model.quantise` save memory";
         }
         error
     })

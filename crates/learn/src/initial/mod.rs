@@ -12,10 +12,7 @@ use crate::plan::LearningPlan;
 use crate::safetensors::{PRIVACY, THRESHOLD};
 use hcddl_domain::{Choice, OptionError};
 use serde_json::{Map, Value};
-use std::io::Read;
 
-/// The limit of the safetensors format.
-const HEADER_BYTES_MAX: u64 = 100_000_000;
 /// The options of a model that change what its weights compute without changing their shapes, or that its schema needs.
 const INHERITED: [&str; 2] = ["activation", "embedding"];
 
@@ -42,14 +39,18 @@ fn lora_scale(model: &Choice) -> f64 {
     lora["alpha"].as_f64().map_or(1.0, |alpha| alpha / lora["rank"].as_f64().unwrap_or(8.0))
 }
 
+/// Whether a pretrained classifier trains only its head.
+fn trains_head(model: &Choice) -> bool {
+    pretrained::is_named(model)
+        && option(model, "lora").is_null()
+        && option(model, "train").as_str().is_none_or(|train| train == "head")
+}
+
 impl Record {
     /// Reads the header alone. `None` for plain weights, and for a file that loading them will refuse.
     pub fn of(plan: &LearningPlan) -> Option<Self> {
         let path = plan.init_from.as_ref().filter(|_| !ModelNeeds::take(&mut plan.data.clone()).is_former)?;
-        let (mut file, mut len, mut header) = (std::fs::File::open(path).ok()?, [0; 8], Vec::new());
-        file.read_exact(&mut len).ok()?;
-        file.take(u64::from_le_bytes(len).min(HEADER_BYTES_MAX)).read_to_end(&mut header).ok()?;
-        let header: Value = serde_json::from_slice(&header).ok()?;
+        let header = crate::safetensors::header(path)?;
         let entry = |key: &str| header["__metadata__"][key].as_str();
         let description: Description = serde_json::from_str(entry(KEY)?).ok()?;
         let (threshold, is_private) =
@@ -81,15 +82,32 @@ impl Record {
         let refuse =
             |message: String, hint: String| Err(OptionError { hint, ..OptionError::new("", message, "") });
         if pretrained::is_named(&old.model) && pretrained::is_named(&new.model) {
-            if differs("checksum") && option(&old.model, "train") != "all" {
+            let [was, is] = [old, new].map(|it| {
+                pretrained::checksum_parts(option(&it.model, "checksum").as_str().unwrap_or_default())
+            });
+            if differs("checksum") && was.0 != is.0 && option(&old.model, "train") != "all" {
                 let [from, revision] = ["from", "revision"].map(|key| option(&old.model, key));
                 return refuse(
                     "its weights were trained on another base model".to_owned(),
                     format!("use `from: {from}` with `revision: {revision}`"),
                 );
             }
+            if was.1.zip(is.1).is_some_and(|(was, is)| was != is) {
+                warnings.push("was trained with another tokenizer or chat template".to_owned());
+            }
+            if option(&old.model, "quantise") != option(&new.model, "quantise") {
+                warnings.push(
+                    "was trained with another `model.quantise`, so it starts at another loss".to_owned(),
+                );
+            }
+            if differs("pooling") {
+                return refuse(
+                    "its head reads other features".to_owned(),
+                    "leave `pooling` out to use the file's".to_owned(),
+                );
+            }
             let (was, is) = (lora_scale(&old.model), lora_scale(&new.model));
-            if was != is && option(&old.model, "train") != "head" {
+            if was as f32 != is as f32 && option(&old.model, "train") != "head" {
                 let message =
                     format!("its adapters were trained with alpha / rank = {was}, and the scenario has {is}");
                 return refuse(message, "leave `alpha` out to use the file's".to_owned());
@@ -154,6 +172,15 @@ impl LearningPlan {
                 Preprocessing::Table(schema) if option(&data, "schema").is_null() => {
                     needs.inherited = Some(*schema.clone())
                 }
+                Preprocessing::Documents(_)
+                    if !signature.names.classes.is_empty() && trains_head(known) && trains_head(&model) =>
+                {
+                    fill(
+                        &mut model.options,
+                        "pooling",
+                        &option(known, "pooling").as_str().unwrap_or("mean").into(),
+                    );
+                }
                 Preprocessing::Pixels(pixels) if data.name == "folders" => {
                     let recorded = pixels.options(signature.shape);
                     recorded
@@ -168,7 +195,7 @@ impl LearningPlan {
         needs.has_embeddings = mlp::embedding(&model).is_some();
         needs.is_dense = crate::data::table::log::has_windows(&data)
             && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
-        if data.name == "table" {
+        if data.name == "table" || data.name == "documents" && needs.is_former {
             needs.put(&mut data);
         }
         (model, data)

@@ -3,13 +3,14 @@
 use super::{BuildModel, DataShape, Network, Workspace};
 use crate::batch::Batch;
 use crate::data::documents::Encoder;
+use crate::data::raw::Signature;
 use crate::{Cost, Operations};
 use hcddl_domain::addition::Addition;
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError, Options, Row, options};
 use hcddl_kernels::loss::BatchLoss;
 use serde_json::{Map, Value, json};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const NAME: &str = "pretrained";
 /// The internal option with which a deployed node names the folder that was pushed to it, and whether it needs weights.
@@ -27,6 +28,8 @@ pub struct Provider {
     pub dataset: fn(model: &Choice, data: &Choice) -> Result<Choice, OptionError>,
     /// See [`pin`].
     pub pin: fn(&Choice, Progress<'_>) -> Result<Choice, OptionError>,
+    /// See [`adopt`].
+    pub adopt: fn(&mut Choice, &mut Option<PathBuf>) -> Result<(), OptionError>,
 }
 
 inventory::collect!(Provider);
@@ -43,7 +46,7 @@ fn provider() -> Result<&'static Provider, OptionError> {
 pub(super) fn row() -> Row<BuildModel> {
     Row {
         name: NAME,
-        summary: "a Llama, GPT-2, BERT or ResNet from Hugging Face or a folder; trains a head, LoRA adapters or all weights",
+        summary: "a Llama, Qwen, Gemma, GPT-2, BERT, DistilBERT, RoBERTa, ViT or ResNet from Hugging Face or a folder; trains a head, LoRA adapters or all weights",
         example: "{name: pretrained, from: distilbert/distilgpt2, recompute: false}",
         positional: &["from"],
         options: provider().map_or(options::<Map<String, Value>>, |provider| provider.options),
@@ -79,6 +82,20 @@ pub fn pin(model: &Choice, progress: Progress<'_>) -> Result<Option<Choice>, Opt
     (provider()?.pin)(model, progress).map(Some)
 }
 
+/// Translates peft's option names, and an adapter in `from` or `init_from` into a base, `lora` and the file of its weights.
+///
+/// # Errors
+/// The adapter is damaged, is not plain LoRA, or contradicts the scenario.
+pub fn adopt(model: &mut Choice, init_from: &mut Option<PathBuf>) -> Result<(), OptionError> {
+    provider().map_or(Ok(()), |provider| (provider.adopt)(model, init_from))
+}
+
+/// The parts of a recorded checksum: that of the weights, and that of the tokenizer, which 0.2.0 did not record.
+#[must_use]
+pub fn checksum_parts(checksum: &str) -> (&str, Option<&str>) {
+    checksum.split_once('+').map_or((checksum, None), |(weights, tokenizer)| (weights, Some(tokenizer)))
+}
+
 /// Makes a deployed node use the files in `folder` and no network. A node that `computes` nothing needs no weights.
 pub fn use_pushed(model: &mut Choice, folder: &Path, computes: bool) {
     if is_named(model) {
@@ -100,11 +117,31 @@ pub trait PretrainedModel: Passes + Costs + std::fmt::Debug + Send + Sync {
     fn init(&self, seed: u64) -> Vec<f32>;
     /// Says whether training samples differ in every epoch, so that their features are not worth keeping.
     fn set_augmented(&mut self, is_augmented: bool);
+    /// Names the data's classes, so that a trained classifier can be found by them. Returns warnings about what starts untrained.
+    fn set_classes(&mut self, classes: &[String]) -> Vec<String>;
+    /// Brings the classifier among tensors from a file without class names into the order of the data. Returns a warning if it cannot.
+    fn order_classes(&self, loaded: &mut std::collections::BTreeMap<String, Vec<f32>>) -> Option<String>;
     /// The model and the dataset as a model file records them.
     fn recorded(&self, data: &Choice) -> (Choice, Choice);
     fn encoder(&self) -> Result<Encoder, OptionError>;
-    /// The names and bytes of the files that peft loads. Fails if the model has no adapters.
-    fn peft(&self, weights: &[f32]) -> Result<Vec<(String, Vec<u8>)>, OptionError>;
+    fn export(&self, export: &Export<'_>) -> Result<Exported, OptionError>;
+}
+
+/// A trained model to write for other libraries.
+pub struct Export<'a> {
+    /// Only the adapters, instead of the merged model.
+    pub is_adapter: bool,
+    pub weights: &'a [f32],
+    pub signature: &'a Signature,
+    /// That of the model file.
+    pub metadata: &'a [(String, String)],
+    pub folder: &'a Path,
+}
+
+#[derive(Default)]
+pub struct Exported {
+    pub files: Vec<PathBuf>,
+    pub warnings: Vec<String>,
 }
 
 /// How to continue one prompt.

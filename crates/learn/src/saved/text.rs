@@ -31,7 +31,10 @@ impl Default for GenerateOptions {
 impl SavedModel {
     fn text_model(&self) -> Option<(&dyn PretrainedModel, &Fields)> {
         let Preprocessing::Documents(fields) = &self.signature.preprocessing else { return None };
-        self.network.pretrained().filter(|model| fields.length <= model.positions()).zip(Some(fields))
+        self.network
+            .pretrained()
+            .filter(|model| model.is_generative() || fields.length <= model.positions())
+            .zip(Some(fields))
     }
 
     /// Reads raw input and encodes it as the training data were. `visit` gets all parts before the last.

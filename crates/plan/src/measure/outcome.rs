@@ -51,6 +51,9 @@ pub trait Observer: Send {
     fn frame(&mut self, _snapshot: &Snapshot<'_>, _until: Time) -> NextFrame {
         NextFrame::NEVER
     }
+    /// What the jobs are doing, while the run waits long for one.
+    #[doc(hidden)]
+    fn working(&mut self, _text: &str) {}
     /// A fault is about to happen.
     #[doc(hidden)]
     fn fault(&mut self, _plan: &Plan, _now: Time, _fault: &Fault) {}

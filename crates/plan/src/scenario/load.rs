@@ -159,7 +159,7 @@ impl Base {
                 }
             })?;
         }
-        written.locate_model(&folder);
+        written.locate_model(&folder)?;
         written.locate_app(&folder);
         unread_topology(&written, &folder)?;
         if let Some(name) = file_name(&written.file.topology) {

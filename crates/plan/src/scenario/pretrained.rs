@@ -20,14 +20,25 @@ impl Written {
     }
 
     /// Makes `from` absolute if it names a folder beside the scenario or in the data directory.
-    pub(super) fn locate_model(&mut self, folder: &Path) {
-        let Some(mut model) = self.pretrained() else { return };
-        let Some(from) = model.options["from"].as_str().filter(|from| !from.is_empty()) else { return };
-        let found = sites_dir(Path::new(from), folder, self.file.data_dir.as_deref());
-        if found.is_dir() {
-            model.options["from"] = found.to_string_lossy().into();
+    /// Spells out a peft adapter.
+    pub(super) fn locate_model(&mut self, folder: &Path) -> Result<(), UserError> {
+        let Some(written) = self.pretrained() else { return Ok(()) };
+        let locate = |model: &mut Choice| {
+            let from = model.options["from"].as_str().filter(|from| !from.is_empty());
+            let found = from
+                .map(|from| sites_dir(Path::new(from), folder, self.file.data_dir.as_deref()))
+                .filter(|found| found.is_dir());
+            found.map(|found| model.options["from"] = found.to_string_lossy().into()).is_some()
+        };
+        let mut model = written.clone();
+        locate(&mut model);
+        pretrained::adopt(&mut model, &mut self.file.training.init_from)
+            .map_err(|error| self.source.option_error("model", error))?;
+        // An adapter's base may be a folder too.
+        if locate(&mut model) || model != written {
             self.set_model(model);
         }
+        Ok(())
     }
 
     /// Downloads the pretrained model, if there is one, and records its revision and checksum. Returns whether the

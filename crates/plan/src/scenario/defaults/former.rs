@@ -152,10 +152,12 @@ fn whole_modules(_: &Written, plan: &mut Plan) {
         && (hcddl_learn::model::table().get(name).is_err() || ["forecaster", "mahalanobis"].contains(&name));
 }
 
-/// Dates had a trend, some cells another meaning, and `init_from` gave only weights.
+/// Dates had a trend, some cells another meaning, chats were cut into rows, and `init_from` gave only weights.
 fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
     let learning = &mut plan.learning;
-    if learning.data.name == "table" || learning.init_from.is_some() && learning.data.name != "lidar" {
+    if ["table", "documents"].contains(&learning.data.name.as_str())
+        || learning.init_from.is_some() && learning.data.name != "lidar"
+    {
         ModelNeeds { is_former: true, ..ModelNeeds::default() }.put(&mut learning.data);
     }
     plan.evaluation.extension.scores_owners = false;
