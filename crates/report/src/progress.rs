@@ -19,6 +19,8 @@ pub struct Bar {
     counted: (Instant, u64),
     /// What the last evaluation gave: `accuracy` or `reward`.
     score: Option<(&'static str, f64)>,
+    /// What long jobs are doing, until that has been drawn.
+    working: Option<String>,
 }
 
 const DRAW_EVERY: Duration = Duration::from_millis(100);
@@ -38,7 +40,14 @@ impl Bar {
         };
         let style = ProgressStyle::with_template(template).expect("a fixed template").progress_chars("=> ");
         bar.set_style(style);
-        Self { bar, stop, pace: Pace::new(DRAW_EVERY), counted: (Instant::now(), 0), score: None }
+        Self {
+            bar,
+            stop,
+            pace: Pace::new(DRAW_EVERY),
+            counted: (Instant::now(), 0),
+            score: None,
+            working: None,
+        }
     }
 
     /// Removes the bar, so that the results stand alone.
@@ -58,7 +67,7 @@ impl Observer for Bar {
     fn span(&mut self, _: &TimelineSpan) {}
 
     fn progress(&mut self, progress: &Progress) {
-        if !self.pace.due() {
+        if !self.pace.due() && self.working.is_none() {
             return;
         }
         let now = Instant::now();
@@ -67,7 +76,15 @@ impl Observer for Bar {
         self.counted = (now, progress.events);
         self.bar.set_position(position(&self.stop, progress));
         let score = progress.accuracy.map(|value| ("accuracy", value)).or(self.score);
-        self.bar.set_message(message(&self.stop, progress, score, per_second));
+        let text = message(&self.stop, progress, score, per_second);
+        self.bar.set_message(match self.working.take() {
+            Some(working) => format!("{}, {working}", text.split(',').next().unwrap_or_default()),
+            None => text,
+        });
+    }
+
+    fn working(&mut self, text: &str) {
+        self.working = Some(text.to_owned());
     }
 
     fn wants_spans(&self) -> bool {
@@ -169,6 +186,11 @@ impl Observer for Both<'_> {
     fn progress(&mut self, progress: &Progress) {
         self.0.progress(progress);
         self.1.progress(progress);
+    }
+
+    fn working(&mut self, text: &str) {
+        self.0.working(text);
+        self.1.working(text);
     }
 
     fn snapshot(&mut self, snapshot: &Snapshot<'_>) {

@@ -52,7 +52,7 @@ pub struct Tools {
     pub(super) noise: BTreeMap<NodeId, NoiseSource>,
     /// Whether `noise` applies whatever the learner says.
     trains_secretly: bool,
-    pub(super) evaluator: Evaluator,
+    pub evaluator: Evaluator,
 }
 
 impl Tools {

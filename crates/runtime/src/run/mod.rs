@@ -11,6 +11,8 @@ mod privacy;
 pub mod probe;
 pub mod rules;
 pub mod scoring;
+#[doc(hidden)]
+pub mod steps;
 
 use hcddl_domain::{NodeId, OptionError};
 

@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, RwLock};
+use std::time::Duration;
 
 /// A computation that somebody will need.
 struct Task<T> {
@@ -60,6 +61,17 @@ impl<T> Handle<T> {
     pub fn is_done(&self) -> bool {
         self.0.slot.lock().expect("no job panics while it holds its slot").result.is_some()
     }
+
+    /// Waits for the result for at most this long, without computing. Returns whether it is there.
+    #[doc(hidden)]
+    pub fn is_done_within(&self, time: Duration) -> bool {
+        let mut slot = self.0.slot.lock().expect("no job panics while it holds its slot");
+        slot.awaited = true;
+        self.0
+            .done
+            .wait_timeout_while(slot, time, |slot| slot.result.is_none())
+            .is_ok_and(|(slot, _)| slot.result.is_some())
+    }
 }
 
 /// The compute threads, and the jobs that nobody has begun.
@@ -69,6 +81,8 @@ pub struct Pool {
     queue: VecDeque<Arc<dyn Claim>>,
     /// Read while a thread computes. A detached pool has none, since a node must be able to stop within a job.
     busy: Option<Arc<RwLock<()>>>,
+    /// Whether a caller that waits for one job may begin another.
+    helps: bool,
 }
 
 /// A job that outlasted its run would go on using the caller's module and random generators.
@@ -93,14 +107,22 @@ impl Pool {
         } else {
             None
         };
-        Ok(Self { threads, count: wanted, queue: VecDeque::new(), busy: Some(Arc::default()) })
+        Ok(Self { threads, count: wanted, queue: VecDeque::new(), busy: Some(Arc::default()), helps: true })
     }
 
     /// A pool that computes without the caller, for the real clock.
     pub fn detached(threads: usize) -> Result<Self, rayon::ThreadPoolBuildError> {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build()?;
         let count = pool.current_num_threads();
-        Ok(Self { threads: Some(pool), count, queue: VecDeque::new(), busy: None })
+        Ok(Self { threads: Some(pool), count, queue: VecDeque::new(), busy: None, helps: true })
+    }
+
+    /// A pool for long jobs, whose caller must stay free to show their progress.
+    #[doc(hidden)]
+    pub fn watched(threads: usize) -> Result<Self, rayon::ThreadPoolBuildError> {
+        let mut pool = Self::detached(threads)?;
+        (pool.busy, pool.helps) = (Some(Arc::default()), false);
+        Ok(pool)
     }
 
     /// Threads that compute, the caller's own among them while it waits.
@@ -139,7 +161,7 @@ impl Pool {
             {
                 return result;
             }
-            match self.queue.pop_front() {
+            match self.helps.then(|| self.queue.pop_front()).flatten() {
                 Some(other) => {
                     other.try_run();
                 }

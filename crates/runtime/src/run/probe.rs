@@ -4,6 +4,7 @@ mod best;
 mod clients;
 mod results;
 mod sites;
+mod unfinished;
 
 pub use results::{FINAL_EVALUATION, OF_EACH_NODE, Reached, spread};
 
@@ -29,6 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use thin_vec::ThinVec;
+use unfinished::Unfinished;
 
 /// What the probe remembers from one evaluation to the next.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -75,6 +77,9 @@ pub struct ProbeState {
     /// When and why training ended, once only evaluations are left.
     #[serde(default)]
     pub ended: Option<(Time, Reason)>,
+    /// In a checkpoint, the evaluations that it did not wait for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unfinished: Vec<Unfinished>,
 }
 
 /// See the module.
@@ -116,7 +121,7 @@ struct Row {
 
 /// An evaluation that this process is computing.
 struct Evaluation {
-    row: Row,
+    asked: Unfinished,
     parts: Vec<Measured>,
     /// The evaluated model.
     candidate: Option<Params>,
@@ -263,6 +268,15 @@ impl<'a> Probe<'a> {
             }
         }
         self.state.evaluated = Some(version);
+        let account = view.account;
+        let joules = || account.joules(view.now);
+        let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
+        let row = Row { version, at: view.now, spent, values };
+        self.compute(pool, Unfinished { row, models: models.clone(), charged: charged.to_vec() });
+    }
+
+    fn compute(&mut self, pool: &mut Pool, mut asked: Unfinished) {
+        let (version, models, charged) = (asked.row.version, &asked.models, &asked.charged[..]);
         let mut parts = Vec::new();
         let (mut candidate, mut sites, mut further) = (None, None, Vec::new());
         if self.evaluates {
@@ -283,15 +297,11 @@ impl<'a> Probe<'a> {
         if self.asks_clients && self.sees_all {
             self.measure_clients(pool, models, &mut parts);
         }
-        let account = view.account;
-        let joules = || account.joules(view.now);
-        let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
-        let mut row = Row { version, at: view.now, spent, values };
         if self.asks_sites {
-            self.add_parts(pool, &mut row, parts);
-            self.state.awaited.push_back(row);
+            self.add_parts(pool, &mut asked.row, parts);
+            self.state.awaited.push_back(asked.row);
         } else {
-            self.running.push_back(Evaluation { row, parts, candidate, sites, further });
+            self.running.push_back(Evaluation { asked, parts, candidate, sites, further });
         }
     }
 
@@ -341,7 +351,7 @@ impl<'a> Probe<'a> {
             .front()
             .is_some_and(|first| wait || self.running.len() > backlog || first.is_done())
         {
-            let Evaluation { mut row, parts, candidate, sites, further } =
+            let Evaluation { asked: Unfinished { mut row, .. }, parts, candidate, sites, further } =
                 self.running.pop_front().expect("just seen");
             self.add_parts(pool, &mut row, parts);
             if let Some(sites) = sites {

@@ -11,6 +11,7 @@ use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::evaluation::{self, Evaluate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Collects the statistics that a plan's metrics need, on any thread.
 #[derive(Clone)]
@@ -26,6 +27,8 @@ pub struct Evaluator {
     /// The work of one commit at each site, if the scenario asks for baselines.
     baselines: Arc<BTreeMap<NodeId, Baseline>>,
     pub noise: NoiseSource,
+    /// Once raised, the remaining parts of a split are left out. Whoever sets it discards such results.
+    pub abandon: Option<Arc<AtomicBool>>,
 }
 
 impl Evaluator {
@@ -40,6 +43,7 @@ impl Evaluator {
             is_peer: plan.peers.is_some(),
             baselines: Arc::new(Baseline::of_sites(plan, learner.as_ref())),
             noise: NoiseSource::default(),
+            abandon: None,
         }
     }
 
@@ -54,7 +58,8 @@ impl Evaluator {
     }
 
     pub(super) fn split(&self, model: &Params, split: Split) -> Tally {
-        (0..self.learner.eval_parts(split)).map(|part| self.part(model, split, part)).sum()
+        let go_on = |_: &usize| self.abandon.as_ref().is_none_or(|flag| !flag.load(Ordering::Relaxed));
+        (0..self.learner.eval_parts(split)).take_while(go_on).map(|part| self.part(model, split, part)).sum()
     }
 
     /// Evaluates on a site's test samples. Training samples never stand in for them.

@@ -6,6 +6,7 @@ use super::conductor::Conductor;
 use super::counted::Open;
 use super::heap::Heap;
 use super::jobs::{Job, Promise};
+use super::long_jobs::LongWork;
 use super::network::NetworkState;
 use super::traces::TracesState;
 use hcddl_cluster::inject::InjectState;
@@ -55,7 +56,7 @@ pub struct Checkpoint {
     pub observer: Vec<u8>,
 }
 
-/// A job under way: its result is computed already.
+/// A job under way: its result is computed already, unless it is `unfinished`.
 #[derive(Clone, Serialize, Deserialize)]
 struct SavedJob {
     key: u64,
@@ -68,6 +69,8 @@ struct SavedJob {
     shared: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     open: Option<hcddl_learn::capability::Counted>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unfinished: Option<LongWork>,
 }
 
 impl<R: Runner> Conductor<'_, R> {
@@ -84,7 +87,8 @@ impl<R: Runner> Conductor<'_, R> {
 
     /// Everything between two events.
     pub(super) async fn snapshot(&mut self) -> Result<Checkpoint, RunError> {
-        self.probe.collect(&mut self.pool, self.observer, true);
+        let waits = !(self.has_long_jobs && self.probe.can_postpone());
+        self.probe.collect(&mut self.pool, self.observer, waits);
         let mut nodes = Vec::with_capacity(self.plan.nodes.len());
         for id in (0..self.plan.nodes.len() as u32).map(NodeId) {
             nodes.push(if self.down.contains(&id) { None } else { self.core.runner.save(id).await? });
@@ -97,7 +101,7 @@ impl<R: Runner> Conductor<'_, R> {
             network: self.network.save(&rules),
             compute: self.compute.save(&rules),
             account: self.core.account.clone(),
-            probe: self.probe.state.clone(),
+            probe: self.probe.save(),
             trace: self.trace.clone(),
             jobs: self.settle_jobs(),
             jobs_begun: self.jobs.serial(),
@@ -117,16 +121,25 @@ impl<R: Runner> Conductor<'_, R> {
         })
     }
 
-    /// Waits for the results of all jobs under way.
+    /// Waits for the results of all jobs under way, except for long ones.
     fn settle_jobs(&mut self) -> Vec<SavedJob> {
         let mut saved = Vec::new();
         for (key, job) in self.jobs.iter_mut() {
             let result = std::mem::replace(&mut job.result, Promise::Ready(Outcome::Failed(String::new())));
-            let outcome = match result {
-                Promise::Ready(outcome) => outcome,
-                Promise::Running(handle) => self.pool.wait(handle),
+            job.result = match result {
+                Promise::Running(handle) => Promise::Ready(self.pool.wait(handle)),
+                Promise::Long(mut long) => {
+                    long.finished(&mut self.pool).map_or(Promise::Long(long), Promise::Ready)
+                }
+                ready => ready,
             };
-            job.result = Promise::Ready(outcome.clone());
+            let outcome = if let Promise::Ready(outcome) = &job.result {
+                outcome.clone()
+            } else {
+                Outcome::Failed(String::new())
+            };
+            let unfinished =
+                if let Promise::Long(long) = &job.result { Some(long.work.clone()) } else { None };
             saved.push(SavedJob {
                 key,
                 node: job.node,
@@ -137,6 +150,7 @@ impl<R: Runner> Conductor<'_, R> {
                 outcome,
                 shared: job.shared,
                 open: job.open.as_deref().map(Open::work),
+                unfinished,
             });
         }
         saved
@@ -201,8 +215,9 @@ impl<R: Runner> Conductor<'_, R> {
         self.compute.load(checkpoint.compute, &mut rules);
         self.rules.load(rules);
         self.core.account = checkpoint.account.reopened(self.plan);
-        self.probe.state = checkpoint.probe;
+        self.probe.load(checkpoint.probe, &mut self.pool);
         self.trace = checkpoint.trace;
+        let nodes = self.plan.nodes.len();
         let jobs = checkpoint.jobs.into_iter().map(|saved| {
             let job = Job {
                 node: saved.node,
@@ -210,13 +225,15 @@ impl<R: Runner> Conductor<'_, R> {
                 started: saved.started,
                 duration: saved.duration,
                 label: saved.label.into(),
-                result: Promise::Ready(saved.outcome),
+                result: saved
+                    .unfinished
+                    .map_or(Promise::Ready(saved.outcome), |work| self.begin_long(saved.node, work)),
                 shared: saved.shared,
                 open: saved.open.map(Open::of),
             };
             (saved.key, job)
         });
-        self.jobs = Jobs::restore(self.plan.nodes.len(), checkpoint.jobs_begun, jobs);
+        self.jobs = Jobs::restore(nodes, checkpoint.jobs_begun, jobs);
         self.timers = checkpoint.timers.into_iter().collect();
         self.timers_set = checkpoint.timers_set;
         self.durable = checkpoint.durable;

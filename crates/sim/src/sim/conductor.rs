@@ -43,6 +43,8 @@ pub(super) struct Conductor<'a, R: Runner> {
     /// Decides what becomes of messages and how long jobs take.
     pub rules: Rules<'a>,
     pub interrupt: Arc<AtomicBool>,
+    /// See `long_jobs.rs`.
+    pub has_long_jobs: bool,
     /// What changes over time.
     pub traces: Traces,
     pub trace: Chain,
@@ -143,6 +145,9 @@ impl<R: Runner> Conductor<'_, R> {
             if self.clock.started.is_some() && self.wait_for_real_job(Some(time)) {
                 continue;
             }
+            if self.has_long_jobs && matches!(next, Next::Heap) && !self.await_first_event().await? {
+                continue;
+            }
             if time > self.now {
                 let next_frame = &self.schedule.next_frame;
                 if time.0 > next_frame.time.0 && self.core.account.events >= next_frame.events {
@@ -162,6 +167,17 @@ impl<R: Runner> Conductor<'_, R> {
             }
         }
         Ok(())
+    }
+
+    /// Returns false if the run was interrupted first.
+    async fn await_first_event(&mut self) -> Result<bool, RunError> {
+        while !self.is_first_event_ready() {
+            self.look_around().await?;
+            if self.finished.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// The earliest event; at the same moment the heap goes first.
@@ -315,6 +331,10 @@ impl<R: Runner> Conductor<'_, R> {
     pub(super) fn outcome_of(&mut self, result: Promise) -> Outcome {
         match result {
             Promise::Ready(outcome) => outcome,
+            Promise::Long(job) => {
+                self.since_look += REAL_JOB;
+                job.complete(&mut self.pool, &self.core.tools)
+            }
             Promise::Running(handle) => {
                 self.since_look += REAL_JOB;
                 self.blocked_by(|conductor| conductor.pool.wait(handle))

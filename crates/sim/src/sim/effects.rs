@@ -3,6 +3,7 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
+use super::long_jobs::LongWork;
 use super::network::{Arrival, Sent};
 use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_plan::measure::outcome::{CommitRow, SpanKind, TimelineSpan};
@@ -204,6 +205,11 @@ impl<R: Runner> Conductor<'_, R> {
         }
         if self.core.tools.timing_only {
             return Promise::Ready(self.core.tools.execute(node, work));
+        }
+        if self.has_long_jobs
+            && let Some(long) = LongWork::of(&work)
+        {
+            return self.begin_long(node, long);
         }
         let tools = Arc::clone(&self.core.tools);
         let is_small = self.compute.flops(node, &work) < SMALL_FLOPS

@@ -142,8 +142,12 @@ impl<R: Runner> Conductor<'_, R> {
             }
             return reached.version.0;
         }
-        self.probe.stop_asking_sites();
         let version = self.plan.last_whole(Version(self.commits()));
+        if self.has_long_jobs && self.finished == Some(Reason::Interrupted) {
+            self.probe.abandon(version);
+            return self.commits();
+        }
+        self.probe.stop_asking_sites();
         if !self.probe.has_evaluated(version) {
             let models = self.last_models();
             self.evaluate_of(self.probe.state.committed, version, &models);

@@ -132,6 +132,11 @@ impl Heap {
         self.keys.peek().map(|key| key.time)
     }
 
+    /// The first event.
+    pub(super) fn first(&self) -> Option<&Pending> {
+        self.slots[self.keys.peek()?.slot as usize].as_ref()
+    }
+
     /// Takes the first event.
     #[inline]
     pub fn pop(&mut self) -> Option<Pending> {

@@ -23,6 +23,7 @@ pub(super) struct Job {
 pub(super) enum Promise {
     Running(Handle<Outcome>),
     Ready(Outcome),
+    Long(Box<super::long_jobs::LongJob>),
 }
 
 impl Begun for Job {

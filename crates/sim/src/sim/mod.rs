@@ -17,6 +17,7 @@ mod evaluation;
 mod faults;
 mod heap;
 mod jobs;
+mod long_jobs;
 mod migrated;
 pub(crate) mod network;
 pub mod order_gate;

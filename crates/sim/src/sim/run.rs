@@ -231,7 +231,13 @@ impl<'a, R: Runner> Conductor<'a, R> {
     pub(super) fn assemble(parts: Parts<'a>, runner: R, init: &Params) -> Result<Self, RunError> {
         let Parts { plan, registry, learner, options, observer, director, interrupt } = parts;
         let tools = Tools::new(plan, registry, Arc::clone(learner)).map_err(RunError::Build)?;
+        // Without a checkpoint, an interrupted run is asked for its scores: it may have reached a limit of a search.
+        let has_long_jobs = learner.capabilities().pretrained.is_some()
+            && options.checkpoint_dir.is_some()
+            && options.clock == Clock::Virtual
+            && !plan.timing_only;
         let pool = match options.clock {
+            Clock::Virtual if has_long_jobs => Pool::watched(options.threads)?,
             Clock::Virtual => Pool::new(options.threads)?,
             Clock::Real => Pool::detached(options.threads)?,
         };
@@ -255,6 +261,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             observer,
             rules: Rules::new(plan, director),
             interrupt,
+            has_long_jobs,
             traces: Traces::new(plan),
             trace: Chain::default(),
             now: Time::ZERO,

@@ -27,7 +27,7 @@ impl<R: Runner> Conductor<'_, R> {
     pub(super) fn show_snapshot(&mut self) {
         if self.observer.wants_snapshots() {
             // With one thread, an evaluation is computed only when it is waited for.
-            let wait = self.pool.threads() == 1 && self.clock.started.is_none();
+            let wait = self.pool.threads() == 1 && self.clock.started.is_none() && !self.has_long_jobs;
             self.probe.collect(&mut self.pool, self.observer, wait);
             let (plan, now, commits) = (self.plan, self.now, self.commits());
             self.observer.snapshot(&Snapshot { plan, account: &self.core.account, now, commits });

@@ -24,6 +24,9 @@ pub struct Usage {
     pub activity: Activity,
     pub compute_s: f64,
     pub client_fits: u64,
+    /// The current step of a long job, and the number of all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<(u64, u64)>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -73,6 +73,14 @@ impl Mirror {
         }
     }
 
+    /// The steps of long jobs, if there are any.
+    pub fn working(&self) -> Option<String> {
+        let text = hcddl_runtime::run::steps::describe(
+            self.writer().as_ref()?.steps.iter().filter_map(|(node, step)| Some((node.as_str(), (*step)?))),
+        );
+        (!text.is_empty()).then_some(text)
+    }
+
     /// Marks the run as ended. A mirror that is only dropped leaves it detached.
     pub fn finish(&self, summary: Option<&Summary>) {
         let writer = self.writer().take();

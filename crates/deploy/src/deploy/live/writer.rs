@@ -26,6 +26,8 @@ pub(super) struct Writer {
     /// A reading of the run's clock, which starts with the root.
     clock: Option<(Instant, f64)>,
     written: Option<Instant>,
+    /// Of each node's long job.
+    pub steps: BTreeMap<String, Option<(u64, u64)>>,
 }
 
 /// What the supervisors say, by node.
@@ -52,6 +54,7 @@ impl Writer {
             clock: (last_s > 0.0)
                 .then(|| (Instant::now(), last_s.max(unix_s() - live.status.started_unix_s))),
             written: None,
+            steps: BTreeMap::new(),
             live,
             hosts,
             curves,
@@ -76,6 +79,7 @@ impl Writer {
             Item::Usage { node, usage } => {
                 let Some(index) = own(&node) else { return };
                 self.nodes[index].reported = usage.activity;
+                self.steps.insert(node.clone(), usage.step);
                 host.usage(node, usage);
             }
             Item::Evaluations { node, incarnation, csv } => {

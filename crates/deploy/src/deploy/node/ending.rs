@@ -121,7 +121,7 @@ impl<W: World> Stage<'_, W> {
     pub(super) fn settle_evaluations(&mut self) {
         let (now, is_top) = (self.now(), self.is_top());
         let Some(over) = self.over.as_mut().filter(|_| is_top) else { return };
-        self.books.await_evaluations();
+        self.books.await_evaluations(over);
         if over.reason.is_complete() {
             let state = &mut self.books.probe.state;
             state.ended.get_or_insert((now, over.reason.clone()));

@@ -11,9 +11,11 @@ use crate::deploy::{node_file, site};
 use crate::transport::links::{Input, Links, Stamp, Traffic};
 use hcddl_domain::{Message, NodeId, Span, Time};
 use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::work::Work;
 use hcddl_runtime::record::order::{Entry, OrderLog};
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::execute::Tools;
+use hcddl_runtime::run::steps::Steps;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,8 +44,12 @@ pub(super) struct Process {
     /// Why a message was not sent. It ends the process.
     unrecorded: Option<anyhow::Error>,
     excluded: PathBuf,
+    /// When the latest training job began, and its steps.
+    training: (Instant, Arc<Steps>),
 }
 
+/// The steps of a shorter job are not worth showing.
+const LONG_JOB: Duration = Duration::from_secs(2);
 /// What has been sent gets this long to leave the process.
 const FLUSH: Duration = Duration::from_secs(2);
 
@@ -77,6 +83,7 @@ impl Process {
             run: deployment.run.clone(),
             owner: Owner::of(place, deployment),
             unrecorded: None,
+            training: (Instant::now(), Arc::default()),
             excluded: place.run.join(crate::deploy::EXCLUDED),
         })
     }
@@ -158,11 +165,23 @@ impl World for Process {
     fn compute(&mut self, tools: &Tools, Asked { node, job, key, work }: Asked, stop: Arc<AtomicBool>) {
         let (tools, results) = (tools.clone(), self.results.clone());
         let threads = if Evaluate::of(&work).is_some() { &self.evaluations } else { &self.threads };
+        let steps = Arc::new(Steps::of(&work));
+        if matches!(work, Work::Train(_)) {
+            self.training = (Instant::now(), Arc::clone(&steps));
+        }
         threads.spawn_fifo(move || {
-            let outcome = tools.execute_while(node, work, &|| !stop.load(Ordering::Relaxed));
+            let outcome = tools.execute_while(node, work, &|| {
+                steps.begin_one();
+                !stop.load(Ordering::Relaxed)
+            });
+            steps.end();
             // Nobody listens any more when the run is over.
             let _ = results.send(Done { job, key, outcome });
         });
+    }
+
+    fn step(&self) -> Option<(u64, u64)> {
+        self.training.1.current().filter(|_| self.training.0.elapsed() >= LONG_JOB)
     }
 
     fn log(&mut self, entry: &Entry) -> anyhow::Result<()> {

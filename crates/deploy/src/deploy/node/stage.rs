@@ -321,7 +321,7 @@ impl<'a, W: World> Stage<'a, W> {
         self.books.progress.bytes_sent = traffic.sent;
         self.books.progress.lost = self.lost.iter().map(|node| self.name(*node).to_owned()).collect();
         let (now, is_sending) = (self.now(), self.world.is_sending());
-        self.books.note_usage(now, is_sending, &mut self.core.account);
+        self.books.note_usage(now, is_sending, self.world.step(), &mut self.core.account);
         self.books.look(now)?;
         self.world.show(self.name(self.me), &self.books.progress);
         self.world.saved(false)?;

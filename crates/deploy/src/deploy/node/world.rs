@@ -55,6 +55,10 @@ pub trait World {
     /// # Errors
     /// A full disk.
     fn saved(&mut self, wait: bool) -> anyhow::Result<()>;
+    /// The current step of a job that has run for seconds, and the number of all.
+    fn step(&self) -> Option<(u64, u64)> {
+        None
+    }
     /// Shows where the node stands to who asks.
     fn show(&self, name: &str, progress: &NodeProgress);
 }

@@ -50,13 +50,23 @@ impl Books<'_> {
         self.probe.collect(&mut self.pool, &mut self.recorder, false);
     }
 
-    pub fn await_evaluations(&mut self) {
-        self.probe.collect(&mut self.pool, &mut self.recorder, true);
+    pub fn await_evaluations(&mut self, over: &End) {
+        let waits = !self.is_hurried(over);
+        self.probe.collect(&mut self.pool, &mut self.recorder, waits);
+    }
+
+    /// Ctrl-C does not wait for the evaluation of a pretrained model.
+    fn is_hurried(&self, over: &End) -> bool {
+        over.reason == hcddl_protocol::node::Reason::Interrupted
+            && self.probe.evaluator.learner.capabilities().pretrained.is_some()
     }
 
     /// Evaluates the last whole model unless that was done.
     pub fn evaluate_last(&mut self, over: &End, account: &mut Account) {
         let version = self.plan.last_whole(self.version);
+        if self.is_hurried(over) {
+            return self.probe.abandon(version);
+        }
         // A private site keeps its last evaluation for the end of the run.
         if over.is_good
             && (over.reason.is_complete() || !self.probe.evaluator.is_noisy())
@@ -64,7 +74,7 @@ impl Books<'_> {
         {
             self.evaluate(version, account);
         }
-        self.await_evaluations();
+        self.await_evaluations(over);
         if self.probe.computed_seconds() > 0.0 {
             account.counted(Metric {
                 name: "central_evaluation_s".into(),

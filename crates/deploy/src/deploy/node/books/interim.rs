@@ -21,14 +21,26 @@ struct Published<'a> {
 }
 
 impl Books<'_> {
-    pub fn note_usage(&mut self, now: Time, is_sending: bool, account: &mut Account) {
+    pub fn note_usage(
+        &mut self,
+        now: Time,
+        is_sending: bool,
+        step: Option<(u64, u64)>,
+        account: &mut Account,
+    ) {
         let activity = match (account.is_busy(self.place.me), is_sending) {
             (true, _) => Activity::Computing,
             (false, true) => Activity::Sending,
             (false, false) => Activity::Waiting,
         };
         let compute_s = account.computed(self.place.me, now).seconds();
-        self.usage = Usage { activity, compute_s, client_fits: account.client_fits };
+        if let Some((step, all)) =
+            step.filter(|_| step != self.usage.step && now.since(self.logged.0) >= Span::from_millis(10_000))
+        {
+            self.logged.0 = now;
+            tracing::info!(target: "progress", "step {step}/{all}");
+        }
+        self.usage = Usage { activity, compute_s, client_fits: account.client_fits, step };
     }
 
     pub(super) fn publish_progress(&self) -> anyhow::Result<()> {

@@ -1,0 +1,102 @@
+//! A pretrained model's job can take an hour. The conductor shows its steps while it waits, and Ctrl-C ends it within one.
+//! A checkpoint then holds the job's description instead of its result, and a resumed run computes it again.
+
+use super::conductor::Conductor;
+use super::heap::Pending;
+use super::jobs::Promise;
+use hcddl_domain::{NodeId, Params, Version};
+use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::work::{Outcome, Train, Work};
+use hcddl_runtime::run::carrier::Runner;
+use hcddl_runtime::run::execute::Tools;
+use hcddl_runtime::run::pool::{Handle, Pool};
+use hcddl_runtime::run::steps::{Steps, describe};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+const SHOW_EVERY: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum LongWork {
+    Train(Box<Train>),
+    Evaluate(Version, Option<Params>),
+}
+
+impl LongWork {
+    pub fn of(work: &Work) -> Option<Self> {
+        match work {
+            Work::Train(job) => Some(Self::Train(Box::new(job.clone()))),
+            other => Evaluate::of(other).map(|job| Self::Evaluate(job.version, job.model)),
+        }
+    }
+
+    fn to_work(&self) -> Work {
+        match self.clone() {
+            Self::Train(job) => Work::Train(*job),
+            Self::Evaluate(version, model) => Evaluate { version, model }.into(),
+        }
+    }
+}
+
+pub(super) struct LongJob {
+    pub work: LongWork,
+    node: NodeId,
+    steps: Arc<Steps>,
+    /// It gives no outcome if it was interrupted, and is gone once that is known.
+    handle: Option<Handle<Option<Outcome>>>,
+}
+
+impl LongJob {
+    /// The outcome, if it is there.
+    pub fn finished(&mut self, pool: &mut Pool) -> Option<Outcome> {
+        pool.wait(self.handle.take_if(|handle| handle.is_done())?)
+    }
+
+    /// The outcome, even if the run is interrupted.
+    pub fn complete(self, pool: &mut Pool, tools: &Tools) -> Outcome {
+        self.handle
+            .and_then(|handle| pool.wait(handle))
+            .unwrap_or_else(|| tools.execute(self.node, self.work.to_work()))
+    }
+}
+
+impl<R: Runner> Conductor<'_, R> {
+    pub(super) fn begin_long(&mut self, node: NodeId, work: LongWork) -> Promise {
+        let (mut tools, job, interrupt) =
+            (Tools::clone(&self.core.tools), work.to_work(), Arc::clone(&self.interrupt));
+        tools.evaluator.abandon = Some(Arc::clone(&interrupt));
+        let steps = Arc::new(Steps::of(&job));
+        let counted = Arc::clone(&steps);
+        let handle = self.pool.start(move || {
+            let go_on = || !interrupt.load(Ordering::Relaxed);
+            let outcome = go_on().then(|| {
+                tools.execute_while(node, job, &|| {
+                    counted.begin_one();
+                    go_on()
+                })
+            });
+            counted.end();
+            outcome.filter(|_| go_on())
+        });
+        Promise::Long(Box::new(LongJob { work, node, steps, handle: Some(handle) }))
+    }
+
+    /// Waits a moment if the next event ends a long job. Returns whether that event can happen.
+    pub(super) fn is_first_event_ready(&mut self) -> bool {
+        let Some(&Pending::JobDone { key, .. }) = self.heap.first() else { return true };
+        let Some(Promise::Long(job)) = self.jobs.get(key).map(|job| &job.result) else { return true };
+        let is_done = job.handle.as_ref().is_none_or(|handle| handle.is_done_within(SHOW_EVERY));
+        if !is_done {
+            let nodes = &self.plan.nodes;
+            let running = self.jobs.iter_mut().filter_map(|(_, job)| match &job.result {
+                Promise::Long(long) => Some((nodes[job.node.index()].name.as_str(), long.steps.current()?)),
+                _ => None,
+            });
+            let text = describe(running);
+            self.observer.working(if text.is_empty() { "evaluating" } else { &text });
+        }
+        is_done && !self.interrupt.load(Ordering::Relaxed)
+    }
+}
