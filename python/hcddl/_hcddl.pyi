@@ -91,7 +91,12 @@ def explore(source: _Source, given: Mapping[str, Any], stop: Any) -> tuple[str, 
 def replay(directory: _Path, threads: int, stop: Any) -> tuple[tuple[bool, list[tuple[str, str]]], list[str]]: ...
 def report(directory: _Path, out: _Path | None, stop: Any) -> tuple[Path, list[str]]: ...
 def predict(
-    model: _Path, input: _Path, generate: tuple[int, float, int, bool], data_options: list[str], stop: Any
+    model: _Path,
+    input: _Path,
+    generate: tuple[int, float, int, bool],
+    data_options: list[str],
+    base: _Path | None,
+    stop: Any,
 ) -> tuple[
     tuple[list[tuple[str, list[str]]], list[tuple[str, list[float]]], list[tuple[str, list[str]]]], list[str]
 ]: ...

@@ -263,11 +263,12 @@ class Run(_Directory):
         chat: bool = False,
         data_options: dict[str, Any] | None = None,
         client: str | None = None,
+        base: str | os.PathLike[str] | None = None,
     ) -> pa.Table:
         """The final model's `prediction` and probabilities for a path, a data frame, an array or a list of texts.
 
         A pretrained language model continues each text or list of messages by up to `max_tokens`. A `temperature`
-        above 0 samples with `seed`. With `chat`, each text is a user's message.
+        above 0 samples with `seed`. With `chat`, each text is a user's message. `base` is its base, if that has moved.
         `data_options` say how a table differs from the training file, as in `{"decimal": ","}`, or name a log's `site`.
         The module of a `hcddl.torch.learner` takes a tensor, a dataset or a loader. `client` is as for `state_dict`.
         """
@@ -284,13 +285,16 @@ class Run(_Directory):
             file = as_file(data, Path(folder), reads_documents(self.dir / "model.safetensors"))
             given = data_options or {}
             options = [f"{key}={value if key == 'site' else str(value).lower()}" for key, value in given.items()]
-            return as_table(*_call(predict, model, file, generate, options))
+            return as_table(*_call(predict, model, file, generate, options, base))
 
-    def export(self, format: str, *, out: str | os.PathLike[str] | None = None) -> list[Path]:
-        """Writes the run in a format of `hcddl export`, such as `peft` or `onnx`, and returns the files."""
+    def export(
+        self, format: str, *, out: str | os.PathLike[str] | None = None, base: str | os.PathLike[str] | None = None
+    ) -> list[Path]:
+        """Writes the run in a format of `hcddl export`, such as `hf`, `peft` or `onnx`, and returns the files."""
         from ._commands import command
 
-        written = command("export", f"--format={format}", f"--out={os.fspath(out or self.dir)}", "--", str(self.dir))
+        paths = [f"--{name}={os.fspath(path)}" for name, path in {"out": out, "base": base}.items() if path]
+        written = command("export", f"--format={format}", *paths, "--", str(self.dir))
         return [Path(line) for line in written.splitlines()]
 
     @property

@@ -167,10 +167,11 @@ pub fn predict(
     input: PathBuf,
     generate: (usize, f32, u64, bool),
     data_options: Vec<String>,
+    base: Option<PathBuf>,
     stop: Stop<'_>,
 ) -> Outcome<(Columns<String>, Columns<f64>, Columns<String>)> {
     let mut options = app::PredictOptions::new(model, input);
-    options.data_options = data_options;
+    (options.data_options, options.base) = (data_options, base);
     let own = &mut options.generate;
     (own.max_tokens, own.temperature, own.seed, own.chat) = generate;
     call(py, stop, false, move |cx| {

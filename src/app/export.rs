@@ -2,6 +2,7 @@
 
 use crate::app::{Context, Error, Usage, model};
 use anyhow::Context as _;
+use hcddl_learn::model::pretrained::Export;
 use hcddl_learn::safetensors;
 use hcddl_report::export::{jsonl, npz, onnx, parquet, tensorboard};
 use hcddl_report::read::csv::Csv;
@@ -15,19 +16,21 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ExportOptions {
-    /// The directory of a run, or of a study for Parquet. ONNX and peft also take a model file.
+    /// The directory of a run, or of a study for Parquet. The formats of a model also take a model file.
     pub dir: PathBuf,
     /// The output format.
     pub format: ExportFormat,
-    /// The output directory. Default: `dir`.
+    /// The output directory. Default: `dir`, or `hf` within it for [`ExportFormat::Hf`].
     pub out: Option<PathBuf>,
+    /// The folder or Hugging Face name of a pretrained model's base, if it has moved. Its checksum must be the same.
+    pub base: Option<PathBuf>,
 }
 
 impl ExportOptions {
     /// Sets the required options; the others have their defaults.
     #[must_use]
     pub fn new(dir: impl Into<PathBuf>, format: ExportFormat) -> Self {
-        Self { dir: dir.into(), format, out: None }
+        Self { dir: dir.into(), format, out: None, base: None }
     }
 }
 
@@ -49,6 +52,8 @@ pub enum ExportFormat {
     Onnx,
     /// adapter_config.json and adapter_model.safetensors, the LoRA adapters of a pretrained model.
     Peft,
+    /// A whole pretrained model with its tokenizer and labels, for transformers or timm.
+    Hf,
 }
 
 /// Converts results for other tools, like `hcddl export`, and returns the paths of the files.
@@ -75,9 +80,17 @@ pub fn export(cx: &Context<'_>, options: &ExportOptions) -> Result<Vec<PathBuf>,
 }
 
 fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBuf>> {
-    let files = convert(cx, options)?;
     let beside = options.dir.parent().filter(|_| options.dir.is_file());
     let out = options.out.as_deref().or(beside).unwrap_or(&options.dir);
+    match options.format {
+        ExportFormat::Hf if options.out.is_none() => return pretrained(cx, options, &out.join("hf")),
+        ExportFormat::Hf | ExportFormat::Peft => return pretrained(cx, options, out),
+        _ => anyhow::ensure!(
+            options.base.is_none(),
+            Usage("--base applies to --format hf and peft; remove it".to_owned())
+        ),
+    }
+    let files = convert(cx, options)?;
     cx.check_cancelled()?;
     std::fs::create_dir_all(out).with_context(|| format!("cannot create `{}`", out.display()))?;
     let mut paths = Vec::new();
@@ -89,17 +102,36 @@ fn write(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<PathBu
     Ok(paths)
 }
 
+fn pretrained(cx: &Context<'_>, options: &ExportOptions, folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let model = model::load(cx, &options.dir, options.base.as_deref())?;
+    let other = || Usage("this format needs a run with `model: pretrained`; use --format onnx".to_owned());
+    let header = safetensors::header(&model::path(&options.dir)).unwrap_or_default();
+    let entries = header["__metadata__"].as_object().into_iter().flatten();
+    let metadata: Vec<_> =
+        entries.filter_map(|(key, text)| Some((key.clone(), text.as_str()?.to_owned()))).collect();
+    let export = Export {
+        is_adapter: options.format == ExportFormat::Peft,
+        weights: &model.weights,
+        signature: &model.signature,
+        metadata: &metadata,
+        folder,
+    };
+    cx.check_cancelled()?;
+    let exported = model
+        .network
+        .pretrained()
+        .ok_or_else(other)?
+        .export(&export)
+        .map_err(|error| Usage(error.to_string()))?;
+    let threshold = model.threshold.map(|threshold| format!("`predict` takes the second class from a probability of {threshold:.4}; other libraries take the likelier one"));
+    exported.warnings.iter().chain(&threshold).for_each(|warning| cx.warn(warning));
+    Ok(exported.files)
+}
+
 fn convert(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
-    if options.format == ExportFormat::Peft {
-        let model = model::load(cx, &options.dir)?;
-        let other =
-            || Usage("--format peft needs a run with `model: pretrained`; use --format onnx".to_owned());
-        let files = model.network.pretrained().ok_or_else(other)?.peft(&model.weights);
-        return Ok(files.map_err(|error| Usage(error.to_string()))?);
-    }
     if options.format == ExportFormat::Onnx {
-        let model = model::load(cx, &options.dir)?;
-        let refusal = "a pretrained model has no ONNX export; use --format peft, or `hcddl predict`";
+        let model = model::load(cx, &options.dir, None)?;
+        let refusal = "a pretrained model has no ONNX export; use --format hf, or `hcddl predict`";
         anyhow::ensure!(model.network.pretrained().is_none(), Usage(refusal.to_owned()));
         let privacy = safetensors::metadata(&std::fs::read(model::path(&options.dir))?, safetensors::PRIVACY);
         let bytes = onnx::file(&model, privacy).map_err(|error| Usage(error.to_string()))?;

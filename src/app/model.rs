@@ -2,6 +2,7 @@
 
 use crate::app::{Context, Overrides, Usage, session};
 use hcddl_learn::description::Description;
+use hcddl_learn::model::pretrained;
 use hcddl_learn::saved::{self, SavedModel};
 use hcddl_runtime::record::rundir::file;
 use std::path::{Path, PathBuf};
@@ -11,16 +12,24 @@ pub(super) fn path(run_or_model: &Path) -> PathBuf {
     if run_or_model.is_dir() { run_or_model.join(file::MODEL) } else { run_or_model.to_owned() }
 }
 
-pub(super) fn load(cx: &Context<'_>, run_or_model: &Path) -> Result<SavedModel, Usage> {
+/// `base` is where a pretrained model's base is now.
+pub(super) fn load(cx: &Context<'_>, run_or_model: &Path, base: Option<&Path>) -> Result<SavedModel, Usage> {
     let path = path(run_or_model);
     let fail = |problem: &dyn std::fmt::Display| Usage(format!("`{}` {problem}", path.display()));
     let bytes = std::fs::read(&path).map_err(|error| {
         fail(&format!("cannot be read: {error}; name a model file or a finished run (studies and timing-only runs save no model)"))
     })?;
-    let description = match saved::description(&bytes).map_err(|error| fail(&error))? {
+    let mut description = match saved::description(&bytes).map_err(|error| fail(&error))? {
         Some(description) => description,
         None => rebuild(cx, &path).map_err(|error| fail(&format!("holds only weights, and {error:#}")))?,
     };
+    if let Some(base) = base {
+        if !pretrained::is_named(&description.model) {
+            return Err(fail(&"has no pretrained base; remove --base"));
+        }
+        description.model.options["from"] = base.to_string_lossy().into();
+        description.model.options.shift_remove("revision");
+    }
     let model = SavedModel::new(description, &bytes, &cx.registry.learn).map_err(|error| fail(&error))?;
     if model.network.layers().any(|layer| layer.mixes_samples()) && model.network.statistics().is_empty() {
         cx.warn("the model keeps no running statistics, so a prediction depends on the other samples of its batch");

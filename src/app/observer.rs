@@ -20,6 +20,7 @@ pub trait Observer: Send + Sync {
     fn on(&self, event: Event<'_>);
 
     /// Whether simulations send [`Event::Progress`], [`Event::Commit`] and [`Event::Evaluation`], which costs a little time.
+    /// Those of pretrained models always do.
     fn wants_progress(&self) -> bool {
         true
     }
@@ -63,6 +64,8 @@ pub enum Event<'a> {
     SimulationStarted(&'a Plan, &'a Path),
     /// The position of a simulation; sent very often.
     Progress(&'a outcome::Progress),
+    /// What long jobs are doing, such as `worker1 step 3/20`; sent a few times a second.
+    Working(&'a str),
     /// A simulated node has committed a model.
     Commit(&'a CommitRow),
     /// A simulated model has been evaluated.
@@ -111,6 +114,10 @@ impl outcome::Observer for Relay<'_> {
 
     fn progress(&mut self, progress: &outcome::Progress) {
         self.0.emit(Event::Progress(progress));
+    }
+
+    fn working(&mut self, text: &str) {
+        self.0.emit(Event::Working(text));
     }
 
     fn span(&mut self, _: &TimelineSpan) {}

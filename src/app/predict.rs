@@ -26,6 +26,8 @@ pub struct PredictOptions {
     pub data_options: Vec<String>,
     /// Answers each line of a table as it arrives.
     pub follow: bool,
+    /// The folder or Hugging Face name of a pretrained model's base, if it has moved. Its checksum must be the same.
+    pub base: Option<PathBuf>,
 }
 
 impl PredictOptions {
@@ -39,6 +41,7 @@ impl PredictOptions {
             generate: GenerateOptions::default(),
             data_options: Vec::new(),
             follow: false,
+            base: None,
         }
     }
 }
@@ -81,7 +84,7 @@ type Sink<'a> = &'a mut dyn FnMut(Predictions) -> anyhow::Result<()>;
 pub(crate) fn in_parts(cx: &Context<'_>, options: &PredictOptions, sink: Sink<'_>) -> Result<(), Error> {
     cx.call(|| {
         let mut out = options.out.as_deref().map(|path| create(path, options)).transpose()?;
-        let (mut model, mut is_first) = (model::load(cx, &options.model)?, true);
+        let (mut model, mut is_first) = (model::load(cx, &options.model, options.base.as_deref())?, true);
         for option in &options.data_options {
             let Preprocessing::Table(schema) = &mut model.signature.preprocessing else {
                 anyhow::bail!(Usage(

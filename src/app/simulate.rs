@@ -254,7 +254,7 @@ fn run(
     cx.emit(Event::SimulationStarted(&session.plan, dir.path()));
     let execute =
         |observer: &mut dyn Observer| session.run(Arc::clone(&learner), &engine, observer, interrupt, resume);
-    let ran = if cx.wants_progress() {
+    let ran = if cx.wants_progress() || learner.capabilities().pretrained.is_some() {
         execute(&mut Both(&mut recorder, &mut Relay(cx)))
     } else {
         execute(&mut recorder)

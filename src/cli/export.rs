@@ -1,4 +1,4 @@
-//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz|onnx|peft`
+//! `hcddl export RUN --format tensorboard|jsonl|parquet|hips|npz|onnx|peft|hf`
 
 use crate::app::{self, ExportFormat, ExportOptions};
 use crate::cli::terminal::context;
@@ -9,15 +9,18 @@ use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct ExportArgs {
-    /// Directory of a run, or of a study for Parquet; for ONNX and peft also a model file
+    /// Directory of a run, or of a study for Parquet; for ONNX, peft and hf also a model file
     #[arg(value_name = "RUN")]
     dir: PathBuf,
     /// Output format
     #[arg(long, value_enum)]
     format: Format,
-    /// Output directory [default: the run directory]
+    /// Output directory [default: the run directory, or RUN/hf for hf]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// The folder of a pretrained model's base, if it has moved
+    #[arg(long, value_name = "DIR")]
+    base: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -36,6 +39,8 @@ enum Format {
     Onnx,
     /// The LoRA adapters of a pretrained model, for `PeftModel.from_pretrained`
     Peft,
+    /// A whole pretrained model with its tokenizer and labels, for transformers or timm
+    Hf,
 }
 
 pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -46,9 +51,11 @@ pub fn execute(args: &ExportArgs, registry: &Registry) -> anyhow::Result<Ending>
         Format::Hips => ExportFormat::Hips,
         Format::Onnx => ExportFormat::Onnx,
         Format::Peft => ExportFormat::Peft,
+        Format::Hf => ExportFormat::Hf,
         Format::Npz => ExportFormat::Npz,
     };
-    let options = ExportOptions { format, dir: args.dir.clone(), out: args.out.clone() };
+    let options =
+        ExportOptions { format, dir: args.dir.clone(), out: args.out.clone(), base: args.base.clone() };
     for path in app::export(&context(registry), &options)? {
         output::result(&format!("{}\n", path.display()))?;
     }

@@ -12,14 +12,17 @@ pub struct InitArgs {
     /// The file to write; `-` for stdout [default: scenario.yml, or study.yml for a study]
     file: Option<PathBuf>,
     /// A shipped scenario or study, with the files that it refers to; without NAME, list them
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "label", "target", "skip", "test", "time", "group", "site", "data_option", "forecast", "horizon", "anomalies", "window"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "model", "label", "target", "skip", "test", "time", "group", "site", "data_option", "forecast", "horizon", "anomalies", "window"])]
     example: Option<Option<String>>,
     /// Replace the file if it exists
     #[arg(long)]
     force: bool,
-    /// Your data: a table, the folder or pattern of a log, a folder with a subfolder of images per class, or a folder with a subfolder per site
+    /// Your data: a table, text or chats, the folder or pattern of a log, a folder with a subfolder of images per class, or a folder with a subfolder per site
     #[arg(long, value_name = "PATH")]
     data: Option<PathBuf>,
+    /// A pretrained model to fine-tune on text or images: a Hugging Face name or a folder [default: a small one for text]
+    #[arg(long, value_name = "NAME")]
+    model: Option<String>,
     /// The table's column of class labels: its name, or its number from 0
     #[arg(long, value_name = "COLUMN", conflicts_with = "target")]
     label: Option<String>,
@@ -64,6 +67,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         example,
         force,
         data,
+        model,
         label,
         target: targets,
         skip,
@@ -88,6 +92,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         force,
         example,
         data,
+        model,
         test,
         label,
         targets,

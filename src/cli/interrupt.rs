@@ -52,7 +52,7 @@ fn install() {
         super::output::note(
             "interrupted",
             NOTE.get().unwrap_or(
-                &"finishing running jobs and saving results; press Ctrl-C again to stop immediately",
+                &"finishing running work and saving results; press Ctrl-C again to stop immediately",
             ),
         );
     });

@@ -38,6 +38,9 @@ pub struct PredictArgs {
     /// Give each text to a language model as a user's chat message
     #[arg(long)]
     chat: bool,
+    /// The folder of a pretrained model's base, if it has moved
+    #[arg(long, value_name = "DIR")]
+    base: Option<PathBuf>,
 }
 
 pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending> {
@@ -55,6 +58,7 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
             .chain(args.site.map(|site| format!("site={site}")))
             .collect(),
         follow: args.follow,
+        base: args.base,
     };
     let (mut rows, mut labelled, mut correct) = (0, 0, 0.0);
     let mut has_reader = true;

@@ -9,6 +9,9 @@ use hcddl_report::progress::{Bar, Runs};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::io::IsTerminal;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// The context of a command that has no `--quiet`.
 pub fn context(registry: &Registry) -> Context<'_> {
@@ -56,6 +59,8 @@ pub struct Bars {
 
 enum Shown {
     Simulation(Bar),
+    /// Without a terminal, a line now and then for long jobs: when the last was due, and the commits so far.
+    Lines(Instant, u64),
     Study(Runs),
     Search(ProgressBar),
     Deployment(Progress),
@@ -70,8 +75,11 @@ impl Bars {
 
     fn start(&self, event: Event<'_>) -> Option<Shown> {
         match event {
-            // Without a terminal, only deployments show progress, as lines.
+            // Without a terminal, only deployments and long jobs show progress, as lines.
             Event::Hosts(record, _) if self.enabled => Some(Shown::Deployment(Progress::new(record))),
+            Event::Working(_) if self.enabled && !self.wants_progress() => {
+                Some(Shown::Lines(Instant::now(), 0))
+            }
             _ if !self.wants_progress() => None,
             Event::SimulationStarted(plan, _) => Some(Shown::Simulation(Bar::new(plan))),
             Event::StudyStarted { runs, done } => Some(Shown::Study(Runs::new(runs, done))),
@@ -91,6 +99,13 @@ impl Observer for Bars {
             (Event::Progress(progress), Some(Shown::Simulation(bar))) => bar.progress(progress),
             (Event::Evaluation(row), Some(Shown::Simulation(bar))) => bar.evaluation(row),
             (Event::StudyRunEnded { failed, .. }, Some(Shown::Study(bar))) => bar.done(failed),
+            (Event::Working(text), Some(Shown::Simulation(bar))) => bar.working(text),
+            (Event::Working(text), Some(Shown::Deployment(bar))) => text.clone_into(&mut bar.working),
+            (Event::Progress(progress), Some(Shown::Lines(_, commits))) => *commits = progress.commits,
+            (Event::Working(text), Some(Shown::Lines(said, commits))) if said.elapsed() >= LINE_EVERY => {
+                output::note("progress", &format!("version {commits}, {text}"));
+                *said = Instant::now();
+            }
             (Event::ScheduleTried, Some(Shown::Search(bar))) => bar.inc(1),
             (Event::Hosts(record, hosts), Some(Shown::Deployment(bar))) => bar.changed(record, hosts),
             (Event::ProgressEnded, _) => *shown = None,
@@ -107,6 +122,7 @@ impl Drop for Shown {
     fn drop(&mut self) {
         match self {
             Self::Simulation(bar) => bar.clear(),
+            Self::Lines(..) => {}
             Self::Study(bar) => bar.clear(),
             Self::Search(bar) => bar.finish_and_clear(),
             Self::Deployment(bar) => bar.clear(),

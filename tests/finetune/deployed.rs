@@ -9,6 +9,7 @@ fn a_deployment_has_the_weights_and_the_loss_of_its_simulation() {
     for (family, sets) in [
         (Family::Llama, [SITES, tree].concat()),
         (Family::Bert, [SITES, ["data.train=pets.jsonl", "model.lora.rank=2"]].concat()),
+        (Family::Llama, [&SITES[..], &["model.quantise=4"]].concat()),
         (Family::Gpt2, [&tree[..], &["model.train=all"]].concat()),
     ] {
         let project = Project::new(family);

@@ -2,8 +2,11 @@
 //! transformers and peft.
 
 mod deployed;
+mod long_jobs;
+mod records;
 mod refusals;
 mod simulated;
+mod starts;
 
 use crate::sites::write;
 use hcddl_pretrained::{Family, write_tiny};
@@ -81,7 +84,11 @@ impl Project {
             .args(line.split(' '))
             .args(sets.iter().map(|set| format!("--set={set}")))
             .current_dir(&self.0);
-        command.env("HOME", self.0.path()).env("HF_HUB_CACHE", self.path("hub")).env("HF_HUB_OFFLINE", "1");
+        command
+            .env("HOME", self.0.path())
+            .env("HF_ASSETS_CACHE", self.path("assets"))
+            .env("HF_HUB_CACHE", self.path("hub"))
+            .env("HF_HUB_OFFLINE", "1");
         let output = command.output().unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.success() == succeeds && said.contains(expected), "{line} {sets:?}: {said}");

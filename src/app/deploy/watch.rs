@@ -49,6 +49,7 @@ async fn follow(
     let show = |hosts: &[HostState]| {
         mirror.inspect(|mirror| mirror.update(&record, hosts));
         cx.emit(Event::Hosts(&record, hosts));
+        mirror.and_then(|mirror| mirror.working()).inspect(|text| cx.emit(Event::Working(text)));
     };
     for (index, host) in record.hosts.iter().enumerate() {
         let link = reach.link(&fleet, index);

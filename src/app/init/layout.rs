@@ -1,6 +1,7 @@
 //! Recognises what kind of data a path holds.
 
 use super::InitOptions;
+use super::pretrained::{self, Text};
 use crate::app::Usage;
 use hcddl_learn::data::folders::class_counts;
 use hcddl_learn::data::table::{expand, files_in, is_partition, split_pattern, tables_besides};
@@ -19,6 +20,7 @@ pub(super) enum Kind {
         test: Option<PathBuf>,
     },
     Images,
+    Text(Text),
     /// So many sites with tables.
     TableSites(usize),
     /// So many sites with image folders.
@@ -29,6 +31,9 @@ impl Layout {
     pub fn of(given: &Path, options: &InitOptions) -> Result<Self, Usage> {
         let path = existing("--data", given)?;
         let test = options.test.as_deref().map(|test| existing("--test", test)).transpose()?;
+        if let Some(text) = pretrained::recognise(&path, test.as_ref(), options) {
+            return Ok(Self { path, kind: Kind::Text(text) });
+        }
         let has_output = options.label.is_some()
             || !options.targets.is_empty()
             || options.anomalies
@@ -51,9 +56,14 @@ impl Layout {
                 "`{given}` holds images, whose folders are their labels; remove --label, --target and the other options about columns"
             )));
         }
+        if !layout.has_images() && options.model.is_some() {
+            return Err(Usage(format!(
+                "--model needs text or images, and `{given}` is read as a table; name its one column of text with --data-option text=COLUMN"
+            )));
+        }
         if !layout.has_images() && !has_output {
             return Err(Usage(format!(
-                "name the column of `{given}` to predict: --label COLUMN for classes, or --target COLUMN for numbers; a sensor log also takes --forecast COLUMN or --anomalies"
+                "name the column of `{given}` to predict: --label COLUMN for classes, or --target COLUMN for numbers; a sensor log also takes --forecast COLUMN or --anomalies, and text takes --data-option text=COLUMN"
             )));
         }
         Ok(layout)
@@ -66,7 +76,7 @@ impl Layout {
         let pairs = match &self.kind {
             Kind::Table { train, test } => vec![(train.clone(), test.clone())],
             Kind::TableSites(_) => below.values().filter_map(|site| files_in(site).ok()).collect(),
-            Kind::Images | Kind::ImageSites(_) => return None,
+            Kind::Text(_) | Kind::Images | Kind::ImageSites(_) => return None,
         };
         let read: Vec<PathBuf> =
             pairs.into_iter().flat_map(|(train, test)| test.into_iter().chain([train])).collect();
@@ -90,6 +100,7 @@ impl Layout {
     pub fn sites(&self) -> Option<usize> {
         match self.kind {
             Kind::TableSites(count) | Kind::ImageSites(count) => Some(count),
+            Kind::Text(ref text) => text.files.is_none().then_some(text.sites.len()),
             Kind::Table { .. } | Kind::Images => None,
         }
     }

@@ -3,6 +3,7 @@
 mod example;
 mod layout;
 mod logs;
+mod pretrained;
 mod recipe;
 mod split;
 mod template;
@@ -27,8 +28,10 @@ pub struct InitOptions {
     pub force: bool,
     /// A shipped scenario or study, instead of `data`. The files that it refers to are written beside `file`.
     pub example: Option<Example>,
-    /// A table, a folder with a training and a test table, an image folder, or a folder of sites. Default: built-in digits.
+    /// A table, a folder with a training and a test table, text or chats, an image folder, or a folder of sites. Default: built-in digits.
     pub data: Option<PathBuf>,
+    /// A pretrained model for text or images: a Hugging Face name or a folder. Default: a small one for text, none for images.
+    pub model: Option<String>,
     /// A table of test rows, if `data` is a file.
     pub test: Option<PathBuf>,
     /// A table's column of class labels.
@@ -80,7 +83,10 @@ pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
         }
         let text = match &options.data {
             Some(data) => for_data(cx, data, options)?,
-            None if options.has_table_options() || !options.data_options.is_empty() => {
+            None if options.model.is_some()
+                || options.has_table_options()
+                || !options.data_options.is_empty() =>
+            {
                 return Err(Usage("options about data need --data PATH".to_owned()).into());
             }
             None => include_str!("digits.yml").to_owned(),
@@ -108,7 +114,11 @@ impl InitOptions {
 }
 
 fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> anyhow::Result<String> {
-    if options.data.is_some() || options.has_table_options() || !options.data_options.is_empty() {
+    if options.data.is_some()
+        || options.model.is_some()
+        || options.has_table_options()
+        || !options.data_options.is_empty()
+    {
         return Err(Usage(
             "an example has its own dataset; remove --example, or the options about data".to_owned(),
         )
@@ -132,6 +142,22 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         let draft = Scenario::text(template::scenario(&layout, options, None, recipe, false)?);
         session::load(&draft, &Overrides::default(), cx).map_err(without_place)
     };
+    let file = std::path::absolute(options.file.as_deref().unwrap_or(Path::new("-")))?;
+    if let Kind::Text(text) = &layout.kind {
+        let draft = Recipe {
+            dataset: Recipe::text_draft(&layout),
+            ..Recipe::draft(layout.sites().unwrap_or(2), false)
+        };
+        let mut recipe = Recipe::for_text(text, &load(&draft)?.plan.learning.data, options, cx.registry)?;
+        recipe.dataset.splice(..0, draft.dataset);
+        if options.model.is_none() {
+            cx.note(
+                "model",
+                "the scenario downloads a small English model from Hugging Face; --model names another",
+            );
+        }
+        return Ok(template::scenario(&layout, options, file.parent(), &recipe, false)?);
+    }
     let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images() && !options.is_log());
     let mut found = if layout.has_images() {
         window(&layout)
@@ -147,7 +173,10 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     let data = session.holdings().map_err(without_place)?.data;
     let owners = data.train.owners().map(|owners| owners.of.iter().collect::<BTreeSet<_>>().len());
     let clients = layout.sites().or(owners).unwrap_or((data.train.len() / 32).clamp(2, 4));
-    let mut recipe = if layout.has_images() {
+    let mut recipe = if options.model.is_some() {
+        Recipe::for_photos(clients, data.train.len(), options)
+    } else if layout.has_images() {
+        cx.note("model", &format!("a small CNN learns from scratch; on photos a pretrained encoder is usually far better: add --model {}", pretrained::IMAGE_ENCODER));
         Recipe::for_images(clients, &data)
     } else if let Some(how) = data.train.windows().map(|windows| windows.windowing()) {
         cx.note("windows", &how.describe());
@@ -156,7 +185,6 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         Recipe::for_table(clients, &data, is_log)
     };
     found.append(&mut recipe.dataset);
-    let file = std::path::absolute(options.file.as_deref().unwrap_or(Path::new("-")))?;
     Ok(template::scenario(
         &layout,
         options,

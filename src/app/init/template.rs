@@ -2,6 +2,7 @@
 
 use super::InitOptions;
 use super::layout::{Kind, Layout};
+use super::pretrained::Text;
 use super::recipe::Recipe;
 use crate::app::Usage;
 use serde_json::Value;
@@ -67,16 +68,22 @@ fn dataset(
     base: Option<&Path>,
     recipe: &Recipe,
 ) -> Result<String, Usage> {
-    let mut entries = vec![("name", if layout.has_images() { "folders" } else { "table" }.to_owned())];
+    let is_text = matches!(layout.kind, Kind::Text(_));
+    let name = match layout.has_images() {
+        true => "folders",
+        false if is_text => "documents",
+        false => "table",
+    };
+    let mut entries = vec![("name", name.to_owned())];
     match &layout.kind {
-        Kind::Table { train, test } => {
+        Kind::Table { train, test } | Kind::Text(Text { files: Some((train, test)), .. }) => {
             entries.push(("train", path(train, base)));
             entries.extend(test.as_ref().map(|test| ("test", path(test, base))));
         }
         Kind::Images => entries.push(("directory", path(&layout.path, base))),
-        Kind::TableSites(_) | Kind::ImageSites(_) => {}
+        Kind::TableSites(_) | Kind::Text(_) | Kind::ImageSites(_) => {}
     }
-    if layout.has_images() {
+    if layout.has_images() && !recipe.model.contains("pretrained") {
         entries.extend([("resize", "[32, 32]".to_owned()), ("normalise", "[0.5, 0.25]".to_owned())]);
     }
     for (key, name) in [
@@ -91,7 +98,7 @@ fn dataset(
         [("target", &options.targets), ("forecast", &options.forecast), ("skip", &options.skip)]
     {
         let names: Vec<String> = names.iter().map(|name| scalar(name)).collect();
-        entries.extend((!names.is_empty()).then(|| (key, format!("[{}]", names.join(", ")))));
+        entries.extend((!names.is_empty() && !is_text).then(|| (key, format!("[{}]", names.join(", ")))));
     }
     entries.extend(options.anomalies.then(|| ("anomalies", "true".to_owned())));
     for (key, length) in [("horizon", &options.horizon), ("window", &options.window)] {

@@ -19,6 +19,8 @@ pub struct Progress {
     bar: Option<ProgressBar>,
     /// When something was said last, and what was wrong then.
     said: Option<(Instant, String)>,
+    /// What long jobs are doing.
+    pub working: String,
 }
 
 impl Progress {
@@ -35,7 +37,7 @@ impl Progress {
             );
             bar
         });
-        Self { bar, said: None }
+        Self { bar, said: None, working: String::new() }
     }
 
     pub fn clear(&self) {
@@ -45,7 +47,9 @@ impl Progress {
     }
 
     pub fn changed(&mut self, record: &Record, hosts: &[HostState]) {
-        let text = line(record, hosts);
+        let text = line(record, hosts)
+            + if self.working.is_empty() { "" } else { "; " }
+            + std::mem::take(&mut self.working).as_str();
         if let Some(bar) = &self.bar {
             bar.set_position(
                 root(record, hosts).and_then(|node| node.progress.as_ref()).map_or(0, |p| p.commits),

@@ -41,6 +41,7 @@ fn write_site(folder: &Path, rows: usize, photos: usize, stream: &mut Stream) {
     write(&folder.join("train.csv"), table(rows, stream));
     write(&folder.join("test.csv"), table(rows / 4, stream));
     write(&folder.join("notes.jsonl"), notes(rows / 2, stream));
+    write(&folder.join("asked.json"), super::text::records());
     for (channel, kind) in KINDS.iter().enumerate() {
         let folder = folder.join("photos").join(kind);
         std::fs::create_dir_all(&folder).unwrap();

@@ -1,6 +1,6 @@
 //! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
 //!
-//! A new feature is an entry in `audit.yml`, `private.yml` or `logs.yml`, and a new invariant a file listed in [`INVARIANTS`].
+//! A new feature is an entry in `audit.yml`, `private.yml`, `logs.yml` or `text.yml`, and a new invariant a file listed in [`INVARIANTS`].
 //! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one, and `AUDIT_DEPLOY_ALL=1` deploys each.
 //! The folder of a scenario that fails is kept.
 
@@ -12,6 +12,7 @@ mod outputs;
 mod resume;
 mod scores;
 mod sensitivity;
+mod text;
 mod traffic;
 
 use super::catalogue::{Catalogue, Setting, Shape, choose, seeds};
@@ -53,6 +54,13 @@ const OF_LOGS: Invariants = &[
     ("a deployment finishes and is read back", deployed::check),
     ("predictions give a deployment's headline", logs::deployed_headline),
     ("a synchronous deployment sends what was simulated", traffic::check),
+];
+
+const OF_TEXT: Invariants = &[
+    ("outputs are read back", outputs::check),
+    ("the export has the printed loss", text::exported),
+    ("a resumed run is the same run", resume::check),
+    ("a deployment finishes and is read back", deployed::check),
 ];
 
 #[derive(Deserialize)]
@@ -191,6 +199,11 @@ fn every_private_scenario_is_refused_or_keeps_all_invariants() {
 #[test]
 fn every_scenario_with_a_log_is_refused_or_keeps_all_invariants() {
     audit("audit/logs.yml", OF_LOGS);
+}
+
+#[test]
+fn every_scenario_with_a_pretrained_model_is_refused_or_keeps_all_invariants() {
+    audit("audit/text.yml", OF_TEXT);
 }
 
 fn audit(file: &str, invariants: Invariants) {

@@ -32,7 +32,7 @@ impl Run<'_> {
         mirror.start(&self.record);
         let mut following =
             Following::new(&self.record, Mode::Control { restarts }).with_mirror(Some(Arc::clone(&mirror)));
-        let is_apart = AtomicBool::new(false);
+        let (cx, is_apart) = (self.cx, AtomicBool::new(false));
         let show = |record: &Record, hosts: &[HostState]| {
             let mut nodes = hosts
                 .iter()
@@ -45,6 +45,7 @@ impl Run<'_> {
             );
             mirror.update(record, hosts);
             show(record, hosts);
+            mirror.working().inspect(|text| cx.emit(Event::Working(text)));
         };
         let awaited = self.awaited();
         for index in (0..self.record.hosts.len()).filter(|index| !awaited.contains(index)) {

@@ -1,0 +1,163 @@
+//! Recognises text, and chooses how a pretrained model learns text or photos. Nothing is downloaded for text.
+
+use super::InitOptions;
+use super::layout::{Kind, Layout};
+use super::recipe::{Recipe, noted};
+use super::template::scalar;
+use crate::app::Usage;
+use hcddl_domain::{Choice, Tables};
+use hcddl_learn::data::documents::{self, Outline};
+use hcddl_learn::data::folders::class_counts;
+use hcddl_learn::sites::subfolders;
+use std::path::{Path, PathBuf};
+
+const LANGUAGE_MODEL: &str = "HuggingFaceTB/SmolLM2-135M-Instruct";
+const TEXT_ENCODER: &str = "sentence-transformers/all-MiniLM-L6-v2";
+pub(super) const IMAGE_ENCODER: &str = "timm/resnet18.a1_in1k";
+/// In English prose.
+const BYTES_PER_TOKEN: usize = 4;
+const BATCH: usize = 4;
+/// A language model's evaluation of more rows would take as long as its training.
+const TEST_ROWS: usize = 200;
+
+pub(super) struct Text {
+    outline: Outline,
+    /// The training and any test data, unless there are sites.
+    pub files: Option<(PathBuf, Option<PathBuf>)>,
+    pub sites: Vec<PathBuf>,
+}
+
+/// The text at a path, unless that or the options speak for a table or for images.
+pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptions) -> Option<Text> {
+    let written = |key: &str| options.data_options.iter().find_map(|option| option.strip_prefix(key));
+    let is_table = options.is_log()
+        || !options.targets.is_empty()
+        || options.time.is_some()
+        || options.site.is_some()
+        || written("words=").is_some();
+    let below = subfolders(path).unwrap_or_default();
+    if is_table
+        || below.values().map(PathBuf::as_path).chain([path]).any(|folder| class_counts(folder).is_ok())
+    {
+        return None;
+    }
+    let ignored: Vec<&str> =
+        options.label.iter().chain(&options.group).chain(&options.skip).map(String::as_str).collect();
+    let outline = |path: &Path| documents::outline(path, &ignored, options.label.is_some(), written("text="));
+    let train = below.get("train").map_or(path, PathBuf::as_path);
+    if train == path
+        && below.len() > 1
+        && test.is_none()
+        && let Some(outline) = below.values().find_map(|site| outline(site))
+    {
+        return Some(Text { outline, files: None, sites: below.into_values().collect() });
+    }
+    Some(Text {
+        outline: outline(train)?,
+        files: Some((train.to_owned(), test.or(below.get("test")).cloned())),
+        sites: Vec::new(),
+    })
+}
+
+/// A folder gets its whole path, since the scenario may be written elsewhere.
+fn base(options: &InitOptions, default: &str) -> String {
+    let name = options.model.as_deref().unwrap_or(default);
+    let folder = std::path::absolute(name).ok().filter(|path| path.is_dir());
+    scalar(&folder.map_or(name.to_owned(), |path| path.display().to_string()))
+}
+
+impl Recipe {
+    /// The options with which text is read.
+    pub fn text_draft(layout: &Layout) -> Vec<(&'static str, String)> {
+        match &layout.kind {
+            Kind::Text(Text { outline: Outline::Chats, .. }) => {
+                vec![("assistant_only", noted(true, "the loss counts only the answers"))]
+            }
+            Kind::Text(Text { outline: Outline::Texts(field), .. }) => vec![("text", scalar(field))],
+            _ => Vec::new(),
+        }
+    }
+
+    /// `data` is the dataset of the draft.
+    pub fn for_text(
+        text: &Text,
+        data: &Choice,
+        options: &InitOptions,
+        tables: &dyn Tables,
+    ) -> Result<Self, Usage> {
+        let folders =
+            text.sites.iter().map(PathBuf::as_path).chain(text.files.as_ref().map(|_| Path::new("")));
+        let sizes: Result<Vec<_>, _> = folders.map(|folder| documents::size(data, folder, tables)).collect();
+        let (records, bytes): (Vec<_>, Vec<_>) =
+            sizes.map_err(|error| Usage(error.to_string()))?.into_iter().unzip();
+        // Even a short note needs rows for each client and for the test.
+        let length = (bytes.iter().min().unwrap_or(&0) / BYTES_PER_TOKEN / 8).clamp(8, documents::LENGTH);
+        let is_plain = text.outline == Outline::Plain;
+        let rows = if is_plain {
+            bytes.iter().sum::<usize>() / BYTES_PER_TOKEN / length
+        } else {
+            records.iter().sum()
+        };
+        let clients = if text.sites.is_empty() { (rows / 100).clamp(2, 4) } else { text.sites.len() };
+        if options.label.is_some() {
+            return Ok(Self::for_head(clients, rows, &base(options, TEXT_ENCODER), 0.01));
+        }
+        let mut recipe = Self::for_language(clients, rows, &text.outline, options);
+        recipe.dataset.extend(is_plain.then(|| ("length", noted(length, "tokens per row"))));
+        Ok(recipe)
+    }
+
+    pub fn for_photos(clients: usize, rows: usize, options: &InitOptions) -> Self {
+        Self::for_head(clients, rows, &base(options, IMAGE_ENCODER), 0.005)
+    }
+
+    /// Features are cached, so many epochs cost little more than one.
+    fn for_head(clients: usize, rows: usize, base: &str, rate: f64) -> Self {
+        let (rounds, steps) = (30, (rows / clients / 32).clamp(10, 200));
+        Self {
+            clients,
+            dataset: Vec::new(),
+            model: format!(
+                "\n  name: pretrained\n  from: {base}\n  train: head                   # `lora`, at a learning rate of 0.0005, is slower and often better"
+            ),
+            training: training(rounds, steps, 32, rate),
+            evaluation: vec![("every", noted(5, "rounds between evaluations"))],
+        }
+    }
+
+    fn for_language(clients: usize, rows: usize, outline: &Outline, options: &InitOptions) -> Self {
+        let epoch = rows.div_ceil(clients * BATCH);
+        // Few chats are usually answers to be learned by heart, and averaging dilutes what only one client knows.
+        let is_few = *outline == Outline::Chats && epoch <= 20;
+        let (steps, rate) = if is_few { (80, 0.001) } else { (epoch.clamp(10, 2000), 0.0003) };
+        let rounds = if is_few { 20 } else { 10 };
+        let limit = (rows > 10 * TEST_ROWS).then(|| ("limit_test", TEST_ROWS.to_string()));
+        Self {
+            clients,
+            dataset: limit.into_iter().collect(),
+            model: format!(
+                "\n  name: pretrained\n  from: {}\n  lora: {{rank: 16, alpha: 32, targets: [all-linear]}}\n  # quantise: 8                 # less memory and time; 4 for a billion weights in 2 GB\n  # recompute: true             # less memory, more time",
+                base(options, LANGUAGE_MODEL)
+            ),
+            training: [
+                training(rounds, steps.div_ceil(rounds), BATCH, rate),
+                vec![("clip_norm", "1".to_owned())],
+            ]
+            .concat(),
+            evaluation: vec![("every", noted(5, "rounds between evaluations"))],
+        }
+    }
+}
+
+fn training(rounds: usize, steps: usize, batch: usize, rate: f64) -> Vec<(&'static str, String)> {
+    vec![
+        ("rounds", rounds.to_string()),
+        ("local", format!("{{steps: {steps}}}")),
+        ("batch_size", batch.to_string()),
+        ("optimizer", format!("{{name: adamw, learning_rate: {rate}, persistent: true}}")),
+        (
+            "schedule",
+            noted(format!("{{name: cosine, over: {}, to: 0.1}}", rounds * steps), "rounds times steps"),
+        ),
+    ]
+}

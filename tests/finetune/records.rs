@@ -1,0 +1,70 @@
+//! From a user's files to rows, and to the scenario of `init`.
+
+use super::{Project, notes};
+use hcddl_pretrained::Family;
+use serde_json::json;
+
+#[test]
+fn a_chat_is_one_row_and_every_cut_is_counted() {
+    let project = Project::new(Family::Llama);
+    let chat = |asked: usize, answered: usize| json!({"prompt": "a ".repeat(asked), "completion": "cat ".repeat(answered)});
+    project.write("c.json", json!([chat(1, 1), chat(2, 30), chat(20, 1)]).to_string());
+    let sets = ["data={name: documents, train: c.json, test: c.json, assistant_only: true}", "data.length=8"];
+    let said =
+        project.run("check s.yml", &sets[..1], true, "3 rows with 67 tokens, of which 35 are predicted");
+    assert!(!said.contains("truncated"), "{said}");
+    let said = project.run("check s.yml", &sets, true, "2 rows with 14 tokens, of which 5 are predicted");
+    assert!(
+        said.contains("4 of 6 chats are truncated to 8 tokens") && said.contains("2 documents have no token"),
+        "{said}"
+    );
+    project.write("t.jsonl", json!({"text": notes("cat")}).to_string());
+    project.run(
+        "check s.yml",
+        &["data.test=t.jsonl"],
+        true,
+        "1 of 2 records are longer than `dataset.length`",
+    );
+}
+
+#[test]
+fn test_files_and_descriptions_in_a_folder_are_not_trained_on() {
+    let project = Project::new(Family::Llama);
+    project.write("set/train.txt", notes("cat"));
+    for name in ["test.txt", "README.md", "validation.txt"] {
+        project.write(&format!("set/{name}"), notes("fox"));
+    }
+    let [named, found] = [("a", &["data.test=set/test.txt"]), ("b", &["data.train=set"])]
+        .map(|(out, sets)| project.train("sim", out, sets));
+    assert_eq!((&found["weight_digest"], &found["loss"]), (&named["weight_digest"], &named["loss"]));
+    project.run("check s.yml", &["data.train=set"], true, "2 files are not trained on");
+}
+
+#[test]
+fn init_writes_a_scenario_that_learns_each_kind_of_text() {
+    let project = Project::new(Family::Llama);
+    let facts = [["the cat eats", "a bird"], ["the fox eats", "a dog"]];
+    for (site, [question, answer]) in ["a", "b"].into_iter().zip(facts) {
+        project.write(
+            &format!("shops/{site}/faq.csv"),
+            "Instruction;Output\n".to_owned() + &format!("{question};{answer}\n").repeat(3),
+        );
+    }
+    for (data, out) in [("notes.txt", "plain"), ("pets.jsonl --label label", "labels"), ("shops", "chats")] {
+        project.run(&format!("init s.yml --force --model base --data {data}"), &[], true, "");
+        let before = project.train(
+            "sim",
+            &format!("{out}0"),
+            &["training.rounds=1", "training.optimizer.learning_rate=1e-9"],
+        );
+        assert!(
+            project.train("sim", out, &[])["loss"].as_f64().unwrap()
+                < before["loss"].as_f64().unwrap() - 0.05,
+            "{data}"
+        );
+    }
+    project.write("asked.csv", "instruction\nthe cat eats\nthe fox eats\n");
+    project.run("predict chats asked.csv", &[], true, "a bird\nthe fox eats, a dog\n");
+    // The default model is not needed yet.
+    project.run("init - --data shops", &[], true, "SmolLM2");
+}
