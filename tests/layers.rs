@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
 const LAYERS: [(&str, &[&str]); 25] = [
-    ("crates/files", &["atomic", "bytes", "columns"]),
+    ("crates/files", &["atomic", "bytes", "columns", "lock"]),
     ("crates/download", &[]),
     (
         "crates/kernels",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
 import math
 import os
@@ -13,6 +12,7 @@ from pathlib import Path
 import numpy as np
 
 from ._errors import HcddlError
+from ._hcddl import locked
 
 
 def measured_flops(
@@ -23,18 +23,16 @@ def measured_flops(
     if key in (costs := _read(file)):
         return costs[key]
     flops = max(1, round(_seconds(work, repeats) * _flops_per_second()))
-    folder = os.open(file.parent, os.O_RDONLY)
-    try:
-        # Concurrent runs must agree on one value, and keep each other's entries.
-        fcntl.flock(folder, fcntl.LOCK_EX)
+
+    def record() -> float:
         costs = {key: float(flops), **_read(file)}
         partial = file.with_name(f".{file.name}.partial")
         partial.write_text(json.dumps(costs, indent=2, sort_keys=True) + "\n", encoding="utf-8")
         partial.replace(file)
-    finally:
-        fcntl.flock(folder, fcntl.LOCK_UN)
-        os.close(folder)
-    return costs[key]
+        return costs[key]
+
+    # Concurrent runs must agree on one value, and keep each other's entries.
+    return float(locked(f"{file.parent}/.", record))
 
 
 def _read(file: Path) -> dict[str, float]:

@@ -12,6 +12,7 @@ mod data;
 mod devices;
 mod door;
 mod failure;
+mod files;
 mod flower;
 mod fold;
 mod latency;
@@ -44,6 +45,8 @@ mod _hcddl {
     };
     #[pymodule_export]
     use super::door::{command, format_problem, main, version};
+    #[pymodule_export]
+    use super::files::{locked, yaml_as_json};
     #[pymodule_export]
     use super::flower::{counted, summary_table};
     #[pymodule_export]

@@ -1,9 +1,10 @@
 //! Writes TensorBoard events during a run. A thread follows the run's metrics file, so training never waits for it.
 
 use crate::app::Context;
+use hcddl_files::lock::Lock;
 use hcddl_report::export::tensorboard;
 use hcddl_runtime::record::live::{self, CsvTail};
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -47,12 +48,13 @@ fn copy(run: &Path, stopped: &Receiver<()>) -> io::Result<()> {
     let folder = run.join(FOLDER);
     fs::create_dir_all(&folder)?;
     // A controller and a watcher must not both write.
-    let lock = File::create(folder.join(LOCK))?;
-    while matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
-        if !pause() {
-            return Ok(());
+    let _lock = loop {
+        match Lock::try_take(&folder.join(LOCK))? {
+            Some(lock) => break lock,
+            None if pause() => {}
+            None => return Ok(()),
         }
-    }
+    };
     // TensorBoard reads files in the order of their names. An older one may end in a torn record, so it is not continued.
     let mut file = File::create(folder.join(format!("events.out.tfevents.{:017.6}.hcddl", live::unix_s())))?;
     file.write_all(&tensorboard::file(&[]))?;

@@ -8,6 +8,7 @@ use crate::app::Usage;
 use anyhow::Context as _;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::math;
+use hcddl_files::lock::Lock;
 use hcddl_plan::measure::outcome::TimeSplit;
 use hcddl_plan::release;
 use hcddl_sim::study::dir::default_dir;
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -191,15 +192,8 @@ impl State {
 /// The output directory, locked as long as this lives.
 pub struct Store {
     pub dir: PathBuf,
-    lock: File,
+    _lock: Lock,
     lap_start: Cell<Instant>,
-}
-
-impl Drop for Store {
-    /// Forked workers share the file, so closing it would not be enough.
-    fn drop(&mut self) {
-        let _ = self.lock.unlock();
-    }
 }
 
 impl Store {
@@ -214,13 +208,10 @@ impl Store {
         if !dir.join(FILE).exists() && fs::read_dir(&dir)?.flatten().any(is_visible) {
             return Err(refuse("is not empty and holds no search").into());
         }
-        let lock = File::create(dir.join(".lock"))
+        let lock = Lock::try_take(&dir.join(".lock"))
             .map_err(|error| refuse(&format!("cannot be written: {error}")))?;
-        lock.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => refuse("is being written to by another process"),
-            TryLockError::Error(error) => refuse(&format!("cannot be locked: {error}")),
-        })?;
-        let store = Self { dir: dir.clone(), lock, lap_start: Cell::new(Instant::now()) };
+        let lock = lock.ok_or_else(|| refuse("is being written to by another process"))?;
+        let store = Self { dir: dir.clone(), _lock: lock, lap_start: Cell::new(Instant::now()) };
         let inputs = inputs(task, space, options);
         let digest = task.digest(&Changes::new())?;
         let state = read(&dir.join(FILE))?.unwrap_or_else(|| State {

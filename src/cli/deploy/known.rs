@@ -68,7 +68,14 @@ pub fn stop(args: &KnownArgs, registry: &Registry) -> anyhow::Result<Ending> {
 
 pub fn clean(args: &CleanArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let Stopped { record, ending } = deploy::clean(&context(registry), &args.known.options(), args.cache)?;
-    Ok(confirm(ending, &format!("removed `{}` from {} hosts", record.run, record.hosts.len())))
+    Ok(confirm(
+        ending,
+        &format!(
+            "removed `{}` from {}",
+            record.run,
+            hcddl_report::terminal::counted(record.hosts.len(), "host")
+        ),
+    ))
 }
 
 pub fn fetch(args: &KnownArgs, registry: &Registry) -> anyhow::Result<Ending> {

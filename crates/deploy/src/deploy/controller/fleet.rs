@@ -3,7 +3,8 @@
 use crate::deploy::inventory::Host;
 use crate::deploy::join::Joined;
 use crate::deploy::remote::{Remote, RemoteError};
-use std::fs::{DirBuilder, File, TryLockError};
+use hcddl_files::lock::{self, Lock};
+use std::fs::DirBuilder;
 use std::future::Future;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -42,7 +43,7 @@ where
 pub struct ControlDir {
     path: PathBuf,
     /// Keeps away `systemd-tmpfiles`, and controllers in other containers, to which this process is invisible.
-    _lock: File,
+    _lock: Lock,
 }
 
 impl ControlDir {
@@ -59,12 +60,10 @@ impl ControlDir {
                 made => {
                     made?;
                     // Until it is locked, a controller in another container may take it for a leftover.
-                    let lock = match File::open(&path) {
+                    let lock = match Lock::take(&path.join(".")) {
                         Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                         opened => opened?,
                     };
-                    // Not every file system has locks.
-                    let _ = lock.lock();
                     if path.is_dir() {
                         return Ok(Self { path, _lock: lock });
                     }
@@ -105,8 +104,7 @@ fn remove_left() {
             && Path::new("/proc/self").exists()
             && !Path::new(&format!("/proc/{pid}")).exists()
             && entry.file_type().is_ok_and(|kind| kind.is_dir())
-            && let Ok(dir) = File::open(entry.path())
-            && !matches!(dir.try_lock(), Err(TryLockError::WouldBlock))
+            && !lock::is_held(&entry.path())
         {
             let _ = std::fs::remove_dir_all(entry.path());
         }

@@ -2,10 +2,11 @@
 //! it says who that is.
 
 use hcddl_domain::planted::Planted;
+use hcddl_files::lock::Lock;
 use hcddl_runtime::record::utc;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -17,16 +18,14 @@ const GOING: Duration = Duration::from_secs(10);
 /// The right to write into a run directory. The system gives it back when the process ends, however it ends.
 #[derive(Debug)]
 pub struct Hold {
-    folder: File,
+    _lock: Option<Lock>,
     said: PathBuf,
 }
 
 impl Drop for Hold {
-    /// What it said goes while the folder is still locked. Closing the folder would not be enough: a process that is just
-    /// being started has a copy of it until its program runs.
+    /// What it said goes while the folder is still locked.
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.said);
-        let _ = self.folder.unlock();
     }
 }
 
@@ -71,13 +70,13 @@ impl Hold {
     /// # Errors
     /// [`HoldError`].
     pub fn take(dir: &Path, take_over: bool) -> Result<Self, HoldError> {
-        let (folder, said) = (File::open(dir)?, dir.join(FILE));
-        if !lock(&folder)? && !Planted::TwoControllers.is_there() {
+        let (mut lock, said) = (Lock::try_take(&dir.join("."))?, dir.join(FILE));
+        if lock.is_none() && !Planted::TwoControllers.is_there() {
             let holder = holder(&said);
             if !take_over {
                 return Err(HoldError::Held(holder));
             }
-            end(&folder, &holder)?;
+            lock = Some(end(dir, &holder)?);
         }
         let me = Holder {
             pid: i32::try_from(std::process::id()).unwrap_or_default(),
@@ -87,15 +86,7 @@ impl Hold {
         };
         let text = serde_json::to_string(&me).map_err(io::Error::from)? + "\n";
         hcddl_files::atomic::refresh(&said, text.as_bytes())?;
-        Ok(Self { folder, said })
-    }
-}
-
-fn lock(file: &File) -> io::Result<bool> {
-    match file.try_lock() {
-        Ok(()) => Ok(true),
-        Err(TryLockError::WouldBlock) => Ok(false),
-        Err(TryLockError::Error(error)) => Err(error),
+        Ok(Self { _lock: lock, said })
     }
 }
 
@@ -111,7 +102,7 @@ fn holder(said: &Path) -> Holder {
 }
 
 /// Ends the process that holds the lock and waits for the lock.
-fn end(file: &File, holder: &Holder) -> Result<(), HoldError> {
+fn end(dir: &Path, holder: &Holder) -> Result<Lock, HoldError> {
     let stays = |why: &str| HoldError::Stays { holder: holder.clone(), why: why.to_owned() };
     if holder.machine != machine() {
         return Err(stays("it runs on another machine"));
@@ -123,13 +114,15 @@ fn end(file: &File, holder: &Holder) -> Result<(), HoldError> {
     // A polite signal would make it stop the nodes, which are to go on.
     kill_process(pid, Signal::KILL).map_err(|error| stays(&error.to_string()))?;
     let begun = Instant::now();
-    while !lock(file)? {
+    loop {
+        if let Some(lock) = Lock::try_take(dir)? {
+            return Ok(lock);
+        }
         if begun.elapsed() > GOING {
             return Err(stays("it was killed, but still holds the lock"));
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    Ok(())
 }
 
 fn machine() -> String {
@@ -148,7 +141,7 @@ mod tests {
         let pid = format!("process {} on", std::process::id());
         assert!(error.contains(&pid) && error.contains("--take-over"), "{error}");
         // As a process has it that another thread is just starting.
-        let copy = first.folder.try_clone().unwrap();
+        let copy = first._lock.as_ref().unwrap().file().try_clone().unwrap();
         drop(first);
         let second = Hold::take(folder.path(), false).unwrap();
         drop(copy);

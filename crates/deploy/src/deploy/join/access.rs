@@ -8,6 +8,7 @@ use crate::transport::identity::{Authority, IdentityError};
 use anyhow::Context;
 use hcddl_domain::error::UserError;
 use hcddl_domain::name::is_name;
+use hcddl_files::lock::Lock;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -123,8 +124,7 @@ fn edit(
     change: impl FnOnce(Identity, &mut AccessList) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     // Two commands at once must not lose a revocation.
-    let lock = std::fs::File::open(dir).with_context(|| format!("cannot open `{}`", dir.display()))?;
-    lock.lock()?;
+    let _lock = Lock::take(&dir.join(".")).with_context(|| format!("cannot open `{}`", dir.display()))?;
     let path = token_path(dir, CONTROLLER);
     let mut token = Token::read(&path, CONTROLLER)?;
     let mut list = token.access.take().map_or_else(AccessList::new, Ok)?;

@@ -6,6 +6,7 @@ use super::{restricted, tunnel};
 use crate::deploy::site::{self, Device, Journal, Policy};
 use crate::transport::Identity;
 use crate::transport::door::{self, Connection};
+use hcddl_files::lock::Lock;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -78,7 +79,7 @@ pub async fn serve_on(
         controller: address.to_owned(),
         token,
         policy: terms.own_program.then(|| terms.policy.clone().unwrap_or_else(Policy::floor)),
-        consent: consent.as_ref().map(|file| file.path().to_owned()),
+        consent: consent.as_ref().map(|(_, file)| file.path().to_owned()),
     });
     let device = device.map(|device| serde_json::to_string(&device)).transpose()?;
     let process = crate::deploy::controller::random_hex(8).map_err(io::Error::other)?;
@@ -126,11 +127,10 @@ pub async fn serve_on(
 }
 
 /// The site's nodes send and run only while this file is held.
-fn consent(journal: &Journal) -> io::Result<tempfile::NamedTempFile> {
+fn consent(journal: &Journal) -> io::Result<(Lock, tempfile::NamedTempFile)> {
     journal.create()?;
     let file = tempfile::NamedTempFile::with_prefix_in(".online", journal.dir())?;
-    file.as_file().lock()?;
-    Ok(file)
+    Ok((Lock::take(file.path())?, file))
 }
 
 /// Calls the controller and waits for a script; `None` when interrupted.

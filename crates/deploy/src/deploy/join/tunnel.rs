@@ -3,8 +3,9 @@
 use super::frame::Frame;
 use crate::deploy::site::home;
 use crate::transport::door::Connection;
+use hcddl_files::lock::{self, Lock};
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -34,7 +35,7 @@ fn port_file(port: u16) -> PathBuf {
 }
 
 /// Opens an address that this process listens on to the controller, for as long as the file is held.
-pub(in crate::deploy) fn announce(address: SocketAddr) -> io::Result<File> {
+pub(in crate::deploy) fn announce(address: SocketAddr) -> io::Result<Lock> {
     fs::create_dir_all(home().join("ports"))?;
     let mut file = File::create(port_file(address.port()))?;
     write!(
@@ -42,13 +43,12 @@ pub(in crate::deploy) fn announce(address: SocketAddr) -> io::Result<File> {
         "{}",
         if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() }
     )?;
-    file.lock()?;
-    Ok(file)
+    Lock::take(&port_file(address.port()))
 }
 
 /// Connects a stream to a node on this machine. The caller chooses the port, and must reach no other service by it.
 pub(super) async fn deliver(stream: impl Connection, port: u16) -> io::Result<()> {
-    if !matches!(File::open(port_file(port))?.try_lock_shared(), Err(TryLockError::WouldBlock)) {
+    if !lock::is_held(&port_file(port)) {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
     let ip: IpAddr = fs::read_to_string(port_file(port))?.parse().map_err(io::Error::other)?;

@@ -61,7 +61,7 @@ pub struct Rehearsal {
     deployment: Deployment,
     /// The nodes to dial: their addresses, and whether UDP is needed too.
     edges: BTreeMap<NodeId, (Route, bool)>,
-    announced: Vec<std::fs::File>,
+    announced: Vec<hcddl_files::lock::Lock>,
     /// Kept, so that the peak of this process covers the data of all nodes.
     learners: Vec<Arc<dyn Learner>>,
     runtime: tokio::runtime::Runtime,

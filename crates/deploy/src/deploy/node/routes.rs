@@ -8,7 +8,7 @@ use crate::deploy::site::Device;
 use crate::transport::dial::unspecified;
 use crate::transport::route::{Route, Router, Tunnel};
 use anyhow::Context as _;
-use std::fs::File;
+use hcddl_files::lock::Lock;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub(super) fn bind_address(node: &Placed) -> anyhow::Result<IpAddr> {
 }
 
 /// Lets the controller pass streams on to an address that is bound.
-pub(super) fn announce(node: &Placed, address: Option<SocketAddr>) -> anyhow::Result<Option<File>> {
+pub(super) fn announce(node: &Placed, address: Option<SocketAddr>) -> anyhow::Result<Option<Lock>> {
     let address = address.filter(|_| Device::of_process().is_some() || is_on_controller(node));
     address.map(tunnel::announce).transpose().context("cannot write into `~/.hcddl/ports`")
 }

@@ -3,6 +3,7 @@
 use super::{Journal, Policy};
 use crate::deploy::versioned;
 use anyhow::Context as _;
+use hcddl_files::lock::Lock;
 use hcddl_plan::measure::privacy::Usage;
 use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -66,8 +67,7 @@ impl Charge<'_> {
         let (Some(journal), Some(privacy)) = (Journal::of_process(), self.plan.learning.rule.privacy) else {
             return Ok(None);
         };
-        let (lock, path) = (std::fs::File::open(journal.dir())?, journal.dir().join(FILE));
-        lock.lock()?;
+        let (_lock, path) = (Lock::take(journal.dir())?, journal.dir().join(FILE));
         let mut ledger: Ledger = match std::fs::read(&path)
             .and_then(|bytes| Ok(versioned::from_json(&path, &bytes, FORMAT)?))
         {

@@ -2,6 +2,7 @@
 
 use super::{Device, home};
 use hcddl_domain::text::in_cell;
+use hcddl_files::lock::Lock;
 use hcddl_runtime::record::utc;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write};
@@ -76,8 +77,7 @@ impl Journal {
         let own = self.0.join("runs").join(dir.file_name().unwrap_or_default());
         fs::create_dir_all(&own)?;
         // The nodes of one host start together.
-        let lock = fs::File::open(&own)?;
-        lock.lock()?;
+        let _lock = Lock::take(&own)?;
         hcddl_files::atomic::replace(&own.join("scenario.yml"), &fs::read(dir.join("scenario.yml"))?)
     }
 
@@ -93,7 +93,7 @@ impl Journal {
 
 fn append(path: &Path, line: &str) -> io::Result<()> {
     let mut file = OpenOptions::new().create(true).append(true).open(path)?;
-    file.lock()?;
+    let _lock = Lock::take(path)?;
     let len = file.metadata()?.len();
     // A full disk leaves no half line.
     file.write_all(format!("{line}\n").as_bytes()).inspect_err(|_| _ = file.set_len(len))

@@ -7,8 +7,8 @@ mod policy;
 pub use journal::Journal;
 pub use policy::Policy;
 
+use hcddl_files::lock::is_held;
 use serde::{Deserialize, Serialize};
-use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
@@ -48,8 +48,5 @@ impl Device {
 
 /// Whether the owner of this site has ended `hcddl node --join`, in whatever way.
 pub(super) fn has_left() -> bool {
-    let is_held = |path| {
-        File::open(path).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
-    };
     Device::of_process().and_then(|device| device.consent.as_ref()).is_some_and(|path| !is_held(path))
 }

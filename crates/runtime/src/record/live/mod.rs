@@ -14,12 +14,13 @@ pub use tail::{CsvTail, Tail, evaluations};
 
 use super::rundir::file;
 use hcddl_files::atomic;
+use hcddl_files::lock::Lock;
 use hcddl_plan::plan::{Plan, Role};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -52,7 +53,7 @@ pub fn unix_s() -> f64 {
 #[derive(Debug)]
 pub struct Live {
     folder: PathBuf,
-    lock: File,
+    _lock: Lock,
     pub status: Status,
     pub history: History,
     /// The state that remains when this is dropped.
@@ -73,7 +74,7 @@ impl Live {
             status: Status { state: State::Running, ..status },
             history: read(&folder.join(HISTORY)).unwrap_or_default(),
             folder,
-            lock,
+            _lock: lock,
             final_state: State::Ended,
             next_writes: BTreeMap::new(),
             has_warned: false,
@@ -159,22 +160,19 @@ impl Drop for Live {
             self.status.state = self.final_state;
             self.write_status();
         }
-        // A forked child would keep the lock if the file were only closed.
-        let _ = self.lock.unlock();
     }
 }
 
-fn lock(folder: &Path, patience: Duration) -> io::Result<Option<File>> {
+fn lock(folder: &Path, patience: Duration) -> io::Result<Option<Lock>> {
     fs::create_dir_all(folder)?;
-    let (file, started) = (File::create(folder.join(status::LOCK))?, Instant::now());
-    // Readers hold it for a moment. On a file system without locks they go by the status's age.
-    while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
-        if started.elapsed() >= patience {
-            return Ok(None);
+    let started = Instant::now();
+    loop {
+        match Lock::try_take(&folder.join(status::LOCK))? {
+            // Readers hold it for a moment.
+            None if started.elapsed() < patience => std::thread::sleep(Duration::from_millis(5)),
+            lock => return Ok(lock),
         }
-        std::thread::sleep(Duration::from_millis(5));
     }
-    Ok(Some(file))
 }
 
 fn warn(folder: &Path, error: &dyn Display) {

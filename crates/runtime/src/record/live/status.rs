@@ -2,19 +2,17 @@
 
 use super::unix_s;
 use hcddl_domain::error::UserError;
+use hcddl_files::lock;
 use hcddl_plan::measure::outcome::EvaluationRow;
 use hcddl_plan::release;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::fs::{self, File, TryLockError};
-use std::io::ErrorKind;
+use std::fs;
 use std::path::Path;
 
 pub(super) const FILE: &str = "status.json";
 pub(super) const LOCK: &str = "lock";
 const FORMAT: u64 = 1;
-/// On a file system without locks, a run that is silent for so long counts as killed.
-const SILENCE_S: f64 = 600.0;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -78,22 +76,11 @@ impl Status {
     /// # Errors
     /// As [`Status::read`].
     pub fn read_json(folder: &Path) -> Result<Value, UserError> {
-        // Holding the lock while reading keeps a run that starts or ends just now from looking killed.
-        let lock = File::open(folder.join(LOCK)).map_err(TryLockError::Error);
-        let lock = lock.and_then(|file| file.try_lock_shared().map(|()| file));
         let path = folder.join(FILE);
-        let bytes = fs::read(&path).unwrap_or_default();
-        let lock = lock.map(|file| file.unlock());
+        let (has_writer, bytes) =
+            lock::is_held_during(&folder.join(LOCK), || fs::read(&path).unwrap_or_default());
         let mut value: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         release::check_format(&path, value["format"].as_u64().unwrap_or(FORMAT), FORMAT, None)?;
-        let has_writer = match lock {
-            Ok(_) => false,
-            Err(TryLockError::WouldBlock) => true,
-            Err(TryLockError::Error(error)) => {
-                error.kind() != ErrorKind::NotFound
-                    && unix_s() - value["updated_unix_s"].as_f64().unwrap_or(0.0) < SILENCE_S
-            }
-        };
         if value["state"] == "running" && !has_writer {
             value["state"] = "killed".into();
         }
