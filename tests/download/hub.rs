@@ -244,3 +244,23 @@ assert len(cache.repos) == 2 and not cache.warnings, cache
     assert_eq!(world.get("org/theirs", Some(COMMIT), &[]).unwrap().files.len(), 4);
     assert_eq!(world.storage.heard(), "");
 }
+
+#[test]
+fn the_hub_is_given_its_pause_and_quoted() {
+    let world = World::new();
+    let (first, storage) = (std::sync::OnceLock::new(), world.storage.url.clone());
+    let limited =
+        Server::start(move |path, _| match first.get_or_init(std::time::Instant::now).elapsed().as_secs() {
+            0..2 => reply(429, "RateLimit: \"api\";r=0;t=1\r\n", b""),
+            _ => answer(path, &storage),
+        });
+    world.get("org/model", None, &[("HF_ENDPOINT", &limited.url)]).unwrap();
+    for (status, header, part) in [
+        (401, "X-Error-Message: This token has expired\r\n", "This token has expired; check"),
+        (401, "X-Error-Message: Invalid username or password.\r\n", "neither a folder nor a model"),
+        (429, "Retry-After: 86399\r\n", "a pause of 86400 s"),
+    ] {
+        let hub = Server::start(move |_, _| reply(status, header, b""));
+        refused(world.get("org/other", None, &[("HF_ENDPOINT", &hub.url)]), part);
+    }
+}

@@ -10,6 +10,8 @@ use ureq::{Agent, Proxy};
 
 /// Consecutive attempts that may bring no further byte.
 const ATTEMPTS: u32 = 4;
+/// The Hub's rate limits have windows of five minutes.
+const WAIT_MAX: Duration = Duration::from_secs(600);
 const REDIRECTS_MAX: usize = 10;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -61,8 +63,11 @@ impl Client {
     ) -> Result<T, DownloadError> {
         let (mut attempts, mut most) = (0, received());
         loop {
-            let problem = match attempt() {
-                Err(DownloadError::Network { problem, .. }) => problem,
+            let (problem, wait) = match attempt() {
+                Err(DownloadError::Network { problem, .. }) => (problem, None),
+                Err(error @ DownloadError::Busy { wait, .. }) if wait <= WAIT_MAX => {
+                    (error.to_string(), Some(wait))
+                }
                 result => return result,
             };
             attempts = if received() > most { 1 } else { attempts + 1 };
@@ -71,7 +76,10 @@ impl Client {
             if attempts >= ATTEMPTS {
                 return Err(DownloadError::Network { problem, attempts });
             }
-            std::thread::sleep(self.backoff * attempts);
+            if wait.is_some() {
+                tracing::warn!("{problem}; waiting");
+            }
+            std::thread::sleep(wait.unwrap_or_default() + self.backoff * attempts);
         }
     }
 
@@ -89,11 +97,20 @@ impl Client {
                 (300..400, _) if described => return Ok(response),
                 (300..400, Some(location)) => parse(&resolve(&uri, location))?,
                 (status @ (408 | 429 | 500..), _) => {
-                    return Err(DownloadError::network(format!("the server answers {status}")));
+                    let reason = message(&response).map(|text| format!(": {text}")).unwrap_or_default();
+                    let failed = DownloadError::network(format!("the server answers {status}{reason}"));
+                    return Err(
+                        requested_wait(&response).map_or(failed, |wait| DownloadError::Busy { status, wait })
+                    );
                 }
                 (status, _) => {
                     let code = header(&response, "x-error-code").map(str::to_owned);
-                    return Err(DownloadError::Refused { status, code });
+                    let is_known = status == 416
+                        || matches!(code.as_deref(), Some("GatedRepo" | "RevisionNotFound" | "RepoNotFound"));
+                    return Err(match message(&response).filter(|_| !is_known) {
+                        Some(message) => DownloadError::Explained { status, message },
+                        None => DownloadError::Refused { status, code },
+                    });
                 }
             };
             uri = next;
@@ -130,7 +147,7 @@ impl Client {
             .user_agent(concat!("hcddl/", env!("CARGO_PKG_VERSION")))
             .http_status_as_error(false)
             .max_redirects(0)
-            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .timeout_connect(Some(CONNECT_TIMEOUT.min(self.timeout)))
             .timeout_recv_response(Some(self.timeout))
             .timeout_per_read(Some(self.timeout));
         Ok(config.build().new_agent())
@@ -196,6 +213,26 @@ fn resolve(base: &Uri, location: &str) -> String {
 
 pub(crate) fn header<'a>(response: &'a Response, name: &str) -> Option<&'a str> {
     response.headers().get(name)?.to_str().ok()
+}
+
+/// The Hub's own explanation. It blames the credentials for every model that an anonymous user cannot see.
+fn message(response: &Response) -> Option<String> {
+    let text = header(response, "x-error-message").filter(|text| *text != "Invalid username or password.")?;
+    Some(text.trim_end_matches('.').chars().take(500).collect())
+}
+
+/// From `RateLimit: "api";r=0;t=55` or `Retry-After: 55`.
+fn requested_wait(response: &Response) -> Option<Duration> {
+    let field = |name: &str| {
+        header(response, "ratelimit")?.split([';', ',']).find_map(|field| field.trim().strip_prefix(name))
+    };
+    let reset = field("t=").filter(|_| field("r=") == Some("0"));
+    // Servers round down.
+    reset
+        .or_else(|| header(response, "retry-after"))?
+        .parse()
+        .ok()
+        .map(|seconds: u64| Duration::from_secs(seconds.saturating_add(1)))
 }
 
 /// An address without its user name and password, for messages.

@@ -14,6 +14,24 @@ pub enum DownloadError {
         /// The header `X-Error-Code`, in which the Hugging Face Hub gives its reason.
         code: Option<String>,
     },
+    /// As [`DownloadError::Refused`], with the server's reason.
+    #[error("the server answers {status}: {message}")]
+    #[non_exhaustive]
+    Explained {
+        /// The HTTP status.
+        status: u16,
+        /// The header `X-Error-Message`.
+        message: String,
+    },
+    /// The server limits the rate of requests.
+    #[error("the server answers {status}, and asks for a pause of {} s", wait.as_secs())]
+    #[non_exhaustive]
+    Busy {
+        /// The HTTP status.
+        status: u16,
+        /// The time until it accepts requests again.
+        wait: std::time::Duration,
+    },
     /// The network or the server failed; a later attempt may succeed.
     #[error("{problem}")]
     Network {

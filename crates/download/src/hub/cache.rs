@@ -9,7 +9,8 @@
 //! ```
 
 use super::{HubError, is_commit};
-use std::fs::{self, File, TryLockError};
+use hcddl_files::lock::Lock;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 pub struct Cache {
@@ -59,17 +60,14 @@ impl Cache {
         }
     }
 
-    /// Waits until no other process downloads this blob. The lock ends with the returned file.
-    pub fn lock(&self, etag: &str) -> Result<File, HubError> {
+    /// Waits until no other process downloads this blob.
+    pub fn lock(&self, etag: &str) -> Result<Lock, HubError> {
         let path = self.locks.join(format!("{etag}.lock"));
         create_parent(&path)?;
-        let file = File::create(&path).map_err(HubError::cache(&path))?;
-        // On a file system without locks, the checksum still protects the blob.
-        if let Err(TryLockError::WouldBlock) = file.try_lock() {
+        if hcddl_files::lock::is_held(&path) {
             tracing::info!("waiting for another process to release {}", path.display());
-            file.lock().map_err(HubError::cache(&path))?;
         }
-        Ok(file)
+        Lock::take(&path).map_err(HubError::cache(&path))
     }
 
     /// Puts a blob into a snapshot. Without symbolic links, as on exFAT, the blob itself moves there.
@@ -78,7 +76,7 @@ impl Cache {
         create_parent(&path)?;
         let _ = fs::remove_file(&path);
         std::os::unix::fs::symlink(target, &path)
-            .or_else(|_| fs::rename(self.blob(etag), &path))
+            .or_else(|_| if path.exists() { Ok(()) } else { fs::rename(self.blob(etag), &path) })
             .map_err(HubError::cache(&path))
     }
 }

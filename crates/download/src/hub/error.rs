@@ -21,6 +21,12 @@ pub enum HubError {
         "the model `{name}` is gated; request access at {endpoint}/{name}, then set HF_TOKEN or run `hf auth login`"
     )]
     Gated { name: String, endpoint: String },
+    /// The Hub denies access, and says why.
+    #[error(
+        "{endpoint} refuses `{name}` (HTTP {status}): {message}; check the name and HF_TOKEN, or run `hf auth login`"
+    )]
+    #[non_exhaustive]
+    Denied { name: String, endpoint: String, status: u16, message: String },
     /// The repository has no such revision.
     #[error("the model `{name}` has no revision `{revision}`; name a branch, tag or commit")]
     Revision { name: String, revision: String },

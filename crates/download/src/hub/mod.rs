@@ -11,6 +11,7 @@
 mod cache;
 mod error;
 mod files;
+mod partial;
 mod remote;
 
 pub use error::HubError;
@@ -45,6 +46,8 @@ pub struct Snapshot {
 #[derive(Clone)]
 pub struct Hub {
     client: Client,
+    /// For requests that bring no file. It gives up sooner.
+    lookups: Client,
     endpoint: String,
     cache: PathBuf,
     assets: PathBuf,
@@ -77,14 +80,22 @@ impl Hub {
             let token = text(&["HF_TOKEN", "HUGGING_FACE_HUB_TOKEN"]).or_else(stored);
             client.token = token.map(|token| token.trim().to_owned()).filter(|token| !token.is_empty());
         }
-        if let Some(seconds @ 1..) =
-            text(&["HF_HUB_DOWNLOAD_TIMEOUT"]).and_then(|text| text.parse::<u32>().ok())
-        {
-            client.timeout = Duration::from_secs(seconds.into());
-        }
+        let seconds = |name: &str| {
+            text(&[name])?
+                .parse::<u32>()
+                .ok()
+                .filter(|seconds| *seconds > 0)
+                .map(|seconds| Duration::from_secs(seconds.into()))
+        };
+        client.timeout = seconds("HF_HUB_DOWNLOAD_TIMEOUT").unwrap_or(client.timeout);
+        let mut lookups = client.clone();
+        lookups.timeout = seconds("HF_HUB_ETAG_TIMEOUT")
+            .or(seconds("HF_HUB_DOWNLOAD_TIMEOUT"))
+            .unwrap_or(Duration::from_secs(10));
         let cache = path(&["HF_HUB_CACHE", "HUGGINGFACE_HUB_CACHE"], home.join("hub"));
         Self {
             client,
+            lookups,
             endpoint: text(&["HF_ENDPOINT"])
                 .as_deref()
                 .unwrap_or("https://huggingface.co")

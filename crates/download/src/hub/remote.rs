@@ -35,7 +35,7 @@ struct Blob {
 
 impl Repository<'_> {
     pub fn list(&self, retry: bool) -> Result<Listing, HubError> {
-        let Hub { client, endpoint, offline, cache, .. } = self.hub;
+        let Hub { lookups: client, endpoint, offline, cache, .. } = self.hub;
         if *offline {
             return Err(HubError::Offline {
                 name: self.name.into(),
@@ -87,14 +87,15 @@ impl Repository<'_> {
             let result = self.download(&url, &blob, &stored, &mut |done, total| {
                 progress(file, done, total.or(blob.bytes))
             });
-            result.map_err(|error| self.explain(&url, error, false))?;
+            // A download on another machine may have finished first, and removed the partial files.
+            result.or_else(|error| blob.verify(&stored).map_err(|_| self.explain(&url, error, false)))?;
         }
         self.cache.link(commit, file, &blob.etag)?;
         files::check(&path)
     }
 
     fn describe(&self, url: &str) -> Result<Blob, DownloadError> {
-        let client = &self.hub.client;
+        let client = &self.hub.lookups;
         let response = client.retry(&|| 0, &mut || client.request(&Method::HEAD, url, 0))?;
         let either = |linked, plain| header(&response, linked).or_else(|| header(&response, plain));
         let etag =
@@ -116,15 +117,16 @@ impl Repository<'_> {
         to: &Path,
         progress: &mut dyn FnMut(u64, Option<u64>),
     ) -> Result<(), DownloadError> {
-        let part = to.with_extension("incomplete");
-        if !part.exists() || Some(length(&part)) != blob.bytes {
-            self.hub.client.download(url, &part, blob.bytes, progress)?;
+        let partial = super::partial::Partial::resume(to);
+        let part = &partial.path;
+        if !part.exists() || Some(length(part)) != blob.bytes {
+            self.hub.client.download(url, part, blob.bytes, progress)?;
         }
-        if let Err(problem) = blob.verify(&part) {
-            let _ = std::fs::remove_file(&part);
+        if let Err(problem) = blob.verify(part) {
+            let _ = std::fs::remove_file(part);
             return Err(DownloadError::network(problem));
         }
-        std::fs::rename(&part, to).map_err(DownloadError::io(to))
+        std::fs::rename(part, to).map_err(DownloadError::io(to))
     }
 
     fn explain(&self, url: &str, error: DownloadError, listing: bool) -> HubError {
@@ -141,6 +143,9 @@ impl Repository<'_> {
                 let name =
                     if self.revision == super::MAIN { name } else { format!("{name}@{}", self.revision) };
                 HubError::Missing { name, endpoint, status }
+            }
+            DownloadError::Explained { status, message } => {
+                HubError::Denied { name, endpoint, status, message }
             }
             DownloadError::Io { path, error } => HubError::Cache { path, error },
             other => HubError::Download { url: without_credentials(url), problem: other.to_string() },
