@@ -304,7 +304,7 @@ pub(super) fn step(at: Moment, rule: &LocalRule, own: Half, gradient: &[f32]) ->
     moments.resize_with(optimizer.moments(), || vec![0.0; x.len()]);
     opt.step += 1;
     let mut slots = moments.iter_mut().map(Vec::as_mut_slice);
-    optimizer.step(Step {
+    let step = Step {
         isa: at.isa,
         lr: optimizer.lr() * at.factor,
         number: opt.step,
@@ -314,7 +314,8 @@ pub(super) fn step(at: Moment, rule: &LocalRule, own: Half, gradient: &[f32]) ->
         // It is only looked at for the proximal term.
         start: gradient,
         moments: [slots.next().unwrap_or_default(), slots.next().unwrap_or_default()],
-    });
+    };
+    optimizer.step_with(step, slots.next().unwrap_or_default());
     opt.slots = moments.into_iter().map(Params::new).collect();
     Ok(Half { params: Params::new(x), opt })
 }

@@ -91,7 +91,7 @@ pub struct Buffers {
     /// The parameters while they are trained.
     x: Vec<f32>,
     gradient: Vec<f32>,
-    moments: [Vec<f32>; 2],
+    moments: [Vec<f32>; 3],
 }
 
 /// A mini-batch's mean loss and its number of samples.

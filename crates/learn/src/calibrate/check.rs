@@ -55,10 +55,11 @@ pub fn cases() -> Vec<Case> {
         Case::of(row.name, options, shape, steps)
     };
     // What only has a cost cannot be measured. The models of logs are a few linear layers, like `mlp`.
+    // `resnet18` has the convolutions of `resnet18_gn`.
     model::table()
         .rows()
         .iter()
-        .filter(|row| !matches!(row.name, "llm" | "pretrained" | "forecaster" | "mahalanobis"))
+        .filter(|row| !matches!(row.name, "llm" | "pretrained" | "forecaster" | "mahalanobis" | "resnet18"))
         .map(case)
         .collect()
 }

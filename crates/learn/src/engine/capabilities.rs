@@ -93,6 +93,7 @@ impl DataFingerprint for Engine {
         }
         let value =
             if matches!(self.data.train.features(), crate::data::Features::Bytes { .. }) { 1 } else { 4 };
-        (value * self.data.shape.row_len()) as f64 * self.data.train.mean_steps()
+        (value * self.data.train.len_before_resize().unwrap_or(self.data.shape.row_len())) as f64
+            * self.data.train.mean_steps()
     }
 }

@@ -124,7 +124,7 @@ fn descend(
         add_terms(site, job, x, g)?;
         let lr = rate(site, job, rule, i);
         for range in trained(site) {
-            let [first, second] = moments;
+            let [first, second, third] = moments;
             let step = Step {
                 isa: site.isa,
                 lr,
@@ -135,10 +135,10 @@ fn descend(
                 start: &start[range.clone()],
                 moments: [
                     first.get_mut(range.clone()).unwrap_or_default(),
-                    second.get_mut(range).unwrap_or_default(),
+                    second.get_mut(range.clone()).unwrap_or_default(),
                 ],
             };
-            step.take(optimizer, site.threads);
+            step.take_with(third.get_mut(range).unwrap_or_default(), optimizer, site.threads);
         }
         for Statistic { range, momentum } in site.statistics {
             elementwise::average(site.isa, &mut x[range.clone()], *momentum, &g[range.clone()]);
@@ -181,7 +181,7 @@ fn remember(
     kept: Option<&OptState>,
     count: usize,
     len: usize,
-    moments: &mut [Vec<f32>; 2],
+    moments: &mut [Vec<f32>; 3],
 ) -> Result<(), String> {
     for (i, moment) in moments.iter_mut().enumerate() {
         match kept.and_then(|state| state.slots.get(i)).and_then(Params::values) {

@@ -33,7 +33,7 @@ impl Default for Options {
 
 #[derive(Clone, Copy, Deserialize, PartialEq, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum Variant {
+pub(super) enum Variant {
     Cifar,
     Imagenet,
 }

@@ -1,7 +1,7 @@
 //! What the larger image models are made of.
 
 use super::NetworkBuilder;
-use crate::layer::{Activation, Conv2d, Statistics};
+use crate::layer::{Activation, Conv2d, PoolShape, Statistics};
 use hcddl_domain::OptionError;
 
 /// A normalisation.
@@ -11,6 +11,7 @@ pub(super) enum Norm {
     Groups(usize),
     /// Batch norm.
     Batch(Statistics),
+    None,
 }
 
 impl Norm {
@@ -20,6 +21,7 @@ impl Norm {
                 let groups = network.image()?.0 / channels;
                 network.group_norm(groups)
             }
+            Self::None => Ok(network),
             Self::Batch(statistics) => network.batch_norm(statistics),
         }
     }
@@ -58,4 +60,21 @@ pub(super) fn residual(
         Some(convolved(network.branch(), (body.image()?.0, 1, stride), norm)?)
     };
     network.residual(body, shortcut, Activation::Relu, zero_start)
+}
+
+/// ResNet-18 without its last layer. A block with normalisation starts as its shortcut.
+pub(super) fn resnet18(
+    shape: &super::DataShape,
+    width: usize,
+    norm: Norm,
+) -> Result<NetworkBuilder, OptionError> {
+    let zero_start = !matches!(norm, Norm::None);
+    let network = convolved(NetworkBuilder::new(shape), (width, 7, 2), norm)?.activation(Activation::Relu)?;
+    let mut network = network.max_pool_with(3, |plain| PoolShape { stride: 2, padding: 1, ..plain })?;
+    for (stage, stride) in [(1, 1), (2, 2), (4, 2), (8, 2)] {
+        let filters = stage * width;
+        network = residual(network, &[(filters, 3, stride), (filters, 3, 1)], norm, zero_start)?;
+        network = residual(network, &[(filters, 3, 1), (filters, 3, 1)], norm, zero_start)?;
+    }
+    network.global_avg_pool()
 }

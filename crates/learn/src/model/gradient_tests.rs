@@ -23,7 +23,7 @@ fn features(count: usize, output: Output) -> DataShape {
 pub(crate) fn usual(name: &str) -> DataShape {
     match name {
         "alexnet" | "resnet56" | "mobilenet" => DataShape::images(3, 32, 32, 10),
-        "resnet18_gn" => DataShape::images(3, 24, 24, 100),
+        "resnet18" | "resnet18_gn" => DataShape::images(3, 24, 24, 100),
         "gru_tagger" => tokens(8867, Output::Tags(18)),
         "char_lstm" => tokens(90, Output::Classes(90)),
         "fourier" => features(2, Output::Probabilities(1)),
@@ -68,6 +68,7 @@ fn other_networks() -> Vec<(&'static str, Network)> {
         ("resnet56", network("resnet56", &cifar(8), json!({"blocks": 1}))),
         // Of larger images it would take a hundred times as long as all others together.
         ("mobilenet", network("mobilenet", &cifar(8), json!({"width": 0.125}))),
+        ("resnet18", network("resnet18", &cifar(16), json!({"width": 4, "batch_norm": false}))),
         ("gru_tagger", network("gru_tagger", &tags, narrow.clone())),
         (
             "gru_tagger lstm",
@@ -237,6 +238,7 @@ fn gradients_have_their_committed_digests_on_every_instruction_set() {
         ("resnet18_gn", "efb5ce5e56ccc41ec75eb4f0aaa23d92"),
         ("resnet56", "cb34d8f9ec21df0d7f09f909b20f7698"),
         ("mobilenet", "4a0cb193f9cbb339cdd9d8a00ff1876a"),
+        ("resnet18", "84ab212bc2b94e011693743ab221efd7"),
         ("gru_tagger", "8ae73f77a994c8857bd2e639d695236c"),
         ("gru_tagger lstm", "152e107131f9a7308e79babfd7b7c9a4"),
         ("char_lstm", "abf813e02e4cdf2580e9d5cee01bd489"),

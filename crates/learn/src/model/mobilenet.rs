@@ -2,9 +2,10 @@
 //! the first convolution has stride 1. Pointwise convolutions have a bias, depthwise ones have none. 3,223,178
 //! parameters for 3 channels and 10 classes, and 21,888 running statistics.
 
+use super::alexnet::Variant;
 use super::init::scheme;
 use super::{BuildModel, Init, Network, NetworkBuilder};
-use crate::layer::Activation::{Identity, Relu};
+use crate::layer::Activation::Relu;
 use crate::layer::{Conv2d, Statistics};
 use crate::model::DataShape;
 use hcddl_domain::{OptionError, Pick, Row, Tables, options};
@@ -15,6 +16,8 @@ use serde::Deserialize;
 struct Options {
     /// Width multiplier for the number of channels.
     width: f64,
+    /// `cifar` is FedML's. `imagenet` is the paper's and HiPS': the first stride is 2, and no convolution has a bias.
+    variant: Variant,
     /// The statistics used during evaluation.
     statistics: Statistics,
     /// Weight initialisation.
@@ -23,7 +26,12 @@ struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { width: 1.0, statistics: Statistics::default(), init: Pick::text("torch") }
+        Self {
+            width: 1.0,
+            variant: Variant::Cifar,
+            statistics: Statistics::default(),
+            init: Pick::text("torch"),
+        }
     }
 }
 
@@ -45,17 +53,21 @@ const BLOCKS: [(usize, usize); 13] = [
 ];
 
 fn build(options: Options, tables: &dyn Tables, shape: &DataShape) -> Result<Network, OptionError> {
-    let Options { width, statistics, init } = options;
+    let Options { width, variant, statistics, init } = options;
     OptionError::check((0.03125..=8.0).contains(&width), "width", width, "0.03125 to 8")?;
     let scaled = |channels: usize| (channels as f64 * width) as usize;
-    let stem = |plain| Conv2d { padding: 1, bias: false, ..plain };
+    let is_small = variant == Variant::Cifar;
+    let stem = |plain| Conv2d { stride: if is_small { 1 } else { 2 }, padding: 1, bias: false, ..plain };
     let network = NetworkBuilder::new(shape).conv2d_with(scaled(32), 3, stem)?;
     let mut network = network.batch_norm(statistics)?.activation(Relu)?;
     for (filters, stride) in BLOCKS {
         let groups = network.image()?.0;
         let depthwise = |plain| Conv2d { stride, padding: 1, groups, bias: false, ..plain };
         network = network.conv2d_with(groups, 3, depthwise)?.batch_norm(statistics)?.activation(Relu)?;
-        network = network.conv2d(scaled(filters), 1, Identity)?.batch_norm(statistics)?.activation(Relu)?;
+        network = network
+            .conv2d_with(scaled(filters), 1, |plain| Conv2d { bias: is_small, ..plain })?
+            .batch_norm(statistics)?
+            .activation(Relu)?;
     }
     network.global_avg_pool()?.head(scheme(&init, tables)?)
 }
@@ -64,8 +76,8 @@ fn build(options: Options, tables: &dyn Tables, shape: &DataShape) -> Result<Net
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "mobilenet",
-        summary: "MobileNet for small images with batch norm (FedML's); width multiplies the channels",
-        example: "{name: mobilenet, width: 1.0, statistics: aggregated, init: torch}",
+        summary: "MobileNet with batch norm: variant cifar (FedML's) or imagenet (HiPS'); width multiplies the channels",
+        example: "{name: mobilenet, width: 1.0, variant: cifar, statistics: aggregated, init: torch}",
         positional: &["width"],
         options: options::<Options>,
         build: |choice, tables, shape| build(choice.options()?, tables, shape),

@@ -23,6 +23,7 @@ mod mobilenet;
 mod network;
 #[doc(hidden)]
 pub mod pretrained;
+mod resnet18;
 mod resnet18_gn;
 mod resnet56;
 mod sequential;
@@ -59,6 +60,7 @@ pub fn table() -> Table<BuildModel> {
         geomx_cnn::row(),
         simple::row(),
         alexnet::row(),
+        resnet18::row(),
         resnet18_gn::row(),
         resnet56::row(),
         mobilenet::row(),

@@ -6,11 +6,9 @@
 //! single pixels before the last layer, which fits only its 24x24 images, whose last output is 1x1; here the
 //! mean of each channel lets other sizes in.
 
-use super::blocks::{Norm, convolved, residual};
+use super::blocks::{Norm, resnet18};
 use super::init::scheme;
-use super::{BuildModel, Init, Network, NetworkBuilder};
-use crate::layer::Activation::Relu;
-use crate::layer::PoolShape;
+use super::{BuildModel, Init, Network};
 use crate::model::DataShape;
 use hcddl_domain::{OptionError, Pick, Row, Tables, options};
 use serde::Deserialize;
@@ -36,22 +34,14 @@ fn build(options: Options, tables: &dyn Tables, shape: &DataShape) -> Result<Net
     let Options { width, group, init } = options;
     OptionError::check((1..=1024).contains(&width), "width", width, "1 to 1024")?;
     OptionError::check(group > 0 && width % group == 0, "group", group, "a number that divides the width")?;
-    let norm = Norm::Groups(group);
-    let network = convolved(NetworkBuilder::new(shape), (width, 7, 2), norm)?.activation(Relu)?;
-    let mut network = network.max_pool_with(3, |plain| PoolShape { stride: 2, padding: 1, ..plain })?;
-    for (stage, stride) in [(1, 1), (2, 2), (4, 2), (8, 2)] {
-        let filters = stage * width;
-        network = residual(network, &[(filters, 3, stride), (filters, 3, 1)], norm, true)?;
-        network = residual(network, &[(filters, 3, 1), (filters, 3, 1)], norm, true)?;
-    }
-    network.global_avg_pool()?.head(scheme(&init, tables)?)
+    resnet18(shape, width, Norm::Groups(group))?.head(scheme(&init, tables)?)
 }
 
 /// Its row.
 pub fn row() -> Row<BuildModel> {
     Row {
         name: "resnet18_gn",
-        summary: "ResNet-18 with group norm (FedML's for Fed-CIFAR-100); group is the channels in a group",
+        summary: "ResNet-18 with group norm; group is the channels in a group",
         example: "{name: resnet18_gn, width: 64, group: 2, init: resnet}",
         positional: &[],
         options: options::<Options>,

@@ -1,6 +1,7 @@
 //! Adam (Kingma and Ba, arXiv 1412.6980) with an L2 penalty, as PyTorch has it: g += weight_decay x;
 //! m = b1 m + (1 - b1) g; v = b2 v + (1 - b2) g^2; x -= lr / (1 - b1^t) m / (sqrt(v) / sqrt(1 - b2^t) + epsilon).
 //! AdamW (Loshchilov and Hutter, arXiv 1711.05101) has no penalty and begins with x *= 1 - lr weight_decay.
+//! AMSGrad (Reddi et al., arXiv 1904.09237) divides by the largest v so far.
 //! The factors of a step are computed in f64 and rounded once.
 
 use super::{LocalOptimizer, OptimizerRow, Step, check_lr, check_not_negative, check_share, direction};
@@ -56,6 +57,8 @@ pub(super) struct Adam {
     weight_decay: f64,
     /// Whether the moment estimates are kept between jobs.
     persistent: bool,
+    /// Whether to divide by the largest mean of squares so far, as PyTorch's option of this name does.
+    amsgrad: bool,
     #[serde(skip)]
     is_decoupled: bool,
 }
@@ -69,6 +72,7 @@ impl Default for Adam {
             epsilon: 1e-8,
             weight_decay: 0.0,
             persistent: false,
+            amsgrad: false,
             is_decoupled: false,
         }
     }
@@ -93,7 +97,7 @@ impl LocalOptimizer for Adam {
     }
 
     fn moments(&self) -> usize {
-        2
+        2 + usize::from(self.amsgrad)
     }
 
     fn persistent(&self) -> bool {
@@ -105,12 +109,16 @@ impl LocalOptimizer for Adam {
     }
 
     fn step(&self, step: Step<'_>) {
+        self.step_with(step, &mut []);
+    }
+
+    fn step_with(&self, step: Step<'_>, largest: &mut [f32]) {
         let (decay, penalty) =
             if self.is_decoupled { (self.weight_decay, 0.0) } else { (0.0, self.weight_decay) };
         let rates = Rates::new(&step, [self.beta1, self.beta2], self.epsilon, decay);
         let penalties = [penalty as f32, step.proximal];
         let Step { isa, x, gradient, start, moments: [m, v], .. } = step;
-        descend(isa, rates, penalties, x, gradient, start, m, v);
+        descend(isa, rates, penalties, x, gradient, start, [m, v, largest]);
     }
 }
 
@@ -132,6 +140,17 @@ struct Rates {
 }
 
 impl Rates {
+    #[inline(always)]
+    fn average(self, direction: f32, m: &mut f32, v: &mut f32) {
+        *m = self.new1.mul_add(direction - *m, *m);
+        *v = self.beta2.mul_add(*v, self.new2 * direction * direction);
+    }
+
+    #[inline(always)]
+    fn moved(self, x: f32, m: f32, v: f32) -> f32 {
+        (-self.rate).mul_add(m / v.sqrt().mul_add(self.scale, self.epsilon), self.kept * x)
+    }
+
     /// `decoupled` is the weight decay of AdamW.
     fn new(step: &Step<'_>, [beta1, beta2]: [f64; 2], epsilon: f64, decoupled: f64) -> Self {
         let t = step.number as f64;
@@ -155,15 +174,21 @@ multiversion! {
         x: &mut [f32],
         gradient: &[f32],
         start: &[f32],
-        m: &mut [f32],
-        v: &mut [f32],
+        moments: [&mut [f32]; 3],
     ) {
-        for ((((x, g), s), m), v) in x.iter_mut().zip(gradient).zip(start).zip(m).zip(v) {
-            let d = direction(*x, *g, *s, penalties[0], penalties[1]);
-            *m = rates.new1.mul_add(d - *m, *m);
-            *v = rates.beta2.mul_add(*v, rates.new2 * d * d);
-            let denominator = v.sqrt().mul_add(rates.scale, rates.epsilon);
-            *x = (-rates.rate).mul_add(*m / denominator, rates.kept * *x);
+        let [m, v, largest] = moments;
+        let all = x.iter_mut().zip(gradient).zip(start).zip(m).zip(v);
+        if largest.is_empty() {
+            for ((((x, g), s), m), v) in all {
+                rates.average(direction(*x, *g, *s, penalties[0], penalties[1]), m, v);
+                *x = rates.moved(*x, *m, *v);
+            }
+        } else {
+            for (((((x, g), s), m), v), largest) in all.zip(largest) {
+                rates.average(direction(*x, *g, *s, penalties[0], penalties[1]), m, v);
+                *largest = largest.max(*v);
+                *x = rates.moved(*x, *m, *largest);
+            }
         }
     }
 }

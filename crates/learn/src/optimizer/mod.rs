@@ -18,7 +18,7 @@ pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
     fn name(&self) -> &'static str;
     /// Learning rate before any factor.
     fn lr(&self) -> f64;
-    /// Vectors that it remembers from step to step: 0, 1 or 2.
+    /// Vectors that it remembers from step to step: 0 to 3.
     fn moments(&self) -> usize;
     /// Whether these survive from job to job.
     fn persistent(&self) -> bool;
@@ -42,6 +42,10 @@ pub trait LocalOptimizer: Send + Sync + std::fmt::Debug {
     }
     /// One step.
     fn step(&self, step: Step<'_>);
+    /// One step with the third moment, for which [`Step`] has no room. It is empty unless there are three.
+    fn step_with(&self, step: Step<'_>, _third: &mut [f32]) {
+        self.step(step);
+    }
 }
 
 /// One with so many moments (0 to 2), to be measured.
@@ -89,19 +93,27 @@ pub struct Step<'a> {
 impl Step<'_> {
     /// Takes this step, on so many threads if it has more parameters than a core's own cache holds. No bits depend on that.
     pub fn take(self, optimizer: &dyn LocalOptimizer, threads: usize) {
+        self.take_with(&mut [], optimizer, threads);
+    }
+
+    pub(crate) fn take_with(self, third: &mut [f32], optimizer: &dyn LocalOptimizer, threads: usize) {
         if threads < 2 || !optimizer.is_elementwise() || self.x.len() < SHARED_FROM {
-            return optimizer.step(self);
+            return optimizer.step_with(self, third);
         }
         let Self { isa, lr, number, proximal, x, gradient, start, moments } = self;
         let len = x.len().div_ceil(threads);
         let mut moments = moments.map(|moment| moment.chunks_mut(len));
+        let mut thirds = third.chunks_mut(len);
         let parts = x.chunks_mut(len).zip(gradient.chunks(len)).zip(start.chunks(len)).map(
             |((x, gradient), start)| {
                 let moments = moments.each_mut().map(|parts| parts.next().unwrap_or_default());
-                Step { isa, lr, number, proximal, x, gradient, start, moments }
+                (
+                    Step { isa, lr, number, proximal, x, gradient, start, moments },
+                    thirds.next().unwrap_or_default(),
+                )
             },
         );
-        team::each(parts, |step| optimizer.step(step));
+        team::each(parts, |(step, third)| optimizer.step_with(step, third));
     }
 }
 
