@@ -45,6 +45,8 @@ struct Metadata {
     /// Of the test samples.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     blocks: Vec<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resize: Option<super::dataset::resize::Resize>,
 }
 
 /// The layout of format 3.
@@ -124,8 +126,13 @@ impl Portion {
             .filter(|_| whole.train.private_keys().is_some())
             .map(|samples| samples.units.clone())
             .collect();
-        let metadata =
-            Metadata { names, table: whole.table_schema().cloned(), units, blocks: data.test.blocks.clone() };
+        let metadata = Metadata {
+            names,
+            table: whole.table_schema().cloned(),
+            units,
+            blocks: data.test.blocks.clone(),
+            resize: whole.train.resize,
+        };
         let version = if data.train.windows.is_some() { WINDOWS_VERSION } else { PORTION_VERSION };
         Self { version, data, shards: own, sizes: sizes.to_vec(), held, metadata }
     }
@@ -191,6 +198,10 @@ impl Portion {
         (data.names, data.test.blocks) = (metadata.names, metadata.blocks);
         let splits = [&mut data.train, &mut data.test].into_iter().chain(&mut data.validation);
         splits.zip(metadata.units).for_each(|(samples, units)| samples.units = units);
+        [&mut data.train, &mut data.test]
+            .into_iter()
+            .chain(&mut data.validation)
+            .for_each(|samples| samples.resize = metadata.resize);
         if let Some(schema) = metadata.table {
             data = data.with_table(schema, Vec::new());
         }

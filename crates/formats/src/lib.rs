@@ -1,7 +1,8 @@
-//! Readers of Parquet, workbooks, images, NumPy arrays and pickles. A program that links this crate, as with
+//! Readers of Parquet, workbooks, images, HDF5, NumPy arrays and pickles. A program that links this crate, as with
 //! `use hcddl_formats as _`, has them in every dataset of its registry.
 
 mod durations;
+mod hdf5;
 mod images;
 #[doc(hidden)]
 pub mod npy;
@@ -20,6 +21,7 @@ const READERS: Readers = Readers {
     image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
     floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),
     cifar_pickle: pickle::read,
+    tff: hdf5::read,
     npy_head: |mut from| npy::read(&mut from),
     npz: |path| Ok(Box::new(npz::Npz::open(path)?)),
 };

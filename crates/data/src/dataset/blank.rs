@@ -36,6 +36,8 @@ struct Options {
     targets: Option<usize>,
     /// Number of different tokens, if samples are sequences.
     vocabulary: Option<usize>,
+    /// Number of owners, who hold equally many training samples, for `partition: natural`.
+    owners: Option<usize>,
 }
 
 fn shape(options: &Options) -> Result<DataShape, OptionError> {
@@ -57,6 +59,7 @@ fn shape(options: &Options) -> Result<DataShape, OptionError> {
         ("classes", options.classes, 65_535),
         ("targets", options.targets, 65_535),
         ("vocabulary", options.vocabulary, COUNT_MAX),
+        ("owners", options.owners, options.samples.max(1)),
     ] {
         OptionError::check(
             (1..=most).contains(&count.unwrap_or(1)),
@@ -106,11 +109,13 @@ fn make(options: &Options) -> Result<DataSet, OptionError> {
             ),
         })
     };
-    Ok(DataSet::new(
-        shape,
-        samples("samples", options.samples)?,
-        samples("test_samples", options.test_samples.unwrap_or(1000))?,
-    ))
+    let mut train = samples("samples", options.samples)?;
+    if let Some(count) = options.owners {
+        let of = (0..train.len()).map(|sample| (sample % count) as u32).collect();
+        train =
+            train.owned_by(super::Owners { of, names: (0..count).map(|owner| owner.to_string()).collect() });
+    }
+    Ok(DataSet::new(shape, train, samples("test_samples", options.test_samples.unwrap_or(1000))?))
 }
 
 /// Whether reading a dataset failed because its files are not there.
@@ -119,7 +124,7 @@ pub fn is_missing(dataset: &Choice, error: &OptionError) -> bool {
     error.hint == files::next_step(&dataset.name)
 }
 
-/// What stands in for a public dataset whose size does not depend on how its files were prepared.
+/// What stands in for a public dataset whose size does not depend on how its files were prepared. FEMNIST is that of TensorFlow Federated.
 #[must_use]
 pub fn stand_in(dataset: &Choice) -> Option<Choice> {
     let option = |key: &str| dataset.options.get(key).unwrap_or(&Value::Null);
@@ -132,11 +137,13 @@ pub fn stand_in(dataset: &Choice) -> Option<Choice> {
         ("emnist", Some("letters")) => (grey, 26, 124_800, 20_800),
         ("emnist", Some("digits")) => (grey, 10, 240_000, 40_000),
         ("emnist", _) => (grey, 47, 112_800, 18_800),
+        ("femnist", _) => (grey, 62, 671_585, 77_483),
+        ("fed_cifar100", _) => (&[3, 24, 24], option("classes").as_u64().unwrap_or(100), 50_000, 10_000),
         ("cifar10", _) => (colour, 10, 50_000, 10_000),
         ("cifar100", labels) => (colour, if labels == Some("coarse") { 20 } else { 100 }, 50_000, 10_000),
         ("cinic10", _)
             if option("grey") != true
-                && ["resize", "centre_crop", "classes"].iter().all(|key| option(key).is_null()) =>
+                && ["centre_crop", "classes"].iter().all(|key| option(key).is_null()) =>
         {
             (colour, 10, 90_000, 90_000)
         }
@@ -153,7 +160,16 @@ pub fn stand_in(dataset: &Choice) -> Option<Choice> {
     )
     .ok()?;
     let common = crate::options::common::<DataSet>();
-    blank.options.extend(dataset.options.clone().into_iter().filter(|(key, _)| common.contains(key)));
+    blank.options.extend(
+        dataset
+            .options
+            .clone()
+            .into_iter()
+            .filter(|(key, _)| common.contains(key) || key == super::resize::KEY),
+    );
+    let owners =
+        [("femnist", 3400), ("fed_cifar100", 500)].into_iter().find(|(name, _)| *name == dataset.name);
+    blank.options.extend(owners.map(|(_, count)| ("owners".to_owned(), count.into())));
     Some(blank)
 }
 

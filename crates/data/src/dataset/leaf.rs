@@ -18,13 +18,16 @@ pub(super) const LETTERS: &str =
 pub fn femnist() -> Row<BuildData> {
     Row {
         name: "femnist",
-        summary: "FEMNIST of LEAF: handwritten characters of 28x28 by writer, 62 classes; JSON files",
+        summary: "FEMNIST: handwritten characters of 28x28 by writer, 62 classes; LEAF's JSON files or FedML's HDF5 files",
         example: "{name: femnist}",
         positional: &[],
         options: options::<NoOptions>,
         build: |choice, _, context| {
             let NoOptions {} = choice.options()?;
-            values(&folders("femnist", context)?, Some(62), Some([1, 28, 28]))
+            match folders("femnist", context) {
+                Ok(folders) => values(&folders, Some(62), Some([1, 28, 28])),
+                Err(missing) => super::tff::femnist(context).unwrap_or(Err(missing)),
+            }
         },
     }
 }

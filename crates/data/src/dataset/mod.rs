@@ -27,11 +27,13 @@ mod overview;
 pub mod raw;
 #[doc(hidden)]
 pub mod readers;
+pub(crate) mod resize;
 mod samples;
 mod sources;
 mod synthetic;
 pub mod table;
 mod text;
+mod tff;
 pub(crate) mod unit;
 
 pub(crate) use files::of_set;
@@ -45,6 +47,7 @@ pub use sources::{File, Source, source, sources};
 use crate::augment::Augment;
 use crate::shape::DataShape;
 use hcddl_domain::{Choice, OptionError, Options, Pick, Pluggable, Stream, Table, Tables, options};
+use resize::resizable;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -93,17 +96,18 @@ pub(crate) struct DataOptions {
 #[must_use]
 pub fn table() -> Table<BuildData> {
     Table::new::<DataSet>(vec![
-        digits::row(),
-        idx::mnist(),
-        idx::fashion_mnist(),
-        idx::emnist(),
-        cifar::cifar10(),
-        cifar::cifar100(),
+        resizable!(digits::row()),
+        resizable!(idx::mnist()),
+        resizable!(idx::fashion_mnist()),
+        resizable!(idx::emnist()),
+        resizable!(cifar::cifar10()),
+        resizable!(cifar::cifar100()),
+        resizable!(tff::fed_cifar100()),
         conllu::ud_english_ewt(),
         conllu::row(),
-        leaf::femnist(),
+        resizable!(leaf::femnist()),
         leaf::shakespeare(),
-        leaf::row(),
+        resizable!(leaf::row()),
         text::tinyshakespeare(),
         text::row(),
         documents::row(),
@@ -111,13 +115,13 @@ pub fn table() -> Table<BuildData> {
         csv::susy(),
         table::row(),
         csv::row(),
-        npz::row(),
+        resizable!(npz::row()),
         folders::cinic10(),
         folders::row(),
         lidar::row(),
         synthetic::row(),
         blobs::row(),
-        blank::row(),
+        resizable!(blank::row()),
     ])
 }
 

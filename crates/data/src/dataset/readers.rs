@@ -25,6 +25,8 @@ pub struct Readers {
     pub floor_plan: fn(&Path) -> Opened<dyn Image>,
     /// Appends a batch of CIFAR's Python version.
     pub cifar_pickle: fn(&Path, labels: &str, classes: u8, &mut CifarImages) -> Result<(), OptionError>,
+    /// Visits each client of an HDF5 file of TensorFlow Federated, in the order of their names.
+    pub tff: fn(&Path, images: &str, VisitClient<'_>) -> Result<(), OptionError>,
     pub npy_head: fn(&mut dyn Read) -> io::Result<NpyHead>,
     pub npz: fn(&Path) -> Opened<dyn Archive>,
 }
@@ -54,6 +56,17 @@ pub trait Image {
     fn centre_crop(&mut self, size: [u32; 2], fraction: f64);
     /// Appends the pixels at this size, channel by channel.
     fn append(self: Box<Self>, size: [u32; 2], grey: bool, to: &mut Vec<u8>);
+}
+
+pub type VisitClient<'a> = &'a mut dyn FnMut(Client) -> Result<(), OptionError>;
+
+/// The images of one owner.
+pub struct Client {
+    pub name: String,
+    /// The number of images, and their sides.
+    pub shape: Vec<u64>,
+    pub values: Vec<f32>,
+    pub labels: Vec<f32>,
 }
 
 /// An .npz file.

@@ -1,6 +1,7 @@
 //! Samples in memory, and how batches are made of them.
 
 mod fingerprint;
+mod resized;
 pub(crate) mod windows;
 
 use super::holdout::picked;
@@ -36,6 +37,8 @@ pub struct Samples {
     pub(crate) blocks: Vec<u8>,
     #[serde(skip)]
     pub(crate) windows: Option<Box<windows::Windows>>,
+    #[serde(skip)]
+    pub(crate) resize: Option<super::resize::Resize>,
 }
 
 /// Input values of all rows.
@@ -98,6 +101,7 @@ impl Samples {
             times: Vec::new(),
             blocks: Vec::new(),
             windows: None,
+            resize: None,
         };
         assert_eq!(samples.values(), samples.len() * row_len, "features and labels do not match");
         samples
@@ -122,6 +126,7 @@ impl Samples {
             times: Vec::new(),
             blocks: Vec::new(),
             windows: None,
+            resize: None,
         };
         assert_eq!(samples.values(), rows * row_len, "features and sequences do not match");
         let labels = match &samples.targets {
@@ -292,6 +297,9 @@ impl Samples {
         if let Some(windows) = &self.windows {
             return windows.gather(&indexes.collect::<Vec<_>>(), self.row_len, to);
         }
+        if self.resize.is_some() {
+            return self.gather_resized(isa, &indexes.map(|index| index as u32).collect::<Vec<_>>(), to);
+        }
         // They lie anywhere: asked for together, they come together.
         indexes.clone().for_each(|index| self.prefetch(self.rows(index).start));
         to.samples = indexes.len();
@@ -421,6 +429,7 @@ impl Samples {
             owners,
             places,
             origin: self.origin.clone(),
+            resize: self.resize,
             units: self.units.as_ref().map(|units| units.select(indexes)),
             times: picked(&self.times, indexes),
             blocks: picked(&self.blocks, indexes),
@@ -430,6 +439,7 @@ impl Samples {
 
     /// Makes all values of a row 0 but these, and what should come out as well unless it is `labelled`.
     pub(crate) fn blind(&mut self, known: &std::ops::Range<usize>, labelled: bool) {
+        self.resize_now();
         let hidden = |i: usize| !known.contains(&(i % self.row_len));
         match &mut self.features {
             Features::Bytes { pixels, .. } => {

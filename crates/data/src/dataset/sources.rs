@@ -150,10 +150,16 @@ static SOURCES: &[Source] = &[
         note: "H. Xiao, K. Rasul, R. Vollgraf, Fashion-MNIST, 2017",
     },
     Source {
+        name: "fed_cifar100",
+        files: &[],
+        licence: "none stated; cite Krizhevsky 2009 and Reddi et al. 2020",
+        note: "run FedML's download_fedcifar100.sh and copy fed_cifar100_train.h5 and fed_cifar100_test.h5",
+    },
+    Source {
         name: "femnist",
         files: &[],
         licence: "public domain (NIST); LEAF's programs BSD-2-Clause",
-        note: LEAF_NOTE,
+        note: "run LEAF's preprocess.sh and copy data/train and data/test, or copy FedML's fed_emnist_train.h5 and fed_emnist_test.h5",
     },
     Source {
         name: "lidar",

@@ -129,6 +129,8 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let has_blocks = parts.iter().any(|part| !part.blocks.is_empty());
     let mut windows: Option<Box<Windows>> = None;
     for mut part in parts {
+        // Sites may store their images at different sizes.
+        part.resize_now();
         blocks.extend((0..part.len()).filter(|_| has_blocks).map(|at| part.block(at).unwrap_or(at as u8)));
         if let Some(own) = &part.units {
             let all = units.get_or_insert_with(|| own.select(&[]));

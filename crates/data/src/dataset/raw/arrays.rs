@@ -3,6 +3,7 @@
 use super::{Inputs, Preprocessing, Signature, unlabelled};
 use crate::dataset::files::{read_text, wrong};
 use crate::dataset::npz::{channels_first, features};
+use crate::dataset::resize::Resize;
 use crate::dataset::{Features, Samples};
 use crate::shape::Input;
 use hcddl_domain::{OptionError, text};
@@ -29,17 +30,31 @@ pub(super) fn read(signature: &Signature, path: &Path, is_numpy: bool) -> Result
     let fits = |wanted: &[usize]| {
         sides.iter().filter(|side| **side != 1).eq(wanted.iter().filter(|side| **side != 1))
     };
+    let mut resize = None;
     if !fits(&image) && !fits(&[len]) {
-        values =
-            fits(&[height, width, channels]).then(|| channels_first(&values, image)).ok_or_else(unfit)?;
+        let is_resized = matches!(&signature.preprocessing, Preprocessing::Pixels(pixels) if pixels.resized && pixels.centre_crop.is_none());
+        let (from, has_channels_last) = match *sides {
+            _ if fits(&[height, width, channels]) => ([height, width], true),
+            [rows, columns] if is_resized && channels == 1 => ([rows, columns], false),
+            [first, rows, columns] if is_resized && first == channels => ([rows, columns], false),
+            [rows, columns, last] if is_resized && last == channels => ([rows, columns], true),
+            _ => return Err(unfit()),
+        };
+        if has_channels_last {
+            values = channels_first(&values, [channels, from[0], from[1]]);
+        }
+        resize =
+            Some(Resize { channels, from, to: [height, width] }).filter(|resize| resize.from != resize.to);
     }
     let (features, labels) = (encode(signature, values, outer[0], path)?, unlabelled(outer[0]));
-    let samples = match *outer {
+    let len = resize.as_ref().map_or(len, Resize::input_len);
+    let mut samples = match *outer {
         [count, steps] => {
             Samples::sequences(features, labels, len, (0..=count).map(|i| (i * steps) as u32).collect())
         }
         _ => Samples::new(features, labels, len),
     };
+    samples.resize = resize;
     let warning =
         (!is_numpy).then(|| "the model has no column names, so columns are read by position".to_owned());
     Ok(Inputs { warnings: warning.into_iter().collect(), ..Inputs::new(samples) })
