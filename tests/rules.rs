@@ -69,6 +69,8 @@ fn every_setting_about_delays_and_fates_has_an_entry() {
             ["network", "devices", "hosts", "faults", "injections", "traces"].contains(&section)
                 && *key != section
         })
+        // A component counts as one setting, with its options.
+        .filter(|key| !["injections.N.add.", "injections.N.replace."].iter().any(|of| key.starts_with(of)))
         .collect();
     // Sections themselves say nothing.
     let inner = |key: &&&str| keys.iter().any(|other| other.starts_with(&format!("{key}.")));

@@ -168,3 +168,26 @@ fn the_configuration_of_the_original_hcddl_trains_on_mnist() {
         );
     }
 }
+
+#[test]
+fn an_option_can_be_set_below_a_component_in_short_form() {
+    let of = |sets: &[&str]| {
+        let plan = plan(&scenario("quickstart.yml"), sets);
+        format!("{:?} {}", plan.learning, plan.nodes.len())
+    };
+    for (short, option, long) in [
+        ("dataset=digits", "dataset.limit_train=200", "dataset={name: digits, limit_train: 200}"),
+        (
+            "partition=dirichlet(0.3)",
+            "partition.min_size=2",
+            "partition={name: dirichlet, alpha: 0.3, min_size: 2}",
+        ),
+        (
+            "training.optimizer=adam(0.1)",
+            "training.optimizer.learning_rate=0.2",
+            "training.optimizer=adam(0.2)",
+        ),
+    ] {
+        assert_eq!(of(&[short, option]), of(&[long]));
+    }
+}

@@ -1,4 +1,5 @@
 # HiPS' application: AlexNet on CIFAR-10, two parties of two workers, 5 local epochs, deltas averaged at both levels
+# This AlexNet is shrunk to 32x32. For HiPS' own: --set model.variant=imagenet --set 'dataset.resize=[224, 224]'
 name: hips_fedavg
 description: two parties of two workers, AlexNet on CIFAR-10, five local epochs
 topology: {name: tree, fanout: [2, 2]}

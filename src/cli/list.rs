@@ -1,4 +1,4 @@
-//! `hcddl list [KIND]`
+//! `hcddl list [KIND|NAME]`
 
 use super::{Ending, Usage, output};
 use clap::Args;
@@ -9,14 +9,15 @@ use hcddl_learn::environment::ENVIRONMENT_OPTIONS;
 use hcddl_learn::split::{DATA_OPTIONS, PARTITION_OPTIONS};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::aliases::{ComponentAliases, standard_kind};
+use hcddl_plan::scenario::schema::keys::{self, Key};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Kind of component, such as policies, aggregators or datasets [default: all]
-    #[arg(value_name = "KIND")]
+    /// Kind of component, such as policies, aggregators or datasets, or a component to explain, such as fedprox [default: all]
+    #[arg(value_name = "KIND|NAME")]
     table: Option<String>,
     /// Print JSON
     #[arg(long)]
@@ -27,7 +28,23 @@ pub fn execute(args: &ListArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let all = registry.outlines();
     let chosen: Vec<&Table<()>> = match &args.table {
         None => all.iter().collect(),
-        Some(name) => vec![find(&all, name)?],
+        Some(name) => match (find(&all, name), named(&all, name)) {
+            (Err(_), rows) if !rows.is_empty() => {
+                let json = || {
+                    format!(
+                        "{:#}\n",
+                        rows.iter().map(|(table, row)| row_json(table, row)).collect::<serde_json::Value>()
+                    )
+                };
+                output::result(&if args.json {
+                    json()
+                } else {
+                    rows.iter().map(|(table, row)| explain(table, row)).collect::<Vec<_>>().join("\n")
+                })?;
+                return Ok(Ending::Done);
+            }
+            (table, _) => vec![table?],
+        },
     };
     output::result(&if args.json { as_json(&chosen) } else { as_text(&chosen) })?;
     Ok(Ending::Done)
@@ -42,10 +59,50 @@ fn find<'a>(all: &'a [Table<()>], name: &str) -> Result<&'a Table<()>, Usage> {
     };
     all.iter().find(|table| matches(table.list) || matches(standard_kind(table.list))).ok_or_else(|| {
         let names: Vec<&str> = all.iter().map(|table| standard_kind(table.list)).collect();
-        let hint = nearest(name, names.iter().copied())
+        let hint = nearest(name, names.iter().copied().chain(all.iter().flat_map(Table::names)))
             .map_or(String::new(), |near| format!("; did you mean `{near}`?"));
-        Usage(format!("unknown kind of component `{name}`; allowed: {}{hint}", names.join(", ")))
+        Usage(format!(
+            "unknown kind of component `{name}`; allowed: {}, or a component's name{hint}",
+            names.join(", ")
+        ))
     })
+}
+
+/// The components of this name in any spelling. Several kinds may have one, as with `adam`.
+fn named<'a>(all: &'a [Table<()>], name: &str) -> Vec<(&'a Table<()>, &'a Row<()>)> {
+    let rows = all.iter().flat_map(|table| table.rows().iter().map(move |row| (table, row)));
+    rows.filter(|(table, row)| {
+        let aliases = ComponentAliases::of(table, row);
+        aliases.standard(row.name) == aliases.standard(name)
+    })
+    .collect()
+}
+
+/// A component's own options and those of its kind, under their standard names.
+fn details(table: &Table<()>, row: &Row<()>) -> [Vec<Key>; 2] {
+    let aliases = ComponentAliases::of(table, row);
+    [Some(row.options), table.common].map(|options| {
+        options
+            .into_iter()
+            .flat_map(keys::of_options)
+            .map(|key| Key { path: aliases.standard(&key.path), ..key })
+            .collect()
+    })
+}
+
+fn explain(table: &Table<()>, row: &Row<()>) -> String {
+    let aliases = ComponentAliases::of(table, row);
+    let (name, example) = (aliases.standard(row.name), aliases.standard(row.example));
+    let mut text = format!("{name} ({}): {}\n\nExample: {example}\n", standard_kind(table.list), row.summary);
+    if !row.positional.is_empty() {
+        let _ = writeln!(text, "Short form: {name}({})", aliases.standard(&row.positional.join(", ")));
+    }
+    for Key { path, kind, default, meaning } in details(table, row).concat() {
+        let default = if default.starts_with('`') { format!("default {default}") } else { default };
+        let head: Vec<String> = [path, kind, default].into_iter().filter(|part| !part.is_empty()).collect();
+        let _ = writeln!(text, "\n  {}\n      {meaning}", head.join(", "));
+    }
+    text
 }
 
 fn as_text(tables: &[&Table<()>]) -> String {
@@ -86,25 +143,28 @@ fn components(table: &Table<()>) -> String {
     text
 }
 
+fn row_json(table: &Table<()>, row: &Row<()>) -> serde_json::Value {
+    let [own, common] = details(table, row);
+    let Row { name, summary, example, .. } = row;
+    let (options, aliases) = (option_names(row.options), ComponentAliases::of(table, row));
+    let standard = json!({
+        "kind": standard_kind(table.list),
+        "name": aliases.standard(name),
+        "example": aliases.standard(example),
+        "options": options.iter().map(|option| aliases.standard(option)).collect::<Vec<_>>(),
+    });
+    json!({
+        "name": name, "summary": summary, "example": example, "options": options,
+        "details": own, "common_details": common, "standard": standard, "aliases": aliases.pairs().collect::<BTreeMap<_, _>>(),
+    })
+}
+
 /// Scripts read this, so names keep their stored spelling, with the standard one beside it.
 fn as_json(tables: &[&Table<()>]) -> String {
     let tables: serde_json::Map<String, serde_json::Value> = tables
         .iter()
         .map(|table| {
-            let rows = table.rows().iter().map(|row| {
-                let Row { name, summary, example, .. } = row;
-                let (options, aliases) = (option_names(row.options), ComponentAliases::of(table, row));
-                let standard = json!({
-                    "kind": standard_kind(table.list),
-                    "name": aliases.standard(name),
-                    "example": aliases.standard(example),
-                    "options": options.iter().map(|option| aliases.standard(option)).collect::<Vec<_>>(),
-                });
-                json!({
-                    "name": name, "summary": summary, "example": example, "options": options,
-                    "standard": standard, "aliases": aliases.pairs().collect::<BTreeMap<_, _>>(),
-                })
-            });
+            let rows = table.rows().iter().map(|row| row_json(table, row));
             (table.list.to_owned(), rows.collect())
         })
         .collect();
@@ -150,7 +210,7 @@ mod tests {
         let error = find(&all, "modles").err().unwrap().to_string();
         assert_eq!(
             error,
-            "unknown kind of component `modles`; allowed: policies, models; did you mean `models`?"
+            "unknown kind of component `modles`; allowed: policies, models, or a component's name; did you mean `models`?"
         );
     }
 

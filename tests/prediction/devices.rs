@@ -40,7 +40,7 @@ fn a_timing_only_run_needs_only_the_size_of_its_data() {
         trace("like", "dataset={name: blank, shape: [1, 8, 8], classes: 10, samples: 1437}")
     );
     for (set, said) in [
-        ("dataset=femnist", "name: blank"),
+        ("dataset=shakespeare", "name: blank"),
         ("timing_only=false", "no values to train on"),
         ("dataset.shape=[3, 0]", "not the shape"),
         ("dataset.targets=2", "exactly one"),

@@ -2,7 +2,7 @@
 
 use super::{plan, read};
 use hcddl::registry::Registry;
-use hcddl::scenario::aliases::ComponentAliases;
+use hcddl::scenario::aliases::{ComponentAliases, stored_path};
 use serde::Deserialize;
 
 const MARKER: &str =
@@ -21,11 +21,19 @@ struct Table {
 }
 
 /// `yes`, or `no` with the number of the unmet need, which is added to `needs`.
-fn cell(sets: &str, registry: &Registry, needs: &mut Vec<String>) -> String {
+fn cell(sets: &str, [key, column]: [&str; 2], registry: &Registry, needs: &mut Vec<String>) -> String {
     let Err(error) = plan(sets, registry) else { return "yes".to_owned() };
     let declared = error.message.split_once(" needs ").and_then(|(_, rest)| rest.split_once(", but "));
     let need = match declared.filter(|_| error.next_step == "change one of the two settings") {
-        Some((need, _)) => format!("One of the two needs {need}. Allowed: {}.", error.allowed),
+        Some((need, _)) => {
+            let label = error.message.split(" needs ").next().unwrap();
+            let needer = match label.strip_prefix('`').and_then(|rest| rest.split([':', '`']).next()) {
+                Some(path) if stored_path(path) == stored_path(key) => "The component of this row".to_owned(),
+                Some(path) => format!("`{path}`"),
+                None => format!("The setting \"{column}\""),
+            };
+            format!("{needer} needs {need}. Allowed: {}.", error.allowed)
+        }
         None => "The number of clients or the graph does not fit these options.".to_owned(),
     };
     if !needs.contains(&need) {
@@ -41,8 +49,11 @@ fn render(table: &Table, registry: &Registry, needs: &mut Vec<String>) -> String
     for row in components.rows() {
         let mut bases = table.bases.iter().map(|base| format!("{base}; {}={}", table.key, row.example));
         let base = bases.find(|base| plan(base, registry).is_ok()).expect(row.name);
-        let cells: Vec<String> =
-            table.columns.iter().map(|(_, sets)| cell(&format!("{base}; {sets}"), registry, needs)).collect();
+        let cells: Vec<String> = table
+            .columns
+            .iter()
+            .map(|(head, sets)| cell(&format!("{base}; {sets}"), [&table.key, head], registry, needs))
+            .collect();
         let name = format!("`{}`", ComponentAliases::of(&components, row).standard(row.name));
         match lines.iter_mut().find(|(_, other)| *other == cells) {
             Some((names, _)) => names.push(name),

@@ -31,6 +31,7 @@ features:
   - chance: 1
     of:
       digits: {input: digit.csv, sets: ['dataset={name: digits, limit_train: 150, limit_test: 30}']}
+      resized digits: {input: photos/cat, sets: ['dataset={name: digits, limit_train: 150, limit_test: 30, resize: [11, 6]}']}
       table: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, label: <kind|tame>, group: <null|pet>}']}
       regression: {input: new.csv, sets: ['dataset={name: table, train: train.csv, test: <null|test.csv>, target: <mass|[mass, tail]>}']}
       encoded table:
@@ -74,6 +75,7 @@ features:
       target: {sets: ['training.target_accuracy=<0.4|0.9>']}
       target on the loss: {sets: ['training.target={metric: loss, at_most: <0.9|1.1>, hold: <1|2>, stop: <true|false>}']}
       huge learning rate: {sets: ['training.optimizer={learning_rate: <30|1.0e+12>}', 'training.not_finite=<stop|skip>']}
+      AMSGrad: {sets: ['training.optimizer={name: adam, amsgrad: true, beta2: 0.5, persistent: true}']}
       one evaluation: {sets: ['evaluation={every: 0, at_start: false}']}
   - chance: 0.2
     of:

@@ -5,7 +5,7 @@ use super::data_files::sites_dir;
 use hcddl_domain::Choice;
 use hcddl_domain::error::UserError;
 use hcddl_learn::model::{self, pretrained};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::path::Path;
 
 impl Written {
@@ -39,6 +39,39 @@ impl Written {
             self.set_model(model);
         }
         Ok(())
+    }
+
+    /// `FROM` or `FROM@REVISION`, if the model is pretrained and has no checksum yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unpinned_model(&self) -> Option<String> {
+        let model = self.pretrained().filter(|_| self.file.learner.is_none())?;
+        let text = |key: &str| model.options.get(key).and_then(Value::as_str);
+        text("checksum")
+            .is_none()
+            .then(|| ["from", "revision"].into_iter().filter_map(text).collect::<Vec<_>>().join("@"))
+    }
+
+    /// The options that [`Written::pin_model`] records.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn model_pin(&self) -> Map<String, Value> {
+        let options = self.pretrained().into_iter().flat_map(|model| model.options);
+        options
+            .filter(|(key, value)| {
+                ["revision", "checksum", "date"].contains(&key.as_str()) && !value.is_null()
+            })
+            .collect()
+    }
+
+    /// Adopts the pin of another scenario with the same model. Its own `date` stays.
+    #[doc(hidden)]
+    pub fn set_model_pin(&mut self, pin: &Map<String, Value>) {
+        if let Some(mut model) = self.pretrained() {
+            let date = self.model_pin().into_iter().filter(|(key, _)| key == "date");
+            model.options.extend(pin.clone().into_iter().chain(date));
+            self.set_model(model);
+        }
     }
 
     /// Downloads the pretrained model, if there is one, and records its revision and checksum. Returns whether the

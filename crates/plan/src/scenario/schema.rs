@@ -5,6 +5,8 @@ mod aliases;
 #[cfg(test)]
 mod check;
 mod choices;
+#[doc(hidden)]
+pub mod keys;
 
 use super::added;
 use crate::registry::Registry;
@@ -43,7 +45,6 @@ pub fn sections() -> Vec<String> {
 /// The page of all keys with type, default and meaning.
 #[must_use]
 pub fn keys_markdown() -> String {
-    let schema = of_keys();
     let mut page = String::from(
         "# Scenario keys\n\n\
          Generated from the types that read a scenario; `UPDATE_DOCS=1 cargo test scenario_keys` rewrites this \
@@ -52,121 +53,25 @@ pub fn keys_markdown() -> String {
          `Mbps`, `Gbps` in bits (also written `Mb/s`, `Mbit/s` or `mbit`), or `kB/s`, `MB/s`, `GB/s` in bytes. \
          Sizes: `kB`, `MB`, `GB`, `KiB`, `MiB`, `GiB`.\n\n\
          A component is a name (`sync`), a name with positional options (`ssp(3)`) or a map \
-         (`{name: ssp, slack: 3}`); `hcddl list` shows the names and options. Any key can be set on the command \
+         (`{name: ssp, slack: 3}`); `hcddl list` shows the names, and `hcddl list NAME` the options. Any key can be set on the command \
          line: `--set tiers.global.policy=async`, `--set faults.events.0.at=20s`. An unknown key is an error, \
          and so is a key together with its alias in one map.\n\n\
          | key | type | default | meaning |\n|---|---|---|---|\n",
     );
-    rows(&schema, &schema, "", 0, &mut page);
+    for keys::Key { path, kind, default, meaning } in keys::of(&of_keys()) {
+        let _ = writeln!(page, "| `{path}` | {kind} | {default} | {} |", meaning.replace('|', "\\|"));
+    }
     page
 }
 
 /// The paths of all keys with this last name: `training.rounds` of `rounds`.
 #[must_use]
 pub fn paths_of(name: &str) -> Vec<String> {
-    let page = keys_markdown();
-    let paths = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    paths.filter(|path| super::aliases::ends_in(path, name)).map(str::to_owned).collect()
-}
-
-/// The definition behind `$ref`, or a lone `allOf`/`anyOf` with null.
-fn target<'a>(root: &'a Value, schema: &'a Value) -> &'a Value {
-    if let Some(name) = schema["$ref"].as_str() {
-        let name = name.trim_start_matches("#/$defs/");
-        return target(root, &root["$defs"][name]);
-    }
-    for key in ["allOf", "anyOf"] {
-        if let Some(options) = schema[key].as_array() {
-            let mut real = options.iter().filter(|option| option["type"] != "null");
-            if let (Some(only), None) = (real.next(), real.next()) {
-                return target(root, only);
-            }
-        }
-    }
-    schema
-}
-
-fn rows(root: &Value, schema: &Value, above: &str, depth: usize, page: &mut String) {
-    let empty = Map::new();
-    // Deeper than any section: a guard against a type that contains itself.
-    if depth > 8 {
-        return;
-    }
-    let required: Vec<&str> =
-        schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    for (name, property) in schema["properties"].as_object().unwrap_or(&empty) {
-        let path = if above.is_empty() { name.clone() } else { format!("{above}.{name}") };
-        let shape = target(root, property);
-        let description = property["description"].as_str().or(shape["description"].as_str()).unwrap_or("");
-        if description.starts_with(aliases::ALIAS_OF) {
-            continue;
-        }
-        let default = match &property["default"] {
-            _ if required.contains(&name.as_str()) => "required".to_owned(),
-            Value::Null => String::new(),
-            Value::Object(_) => String::new(),
-            Value::String(text) if text.is_empty() => String::new(),
-            Value::String(text) => format!("`{text}`"),
-            other => format!("`{other}`"),
-        };
-        let kind = type_name(root, property);
-        let _ = writeln!(
-            page,
-            "| `{path}` | {kind} | {default} | {} |",
-            description.replace('\n', " ").replace('|', "\\|")
-        );
-        let (inner, path) = match () {
-            () if shape["items"].is_object() => (target(root, &shape["items"]), format!("{path}.N")),
-            () if shape["additionalProperties"].is_object() => {
-                (target(root, &shape["additionalProperties"]), format!("{path}.NAME"))
-            }
-            () => (shape, path),
-        };
-        if inner["properties"].is_object() {
-            rows(root, inner, &path, depth + 1, page);
-        }
-    }
-}
-
-fn type_name(root: &Value, property: &Value) -> String {
-    if let Some(name) = property["$ref"]
-        .as_str()
-        .or_else(|| property["anyOf"].as_array()?.iter().find_map(|option| option["$ref"].as_str()))
-    {
-        match name.trim_start_matches("#/$defs/") {
-            "Amount" | "TopologyPlace" => return "component".to_owned(),
-            name if name.starts_with("choice-of-") => return "component".to_owned(),
-            "Duration" => return "duration".to_owned(),
-            "Rate" => return "bandwidth".to_owned(),
-            "Bytes" => return "size".to_owned(),
-            "LiarsFile" => return "text, list or number".to_owned(),
-            "PlaceFile" | "TracePlaceFile" | "MixingFile" => return "text or list".to_owned(),
-            _ => {}
-        }
-    }
-    let shape = target(root, property);
-    let names = shape["enum"].as_array().cloned().or_else(|| {
-        let options = shape["oneOf"].as_array()?;
-        options.iter().map(|option| option.get("const").cloned()).collect::<Option<Vec<_>>>()
-    });
-    if let Some(names) = names {
-        let names: Vec<String> = names.iter().filter_map(Value::as_str).map(|n| format!("`{n}`")).collect();
-        return names.join(" or ");
-    }
-    let kind = match &shape["type"] {
-        Value::Array(kinds) => kinds.iter().find(|kind| *kind != "null").cloned().unwrap_or_default(),
-        other => other.clone(),
-    };
-    match kind.as_str().unwrap_or_default() {
-        "integer" => "whole number",
-        "number" => "number",
-        "boolean" => "true or false",
-        "string" => "text",
-        "array" => "list",
-        "object" => "map",
-        _ => "",
-    }
-    .to_owned()
+    keys::of(&of_keys())
+        .into_iter()
+        .map(|key| key.path)
+        .filter(|path| super::aliases::ends_in(path, name))
+        .collect()
 }
 
 #[cfg(test)]

@@ -96,6 +96,7 @@ impl Source {
 
     /// Sets a key under the spelling that it already has, and returns that path.
     fn set(&mut self, value: &mut Value, path: &str, new: Value) -> Result<String, YamlError> {
+        aliases::spell_out(value, path);
         let present = aliases::path_in(value, path);
         yaml::put(value, &present, new).map_err(|error| {
             let walked: Vec<&str> = path.split('.').take(error.path.split('.').count()).collect();

@@ -27,6 +27,11 @@ pub(super) fn learner(
             error.error.hint += "; or give its size, as in `dataset: {name: blank, shape: [3, 32, 32], classes: 10, samples: 50000}`";
             notes.push(format!("the files of {} were not found; this timing-only run assumes its published size and equally frequent classes", learning.data.name));
             learning.data = learning.dataset().ok().as_ref().and_then(blank::stand_in).ok_or(error)?;
+            notes.extend(
+                learning.data.options.get("owners").map(|count| {
+                    format!("it also assumes that all {count} owners have equally many samples")
+                }),
+            );
             load(&learning)
         }
         loaded => loaded,

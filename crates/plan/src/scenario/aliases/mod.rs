@@ -12,15 +12,16 @@ mod translate;
 pub(super) use translate::{Spellings, translate};
 
 use crate::registry::Registry;
-use hcddl_domain::{Row, Table, option_names};
+use hcddl_domain::{Choice, Row, Table, option_names};
 use serde_json::Value;
 use std::sync::LazyLock;
 use table::{COMPONENTS, KEYS, KINDS, Key, Names, ROOT, Shape};
 
+static BUILT_IN: LazyLock<Vec<Table<()>>> = LazyLock::new(|| Registry::default().outlines());
+
 /// The built-in components of a kind.
 fn built_in(kind: &str) -> Option<&'static Table<()>> {
-    static ALL: LazyLock<Vec<Table<()>>> = LazyLock::new(|| Registry::default().outlines());
-    ALL.iter().find(|table| table.list == kind)
+    BUILT_IN.iter().find(|table| table.list == kind)
 }
 
 /// The built-in component that has this name in any spelling.
@@ -98,6 +99,37 @@ pub(super) fn path_in(scenario: &Value, path: &str) -> String {
         keys.push(key);
     }
     keys.join(".")
+}
+
+/// Turns each `name` or `name(..)` along a key path into a map, so that one of its options can be set.
+pub(super) fn spell_out(scenario: &mut Value, path: &str) {
+    for (end, _) in path.match_indices('.') {
+        let above = path_in(scenario, &path[..end]);
+        if let Some(value) = scenario.pointer_mut(&format!("/{}", above.replace('.', "/")))
+            && let Some(map) = as_map(value, Shape::at(&above))
+        {
+            *value = map;
+        }
+    }
+}
+
+fn as_map(short: &Value, shape: Shape) -> Option<Value> {
+    // Quantities and file names are no components.
+    let is_name = |name: &str| name.starts_with(char::is_alphabetic) && !name.contains('.');
+    let Choice { name, positional, .. } =
+        short.as_str().and_then(|_| Choice::from_value(short).ok()).filter(|choice| is_name(&choice.name))?;
+    let kinds = BUILT_IN
+        .iter()
+        .map(|table| table.list)
+        .filter(|kind| !matches!(shape, Shape::Component(own) if own != *kind));
+    let mut lists = kinds.filter_map(|kind| built_in_row(kind, &name)?.positional.get(..positional.len()));
+    let keys = lists.next().filter(|first| lists.all(|other| other == *first)).unwrap_or_default();
+    (keys.len() == positional.len()).then(|| {
+        [("name", Value::from(name.clone()))]
+            .into_iter()
+            .chain(keys.iter().copied().zip(positional.clone()))
+            .collect()
+    })
 }
 
 /// Whether `name` is a spelling of the last key of a path.

@@ -1,10 +1,9 @@
 //! FedML: `fedml_config.yaml`, and the options of the older `main_fedavg.py` and its sisters. FedML puts all sections
 //! together, so a setting counts wherever it is written.
-//!
-//! Its MNIST is that of FedProx: 1,000 users with two digits each and sizes from a power law, whatever
-//! `client_num_in_total` says; its logistic regression has a sigmoid before the cross-entropy.
 
+pub(super) mod launch;
 mod security;
+mod workload;
 
 use super::{Reading, System};
 use hcddl_domain::error::UserError;
@@ -13,12 +12,13 @@ use serde_json::{Value, json};
 
 pub(super) const SYSTEM: System = System {
     name: "FedML",
-    files: "fedml_config.yaml, a command line or script with main_fedavg.py",
+    files: "fedml_config.yaml, a command line or script with main_fedavg.py or run_fedavg_*.sh",
     signs: &[
         "train_args.federated_optimizer",
         "train_args.comm_round",
         "common_args.training_type",
         "main_fedavg",
+        "main_fedavg_rpc",
         "main_fedopt",
         "main_fedprox",
         "main_fednova",
@@ -26,9 +26,6 @@ pub(super) const SYSTEM: System = System {
     ],
     read,
 };
-
-/// Users of its MNIST.
-const MNIST_USERS: u64 = 1000;
 
 /// What says nothing here, and why.
 const WITHOUT_MEANING: &[(&str, &str)] = &[
@@ -39,6 +36,7 @@ const WITHOUT_MEANING: &[(&str, &str)] = &[
     ("group_method", "workers are identical, so any grouping is random"),
     ("ci", "a switch of FedML's own tests"),
     ("is_mobile", "hardware is set by `devices`"),
+    (launch::RANK, "nodes know their roles"),
     ("worker_num", "every client is a worker of its own"),
     ("using_gpu", "hardware is set by `devices`"),
     ("gpu", "hardware is set by `devices`"),
@@ -121,23 +119,33 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     }
     let rounds: u64 = keep(reading, "comm_round", "training.rounds")?.unwrap_or(10);
     let epochs: u64 = keep(reading, "epochs", "training.local.epochs")?.unwrap_or(1);
-    let batch: u64 = keep(reading, "batch_size", "training.batch")?.unwrap_or(10);
+    let mut batch: u64 = keep(reading, "batch_size", "training.batch")?.unwrap_or(10);
     let every: u64 = keep(reading, "frequency_of_the_test", "evaluation.every")?.unwrap_or(5);
     let seed: Option<u64> = keep(reading, "random_seed", "seed")?;
-    let optimizer = client(reading)?;
-    let (data, partition, users) = data(reading, &mut notes)?;
-    let total: u64 = keep(reading, "client_num_in_total", "topology")?.unwrap_or(users.unwrap_or(10));
+    let optimizer = client(reading, &mut notes)?;
+    let total: Option<u64> = keep(reading, "client_num_in_total", "topology")?;
+    let workload::Workload { data, partition, users, model, fixed_batch } =
+        workload::read(reading, &mut notes)?;
+    let total = total.or(users).unwrap_or(10);
+    if let Some(fixed) = fixed_batch.filter(|fixed| *fixed != batch) {
+        batch = fixed;
+        differs(
+            reading,
+            "batch_size",
+            &format!("{fixed}: FedML's loader of this dataset ignores the option"),
+            &mut notes,
+        );
+    }
     let sampled: Option<u64> = keep(reading, "client_num_per_round", "tiers.global.policy.clients")?;
     if let (Some(users), Some(path)) =
         (users.filter(|users| *users != total), reading.find("client_num_in_total"))
     {
-        reading.replace(&path, format!("the {users} users of FedML's MNIST, as in FedML"));
+        reading.replace(&path, format!("the {users} users of this dataset, as in FedML"));
     }
     if partition["name"] == "dirichlet" && reading.find("partition_alpha").is_none() {
         notes.push("`partition_alpha` is not given: using a Dirichlet partition with alpha 0.5".to_owned());
     }
     let clients = users.unwrap_or(total);
-    let model = model(reading, &mut notes)?;
     for (name, why) in WITHOUT_MEANING {
         if let Some(path) = reading.find(name) {
             reading.drop(&path, *why);
@@ -198,6 +206,12 @@ fn assume<T: DeserializeOwned + std::fmt::Display>(
     }))
 }
 
+/// Says that the scenario does not have a setting as it is written.
+fn differs(reading: &mut Reading, name: &str, instead: &str, notes: &mut Vec<String>) {
+    reading.find_all(name).pop().iter().for_each(|path| reading.replace(path, instead));
+    notes.push(format!("`{name}` becomes {instead}"));
+}
+
 /// As [`refuse`], but an import goes on without the setting, so that the others are not lost.
 fn unsupported(
     reading: &mut Reading,
@@ -232,7 +246,7 @@ fn method(reading: &mut Reading) -> Result<Option<String>, UserError> {
 }
 
 /// The clients' optimiser. FedML's SGD has no weight decay, whatever is written.
-fn client(reading: &mut Reading) -> Result<Value, UserError> {
+fn client(reading: &mut Reading, notes: &mut Vec<String>) -> Result<Value, UserError> {
     let name: String =
         keep(reading, "client_optimizer", "training.optimizer")?.unwrap_or_else(|| "sgd".to_owned());
     // The newer name wins.
@@ -259,74 +273,16 @@ fn client(reading: &mut Reading) -> Result<Value, UserError> {
             Ok(json!({"name": "sgd", "lr": lr}))
         }
         "adamw" | "adamw_torch" | "adamw_hf" => Ok(json!({"name": "adamw", "lr": lr, "weight_decay": decay})),
-        "adam" => Ok(json!({"name": "adam", "lr": lr, "weight_decay": decay})),
+        "adam" => {
+            // The default of the distributed programs.
+            let decay = match newer.or(older) {
+                None if program(reading)?.is_some() => assume(reading, "wd", "", 1e-4, notes)?,
+                _ => decay,
+            };
+            Ok(json!({"name": "adam", "lr": lr, "weight_decay": decay, "amsgrad": true}))
+        }
         other => Err(refuse(reading, "client_optimizer", other, "sgd, adam, adamw")),
     }
-}
-
-/// Data, partition, and the number of users where the data have their own.
-fn data(reading: &mut Reading, notes: &mut Vec<String>) -> Result<(Value, Value, Option<u64>), UserError> {
-    let name: String = keep(reading, "dataset", "data")?.unwrap_or_else(|| "mnist".to_owned());
-    let method: String =
-        keep(reading, "partition_method", "partition")?.unwrap_or_else(|| "hetero".to_owned());
-    let alpha: f64 = keep(reading, "partition_alpha", "partition.alpha")?.unwrap_or(0.5);
-    let split = match method.as_str() {
-        "homo" => json!("iid"),
-        "hetero" => json!({"name": "dirichlet", "alpha": alpha}),
-        other => {
-            unsupported(reading, "partition_method", other, "homo, hetero", notes)?;
-            notes.push("`iid` is a placeholder: set `partition`".to_owned());
-            json!("iid")
-        }
-    };
-    let own = |reading: &mut Reading| {
-        for name in ["partition_method", "partition_alpha"] {
-            if let Some(path) = reading.find(name) {
-                reading.drop(&path, "the samples have owners");
-            }
-        }
-    };
-    Ok(match name.to_lowercase().as_str() {
-        "mnist" => {
-            own(reading);
-            let data = json!({"name": "mnist", "pool": true, "normalise": "per_pixel"});
-            (data, json!({"name": "power_law", "test_share": 0.1}), Some(MNIST_USERS))
-        }
-        "femnist" => {
-            own(reading);
-            (json!("femnist"), json!("natural"), None)
-        }
-        "shakespeare" | "fed_shakespeare" => {
-            own(reading);
-            (json!("shakespeare"), json!("natural"), None)
-        }
-        "fashionmnist" | "fashion_mnist" => (json!("fashion_mnist"), split, None),
-        name @ ("cifar10" | "cifar100" | "cinic10") => {
-            let augment = json!(["crop(4)", "flip", "cutout(16)"]);
-            (json!({"name": name, "augment": augment}), split, None)
-        }
-        other => {
-            let allowed = "mnist, femnist, shakespeare, fashionmnist, cifar10, cifar100, cinic10";
-            unsupported(reading, "dataset", other, allowed, notes)?;
-            notes.push("`mnist` is a placeholder: set `data` (`hcddl list datasets`)".to_owned());
-            (json!("mnist"), split, None)
-        }
-    })
-}
-
-fn model(reading: &mut Reading, notes: &mut Vec<String>) -> Result<Value, UserError> {
-    let name: String = keep(reading, "model", "model")?.unwrap_or_else(|| "lr".to_owned());
-    Ok(match name.as_str() {
-        "lr" => json!({"name": "softmax", "activation": "sigmoid", "init": "torch"}),
-        "cnn" => json!("cnn"),
-        "rnn" => json!("char_lstm"),
-        "resnet18_gn" | "resnet56" | "mobilenet" => json!(name),
-        other => {
-            unsupported(reading, "model", other, "lr, cnn, rnn, resnet18_gn, resnet56, mobilenet", notes)?;
-            notes.push("`mlp` is a placeholder: set `model` (`hcddl list models`)".to_owned());
-            json!("mlp")
-        }
-    })
 }
 
 /// Who reports to whom, and how servers combine.

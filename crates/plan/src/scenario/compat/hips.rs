@@ -23,6 +23,10 @@ pub(super) const SYSTEM: System = System {
         "main.ds",
         "main.data_slice_idx",
         "main.dcasgd",
+        "main.c",
+        "main.n",
+        "main.dt",
+        "main.gc",
         "main.0.m",
         "main.0.mode",
         "main.0.ds",
@@ -97,7 +101,9 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
     let by_class = flag(reading, &BY_CLASS, "partition")?;
     let compensated = flag(reading, &DC_ASGD, "tiers.global.policy")?;
     let two_bit = flag(reading, &TWO_BIT, "tiers.global.compression.up")?;
-    let (model, data) = (network(reading)?, data(reading)?);
+    let (model, data) = (network(reading, &mut notes)?, data(reading)?);
+    let data =
+        if model["name"] == "alexnet" { json!({"name": data, "resize": [224, 224]}) } else { json!(data) };
     let topology = if mode == "local" { json!("flat(1)") } else { parties(reading, &mut notes)?.0 };
     let hfa = hfa(reading)?;
     let resumed = resumed(reading)?;
@@ -168,6 +174,9 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
 fn discard(reading: &mut Reading) {
     for (key, why) in WITHOUT_MEANING {
         reading.drop(key, *why);
+    }
+    if reading.value("main") == Some(&json!({})) {
+        reading.replace("main", "the settings of HiPS' config.py");
     }
     for path in calls(reading) {
         for (name, why) in
@@ -249,13 +258,27 @@ fn flag(reading: &mut Reading, names: &Names, to: &str) -> Result<bool, UserErro
     Ok(option::<u64>(reading, names, to)?.is_some_and(|value| value != 0))
 }
 
-fn network(reading: &mut Reading) -> Result<&'static str, UserError> {
+fn network(reading: &mut Reading, notes: &mut Vec<String>) -> Result<Value, UserError> {
     let name: String = option(reading, &NETWORK, "model")?.unwrap_or_else(|| "alexnet".to_owned());
+    if let ("resnet18_v1" | "mobilenet", Some(path)) = (name.as_str(), written(reading, &NETWORK)) {
+        reading.replace(
+            &path,
+            "the network that it seems to mean; HiPS does not know this spelling, and trains `simplenet`",
+        );
+    }
     match name.as_str() {
-        "alexnet" => Ok("alexnet"),
-        "simplenet" => Ok("simple"),
-        "resnet18-v1" | "resnet18_v1" => Ok("resnet18_gn"),
-        "mobilenet-v1" | "mobilenet" => Ok("mobilenet"),
+        "alexnet" => Ok(json!({"name": "alexnet", "variant": "imagenet"})),
+        "simplenet" => Ok(json!("simple")),
+        "resnet18-v1" | "resnet18_v1" => {
+            Ok(json!({"name": "resnet18", "batch_norm": false, "init": "glorot_uniform"}))
+        }
+        "mobilenet-v1" | "mobilenet" => {
+            notes.push(
+                "HiPS keeps the running statistics of batch norm on each worker; hcddl averages them"
+                    .to_owned(),
+            );
+            Ok(json!({"name": "mobilenet", "variant": "imagenet", "init": "glorot_uniform"}))
+        }
         other => {
             let path = written(reading, &NETWORK).unwrap_or_default();
             let allowed = "alexnet, simplenet, resnet18-v1, mobilenet-v1";

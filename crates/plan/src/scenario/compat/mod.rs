@@ -63,7 +63,9 @@ pub struct Import {
 #[must_use]
 pub fn system_of(value: &Value) -> Option<&'static System> {
     let known = |system: &&System| system.signs.iter().any(|sign| reading::at(value, sign).is_some());
-    SYSTEMS.iter().find(known).filter(|_| value.get("topology").is_none())
+    // HiPS starts its servers without any option.
+    let bare = (*value == serde_json::json!({"main": {}})).then_some(&hips::SYSTEM);
+    SYSTEMS.iter().find(known).or(bare).filter(|_| value.get("topology").is_none())
 }
 
 /// Reads files that are one system's configuration together, for example `env.sh` and `hostfile`.

@@ -89,7 +89,11 @@ fn hips() {
     let (_, yaml) = imported(&[("start.sh", script)], &[]);
     has(
         &yaml,
-        &["fanout: [2, 2]", "model: alexnet  # main.0.n, main.1.n, main.2.n, main.3.n", "partition: slices"],
+        &[
+            "fanout: [2, 2]",
+            "model:  # main.0.n, main.1.n, main.2.n, main.3.n\n  name: alexnet\n  variant: imagenet",
+            "partition: slices",
+        ],
     );
     let meta = r#"{"global_iters": 94, "test_acc": 0.69, "learning_rate": 0.001, "batch_size": 64, "begin_time": 1.5}"#;
     let (_, yaml) = imported(&[("start.sh", script), ("logs/net.meta", meta)], &[]);

@@ -149,7 +149,8 @@ fn whole_modules(_: &Written, plan: &mut Plan) {
     // These names were still free for users' models.
     let name = plan.learning.model.name.as_str();
     plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
-        && (hcddl_learn::model::table().get(name).is_err() || ["forecaster", "mahalanobis"].contains(&name));
+        && (hcddl_learn::model::table().get(name).is_err()
+            || ["forecaster", "mahalanobis", "resnet18"].contains(&name));
 }
 
 /// Dates had a trend, some cells another meaning, chats were cut into rows, and `init_from` gave only weights.

@@ -3,6 +3,7 @@
 //! filled in; nothing is run.
 
 use super::{Lines, Problem, scalar};
+use crate::scenario::compat::fedml::launch;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ pub(super) fn is_script(text: &str) -> bool {
         || first.starts_with("export ")
         || assignment(first).is_some()
         || first.contains(".py ")
+        || first.contains("run_fedavg_")
 }
 
 /// `NAME=value`.
@@ -87,6 +89,20 @@ impl Script {
         if let Some(program) = program {
             let name = words[program].0.rsplit('/').next().unwrap_or_default().trim_end_matches(".py");
             self.calls.push((name.to_owned(), options(&words[program + 1..])));
+        } else if let Some(at) = words.iter().position(|(word, _)| launch::is_script(word)) {
+            let arguments: Vec<&Word> =
+                words[at + 1..].iter().take_while(|(word, _)| !word.contains(['>', '<'])).collect();
+            let values: Vec<&str> = arguments.iter().map(|(word, _)| word.as_str()).collect();
+            // Without arguments, it is only mentioned.
+            if !values.is_empty() {
+                let names = launch::options(&words[at].0, &values)
+                    .map_err(|problem| (Some(words[at].1), problem.to_string()))?;
+                let options = names
+                    .split(' ')
+                    .zip(arguments)
+                    .map(|(name, (value, line))| (name.to_owned(), scalar(value), *line));
+                self.calls.push(("main_fedavg".to_owned(), options.collect()));
+            }
         }
         Ok(())
     }
@@ -100,11 +116,27 @@ impl Script {
         }
         let mut by_name: BTreeMap<String, Vec<_>> = BTreeMap::new();
         // Calls without options tell nothing, unless the program's name is its method.
+        let is_alone =
+            map.is_empty() && self.calls.iter().all(|(name, options)| name == "main" && options.is_empty());
+        if is_alone && !self.calls.is_empty() {
+            map.insert("main".to_owned(), Map::new().into());
+        }
         let is_method = |name: &str| crate::scenario::compat::hips::geomx::PROGRAMS.contains(&name);
         for (name, options) in
             self.calls.into_iter().filter(|(name, options)| !options.is_empty() || is_method(name))
         {
-            by_name.entry(name).or_default().push(options);
+            // FedML's processes of one run differ only in their rank.
+            let shared = |options: &Options| {
+                options
+                    .iter()
+                    .filter(|(name, ..)| name != launch::RANK)
+                    .map(|(name, value, _)| (name.clone(), value.clone()))
+                    .collect::<Vec<_>>()
+            };
+            let (calls, own) = (by_name.entry(name).or_default(), shared(&options));
+            if own.len() == options.len() || !calls.iter().any(|other| shared(other) == own) {
+                calls.push(options);
+            }
         }
         for (name, calls) in by_name {
             let several = calls.len() > 1;
