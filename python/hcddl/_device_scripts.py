@@ -46,6 +46,30 @@ write_launcher "HCDDL_SHIPPED=$(quote "$cache/$code")" "$(quote "$program")"
 printf '%s\n' "$launcher"
 """
 
+# PyPI's PyTorch depends on CUDA's libraries, also on ARM. pip prefers `2.9+cpu` of another index to its `2.9`.
+_TORCH = r"""
+listed() { grep -Eiq "$1" ./*.txt; }
+has_gpu() { [ -e /dev/nvidiactl ] || [ -e /dev/dxg ] || [ -e /etc/nv_tegra_release ]; }
+choose_torch() {
+    needs='torch[a-z_-]*|pytorch[a-z_-]*|timm|peft|accelerate|lightning|opacus|sentence.transformers'
+    listed "^($needs)([^a-z0-9_-]|\$)|\[.*torch.*\]" || return 0
+    index=${HCDDL_TORCH_INDEX:-https://download.pytorch.org/whl/cpu} gigabytes=9
+    if has_gpu || listed '^nvidia|/whl/cu|\+cu'; then
+        build="with CUDA"
+    elif listed '^(-i|--(extra-)?index-url|--no-index)|--hash' || ls ./torch-*.whl >/dev/null 2>&1; then
+        build="as your list names it" gigabytes=1
+    elif "$venv/bin/python" -m pip index versions torch --isolated --retries 1 -i "$index" >>"$venv.log" 2>&1; then
+        build="for CPUs" gigabytes=2 extra=--extra-index-url=$index
+    else
+        build="with CUDA, since the index of its CPU builds does not answer,"
+    fi
+    free=$(df -Pk "$cache" | awk 'NR == 2 { print int($4 / 1024) }')
+    [ "${free:-99999}" -ge $((gigabytes * 1024)) ] ||
+        fail "PyTorch $build needs $gigabytes GB in \`$cache\`, and $free MB are free;" \
+            "free some space, pass a CPU build with --wheel, or name an environment's interpreter with --python"
+}
+"""
+
 _ENVIRONMENT = r"""
 # A device that has joined with pip's `hcddl` names the interpreter of that environment.
 python=${python:-${HCDDL_INTERPRETER:-python3}}
@@ -62,10 +86,13 @@ if [ -n "$requirements" ]; then
     if [ ! -f "$venv/ready" ]; then
         "$python" -m venv --clear "$venv" >"$venv.log" 2>&1 ||
             fail "no virtual environment can be created (Debian needs python3-venv): $(tail -n 8 "$venv.log")"
+        extra=
+        choose_torch
         # /tmp may be in memory, and too small for PyTorch.
         for list in requirements-*.txt; do
             TMPDIR=$venv "$venv/bin/python" -m pip install --no-input --disable-pip-version-check --find-links . \
-                -r "$list" >>"$venv.log" 2>&1 || fail "pip failed; \`$venv.log\` ends with: $(tail -n 8 "$venv.log")"
+                ${extra:+"$extra"} -r "$list" >>"$venv.log" 2>&1 ||
+                fail "pip failed; \`$venv.log\` ends with: $(tail -n 8 "$venv.log")"
         done
         : >"$venv/ready"
     fi
@@ -107,4 +134,4 @@ def installed(**variables: str) -> str:
 
 def shipped(**variables: str) -> str:
     """For a host that has only an interpreter."""
-    return _script(_ENVIRONMENT + _LAUNCH, variables)
+    return _script(_TORCH + _ENVIRONMENT + _LAUNCH, variables)

@@ -43,7 +43,40 @@ class Kept:
 
 
 class Summary(SimpleNamespace):
-    """The final results of a run, as in `summary.json`. Times are virtual unless their name contains `wall`."""
+    """The final results of a run, as in `summary.json`. A simulation's times are virtual, except for `wall_time_s`.
+
+    Attributes:
+        name: The scenario's name.
+        reason: Why it ended, such as `"Rounds"`; after a failure, a dictionary with the message.
+        accuracy: The final test accuracy; `None` without classes, and in a timing-only run.
+        loss: The final mean test loss.
+        metrics: All final metrics, with any epsilon.
+        time_to_target_s: Seconds until the target was reached.
+        virtual_time_s: Seconds of the whole training.
+        wall_time_s: Real seconds that the run took.
+        commits: Model versions of the global server, or rounds that every peer has finished.
+        client_fits: Finished training jobs.
+        gradient_steps: Their steps.
+        events: Events that the nodes handled.
+        staleness: Of the global server's updates, in versions: `mean`, `p50`, `p90`, `p99` and `max`.
+        bytes_up: Bytes sent towards the global server, or between peers.
+        bytes_down: Bytes sent towards the workers.
+        bytes_by_tier: Bytes by the depth and direction of their link.
+        messages: Messages sent.
+        dropped_updates: Updates that a policy discarded, by reason.
+        lost_updates: Updates that were sent, but neither used, discarded nor still on their way.
+        time_split: For each kind of node, the shares of its time in `compute`, `send`, `wait` and `idle`.
+        energy_j: Modelled joules of all hosts, with their idle power.
+        energy_marginal_j: The same without it.
+        energy_by_host_j: Joules of each host; empty above 1,000 hosts.
+        trace_digest: A hash of the ordered events.
+        weight_digest: A hash of the final weights.
+        seeds: The data, init and interleaving seeds.
+        kernels: The instruction set, on which no result depends.
+        evaluation: The confusion matrix, each site's results and the baselines, where the run has any.
+        best: Only with a validation set: the best model's version and scores.
+        privacy: Only with privacy: the delta, unit and other terms of each epsilon.
+    """
 
     name: str
     reason: str | dict[str, str]

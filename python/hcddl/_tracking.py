@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import csv
 import hashlib
-import importlib
 import json
 import os
 import signal
@@ -18,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from ._hcddl import run_state
+from ._hcddl import run_state, yaml_as_json
 from ._tracking_services import MLflowService, Row, WandBService
 from ._unfinished import metrics_path
 
@@ -72,8 +71,7 @@ class Copier:
 
     def __init__(self, run: Path, service: MLflowService | WandBService) -> None:
         self.run, self.service, self.evaluations = run, service, Evaluations(run)
-        # Both libraries depend on PyYAML.
-        scenario = dict(_flatten(importlib.import_module("yaml").safe_load((run / "plan.yml").read_bytes())))
+        scenario = dict(_flatten(json.loads(yaml_as_json((run / "plan.yml").read_text("utf-8")))))
         self.path = run / "trackers" / f"{hashlib.sha256(service.destination.encode()).hexdigest()[:16]}.json"
         self.bookmark: dict[str, Any] = {"id": None, "version": -1}
         with contextlib.suppress(FileNotFoundError, ValueError):

@@ -106,8 +106,13 @@ pub fn forget(kind: &str, name: &str) {
 }
 
 /// Programs for earlier releases may use these names for their own components, which then replace the built-in ones.
-const ADDED_LATER: [(&str, &str); 3] =
-    [("data", "blank"), ("models", "forecaster"), ("models", "mahalanobis")];
+const ADDED_LATER: [(&str, &str); 5] = [
+    ("data", "blank"),
+    ("models", "forecaster"),
+    ("models", "mahalanobis"),
+    ("models", "resnet18"),
+    ("data", "fed_cifar100"),
+];
 
 /// Whether the program itself reserves this name in a table.
 #[pyfunction]

@@ -113,3 +113,28 @@ def test_the_api_deploys_components_of_modules_and_of_the_script(write):
     assert deployed.summary.weight_digest == hcddl.simulate("s.yml", seed=4).summary.weight_digest
     shipped = _device_modules.sources(_device_modules.needed(SCENARIO % "of_script"), [])
     assert "deployed_module.py" in shipped and any(name.endswith(".pickle") for name in shipped)
+
+
+@pytest.mark.parametrize(
+    "line, index, free, expected",
+    [
+        ("torch==2.9", "index", 3, "torch-2.9+cpu"),
+        ("torch", "index", 1, "for CPUs needs 2 GB"),
+        ("timm", "absent", 3, "does not answer, needs 9 GB"),
+        ("torch\nnvidia-cublas", "index", 3, "with CUDA needs 9 GB"),
+    ],
+)
+def test_a_host_without_a_gpu_gets_the_cpu_build_if_it_fits(tmp_path, line, index, free, expected):
+    for folder, version in [("index", "2.9+cpu"), ("pypi", "2.9")]:
+        (page := tmp_path / folder / "torch").mkdir(parents=True)
+        (page / "index.html").write_text(f'<a href="torch-{version}-py3-none-any.whl"></a>')
+        with zipfile.ZipFile(page / f"torch-{version}-py3-none-any.whl", "w") as wheel:
+            info = f"torch-{version}.dist-info"
+            wheel.writestr(f"{info}/METADATA", f"Metadata-Version: 2.1\nName: torch\nVersion: {version}")
+            wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0")
+    (tmp_path / "list.txt").write_text(line)
+    script = f"""venv={sys.prefix} cache=. HCDDL_TORCH_INDEX=file://$PWD/{index}; export PIP_CONFIG_FILE=/dev/null
+        {hcddl._device_scripts._TORCH.replace("$venv.log", "log")}
+        has_gpu() {{ false; }}; df() {{ echo; echo . . . {free << 20}; }}; fail() {{ echo "$*"; exit; }}
+        choose_torch; $venv/bin/python -m pip install --isolated -I --dry-run -i file://$PWD/pypi $extra -r list.txt"""
+    assert expected in subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True)

@@ -163,3 +163,15 @@ def test_a_run_loads_while_it_grows_and_after_a_kill(tmp_path):
     assert (run.state, run.loss, run.summary.weight_digest) == ("killed", recorded(out)[-1][1], None)
     with pytest.raises(hcddl.HcddlError, match="killed"):
         _ = run.weights
+
+
+def test_a_small_number_reaches_the_service_as_a_number(tmp_path):
+    from unittest.mock import Mock
+
+    from hcddl._tracking import Copier
+
+    training = {"rounds": 1, "optimizer": {"learning_rate": 5e-6}}
+    hcddl.simulate({"topology": "flat(1)", "model": "softmax", "training": training}, out=tmp_path / "run")
+    service = Mock(destination="here", open=lambda *_: "id")
+    Copier(tmp_path / "run", service)
+    assert 5e-6 in service.describe.call_args.args[0].values()

@@ -142,9 +142,8 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
         Some(text) => hcddl_sim::study::file::parse(&options.file, text.clone(), &sets)?,
         None => hcddl_sim::study::file::read(&options.file, &sets)?,
     };
-    let mut study = Study::new(written, engine, cx.registry)?;
-    let out = options.out.clone().unwrap_or_else(|| default_dir(&study.name, options.shard));
-    study.continue_in(&out)?;
+    let out = options.out.clone().unwrap_or_else(|| default_dir(&written.name(), options.shard));
+    let study = Study::in_dir(written, engine, cx.registry, &out)?;
     study.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
     Ok((study, out))
 }
@@ -195,7 +194,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
 
 /// The scenario that is varied, with its options and files, if it is one without any level.
 fn base(study: &Study<'_>, cx: &Context<'_>) -> Option<String> {
-    let (sets, timing_only) = (study.written.sets.clone(), study.timing_only);
+    let (sets, timing_only) = (study.base_sets(), study.timing_only);
     let options = Overrides { sets, timing_only, ..Overrides::default() };
     session::of(&study.written.base, &options, cx).ok()?.effective().ok()
 }

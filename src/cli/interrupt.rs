@@ -43,7 +43,9 @@ pub(super) fn leave_hangup_alone() {
 fn install() {
     // SAFETY: the dispositions are "ignore" and the one that the process already had.
     let set_hangup = |disposition| unsafe { libc::signal(libc::SIGHUP, disposition) };
-    let hangup = KEEPS_HANGUP.load(Ordering::SeqCst).then(|| set_hangup(libc::SIG_IGN));
+    // `nohup` starts a program with the signal ignored.
+    let hangup = Some(set_hangup(libc::SIG_IGN))
+        .filter(|before| *before == libc::SIG_IGN || KEEPS_HANGUP.load(Ordering::SeqCst));
     let raised = raised();
     let installed = ctrlc::set_handler(move || {
         if raised.swap(true, Ordering::SeqCst) {

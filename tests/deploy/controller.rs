@@ -253,9 +253,7 @@ fn what_a_killed_supervisor_left_is_found_and_ended() {
     let (code, said, _) = site.deploy(&["status", "out"]);
     assert!(code == Some(1) && said.contains("its supervisor is gone: its process was killed"), "{said}");
     assert!(alive(node));
-    let lock = fs::File::open(site.path("out/local/lock")).unwrap();
-    assert!(lock.try_lock().is_err(), "the nodes hold the lock");
-    drop(lock);
+    assert!(hcddl::files::lock::is_held(&site.path("out/local/lock")), "the nodes hold the lock");
     let (code, _, notes) = site.deploy(&["clean", "out"]);
     assert_eq!(code, Some(0), "{notes}");
     assert!(!alive(node));

@@ -46,21 +46,20 @@ fn programs_are_tried_in_order_and_clean_keeps_those_of_the_user() {
     let site = host("aarch64", 32, 4096);
     write(&site, "archive/hcddl", b"\xcf\xfa\xed\xfe a program for macOS");
     symlink(site.path("archive/hcddl"), site.path("link")).unwrap();
-    write(&site, "archive/devices/armv7/hcddl", "#!/bin/sh\necho GLIBC_2.39 not found >&2; exit 1");
-    write(&site, "home/.hcddl/bin/armv7/hcddl", "#!/bin/sh\necho hcddl 0.0.1");
-    write(&site, "archive/devices/aarch64/hcddl", working());
+    write(&site, "archive/devices/aarch64/hcddl", "#!/bin/sh\necho GLIBC_2.39 not found >&2; exit 1");
+    write(&site, "home/.hcddl/bin/aarch64/hcddl", "#!/bin/sh\necho hcddl 0.0.1");
+    write(&site, "archive/devices/armv7/hcddl", working());
     write(&site, "home/.hcddl/data/mine.csv", "1");
     let mut command = site.command("home", "deploy s.yml -i hosts.ini --set training.rounds=1 --out run");
     let output = command.env("HCDDL_PROGRAM", site.path("link")).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{said}");
-    let order =
-        ["GLIBC_2.39", "is `hcddl 0.0.1`", "devices/aarch64"].map(|text| said.find(text).expect(&said));
+    let order = ["GLIBC_2.39", "is `hcddl 0.0.1`", "devices/armv7"].map(|text| said.find(text).expect(&said));
     assert!(order.is_sorted(), "{said}");
     let count = |folder| fs::read_dir(site.path("home/.hcddl").join(folder)).unwrap().count();
     assert_eq!(count("bin"), 4, "three were pushed, but not the controller's");
     site.expect(0, "deploy clean run --cache");
-    assert_eq!(["bin", "bin/armv7", "data"].map(count), [1; 3]);
+    assert_eq!(["bin", "bin/aarch64", "data"].map(count), [1; 3]);
 }
 
 #[test]

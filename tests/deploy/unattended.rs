@@ -127,7 +127,7 @@ fn a_host_comes_back_without_a_controller_until_it_is_cleaned() {
         site.expect(0, "deploy s.yml --local --out run --detach");
         site.reach(BASE, "global", 0, 1);
         signal(&site.json(BASE, "agent.json")["pid"], Signal::TERM);
-        assert!(eventually(|| fs::File::open(site.path("run/local/lock")).unwrap().try_lock().is_ok()));
+        assert!(eventually(|| !hcddl::files::lock::is_held(&site.path("run/local/lock"))));
         let installed = entries();
         let entry = installed
             .lines()

@@ -7,6 +7,7 @@ mod records;
 mod refusals;
 mod simulated;
 mod starts;
+mod studies;
 
 use crate::sites::write;
 use hcddl_pretrained::{Family, write_tiny};

@@ -114,6 +114,6 @@ fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
     assert!(said.contains("FAIL h3") && said.contains("`h3` cannot be reached"), "{said}");
     let (code, _, notes) = lab.deploy_run(&["--out", "unreachable", "--timeout", "2s"]);
     assert_eq!(code, 1, "{notes}");
-    assert!(notes.contains("1 of 3 hosts are not usable; nothing was started"), "{notes}");
+    assert!(notes.contains("1 of 3 hosts cannot be used; nothing was started"), "{notes}");
     assert_eq!(lab.left_on("h1"), "");
 }

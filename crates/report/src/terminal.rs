@@ -8,9 +8,27 @@ use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
 use hcddl_protocol::node::Reason;
 use std::collections::BTreeMap;
 
+/// `1 host`, `2 hosts`.
+#[doc(hidden)]
+#[must_use]
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// The results of a run as tables for people; ends in a line break.
 #[must_use]
 pub fn table(summary: &Summary) -> String {
+    with_time(summary, "virtual time")
+}
+
+/// The same for a deployment, whose time is real.
+#[doc(hidden)]
+#[must_use]
+pub fn deployed_table(summary: &Summary) -> String {
+    with_time(summary, "time")
+}
+
+fn with_time(summary: &Summary, time_label: &str) -> String {
     let target = summary.evaluation.as_ref().and_then(|details| details.target.as_ref());
     let ended = match target.filter(|_| summary.reason == Reason::Target) {
         Some(target) => format!("at the target, {target}"),
@@ -19,7 +37,7 @@ pub fn table(summary: &Summary) -> String {
         }
         None => summary.reason.to_string(),
     };
-    let mut text = format!("{}: ended {ended}\n{}\n", summary.name, results(summary));
+    let mut text = format!("{}: ended {ended}\n{}\n", summary.name, results(summary, time_label));
     if let Some(target) = target.filter(|target| !summary.metrics.contains_key(&target.metric)) {
         text += &format!(
             "note: the last evaluation has no `{}`, which `training.target` names\n",
@@ -67,7 +85,7 @@ fn grid(Grid { caption, header, rows }: &Grid) -> String {
     format!("{caption}\n{table}\n")
 }
 
-fn results(summary: &Summary) -> Table {
+fn results(summary: &Summary, time_label: &str) -> Table {
     let mut rows: Vec<(String, String)> = Vec::new();
     let mut row = |name: &str, value: String| rows.push((name.to_owned(), value));
     if let Some(accuracy) = summary.accuracy {
@@ -120,7 +138,7 @@ fn results(summary: &Summary) -> Table {
     if let Some(time) = summary.time_to_target_s {
         row("time to target", seconds(time));
     }
-    row("virtual time", seconds(summary.virtual_time_s));
+    row(time_label, seconds(summary.virtual_time_s));
     for (metric, label) in OVERHEADS {
         summary.metrics.get(metric).into_iter().for_each(|time| row(label, seconds(*time)));
     }

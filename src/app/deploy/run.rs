@@ -22,6 +22,7 @@ use hcddl_deploy::deploy::{Deployment, placement};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::metrics::Metric;
 use hcddl_plan::plan::Plan;
+use hcddl_report::terminal::counted;
 use hcddl_report::terminal::seconds;
 use hcddl_runtime::record::rundir::{RunDir, file, file_name};
 use hcddl_runtime::record::utc;
@@ -263,8 +264,11 @@ impl Run<'_> {
         let launched: Vec<_> = self.of_present(launched.await)?.into_iter().flatten().collect();
         let pushed = self.installer.finish();
         let data: usize = launched.iter().map(|launched| launched.data).sum();
-        let text =
-            format!("{} hosts ready; program pushed to {pushed}, {data} data files pushed", launched.len());
+        let text = format!(
+            "{} ready; program pushed to {pushed}, {} pushed",
+            counted(launched.len(), "host"),
+            counted(data, "data file")
+        );
         self.cx.step("pushed", &text);
         for (host, _) in self.fleet.hosts.iter().zip(&self.fleet.remotes).filter(|(_, remote)| remote.is_ok())
         {

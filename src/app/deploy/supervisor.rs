@@ -27,7 +27,7 @@ pub fn spawn(dir: &Path) -> anyhow::Result<String> {
     let status = AgentStatus::read(dir)?;
     if !status.is_supervised(dir) && !kill_left(dir, &status).is_empty() {
         // The nodes of a killed supervisor hold its lock until they are gone.
-        let is_free = || std::fs::File::open(Lock::path(dir)).is_ok_and(|lock| lock.try_lock().is_ok());
+        let is_free = || !hcddl_files::lock::is_held(&Lock::path(dir));
         wait_until(Duration::from_secs(5), is_free);
     }
     let log = OpenOptions::new().create(true).append(true).open(dir.join(LOG))?;

@@ -153,7 +153,10 @@ pub async fn probe_all(cx: &Context<'_>, fleet: &Fleet) -> anyhow::Result<Vec<Pr
         }
     }
     if failed > 0 {
-        anyhow::bail!("{failed} of {} hosts are not usable; nothing was started", fleet.hosts.len());
+        anyhow::bail!(
+            "{failed} of {} cannot be used; nothing was started",
+            hcddl_report::terminal::counted(fleet.hosts.len(), "host")
+        );
     }
     Ok(probes)
 }

@@ -64,6 +64,13 @@ pub(super) struct Scenario {
     pub defaults: Option<Defaults>,
 }
 
+/// How nodes get the files that scenarios name.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Files {
+    Shared,
+    Sent,
+}
+
 /// What a bundle depends on.
 pub(super) struct Needs {
     pub files: BTreeSet<PathBuf>,
@@ -72,14 +79,14 @@ pub(super) struct Needs {
 }
 
 /// Writes the bundle of `work` into `dir`. Workers may be reading an earlier one there.
-pub(super) fn create(work: &Work<'_>, node: &NodeOptions, dir: &Path) -> anyhow::Result<Needs> {
+pub(super) fn create(work: &Work<'_>, node: &NodeOptions, files: Files, dir: &Path) -> anyhow::Result<Needs> {
     let (study, mut mentions) = (work.study, Mentions::default());
     let (mut scenarios, mut runs) = (BTreeMap::new(), BTreeMap::new());
     for &number in &work.runs {
         let cell = study.cell(number);
         // What is embedded may depend on the data seed, as the tracks of robots do.
         let scenario = match scenarios.entry((cell.combination, cell.seeds.data)) {
-            Entry::Vacant(entry) => entry.insert(store(study, &cell, &mut mentions, dir)?).clone(),
+            Entry::Vacant(entry) => entry.insert(store(study, &cell, &mut mentions, files, dir)?).clone(),
             Entry::Occupied(entry) => entry.get().clone(),
         };
         let (learner, data_fingerprint) = (study.learner_key(&cell), study.data_fingerprint(&cell).cloned());
@@ -101,10 +108,19 @@ pub(super) fn create(work: &Work<'_>, node: &NodeOptions, dir: &Path) -> anyhow:
 }
 
 /// Stores a scenario under its digest, and returns the file's name.
-fn store(study: &Study<'_>, cell: &Cell<'_>, mentions: &mut Mentions, dir: &Path) -> anyhow::Result<String> {
+fn store(
+    study: &Study<'_>,
+    cell: &Cell<'_>,
+    mentions: &mut Mentions,
+    files: Files,
+    dir: &Path,
+) -> anyhow::Result<String> {
     let Written { mut file, source, topology, schedule, .. } = study.scenario(cell)?;
     file.seeds = SeedsFile::default();
     let mut json = serde_json::to_value(&file)?;
+    if files == Files::Sent && file.learner.is_none() {
+        name_cached_model(&mut json["model"])?;
+    }
     mentions.add(&file, &mut json);
     let defaults = study.restored_defaults(cell).cloned();
     let text = serde_json::to_string(&Scenario { file: json, source, topology, schedule, defaults })?;
@@ -113,6 +129,18 @@ fn store(study: &Study<'_>, cell: &Cell<'_>, mentions: &mut Mentions, dir: &Path
         write(&dir.join(&name), &text)?;
     }
     Ok(name)
+}
+
+/// Replaces a model of the Hub by its folder in the cache, which is then sent like any other.
+fn name_cached_model(model: &mut Value) -> anyhow::Result<()> {
+    if let [Some("pretrained"), Some(from), revision @ Some(_)] =
+        ["name", "from", "revision"].map(|key| model[key].as_str())
+    {
+        let snapshot =
+            hcddl_download::hub::Hub::from_env().offline().snapshot(from, revision, &mut |_, _, _| ())?;
+        (model["from"], model["revision"]) = (serde_json::to_value(snapshot.folder)?, Value::Null);
+    }
+    Ok(())
 }
 
 fn launcher(node: &NodeOptions, python: Option<&Path>) -> String {

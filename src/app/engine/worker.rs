@@ -1,6 +1,6 @@
 //! Executes runs of a bundle on a node.
 //!
-//! An error here stops the whole study, since every run would meet it. A worker that dies is replaced instead.
+//! An error here stops the whole study, unless Slurm has other nodes that do not meet it. A worker that dies is replaced instead.
 
 use super::bundle::{self, Manifest, Run, Scenario};
 use super::{lines_of, paths};

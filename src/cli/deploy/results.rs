@@ -18,7 +18,7 @@ pub fn show(gathered: &Gathered) -> anyhow::Result<()> {
     // The table does not say what was measured and what is an estimate; the note above does.
     let energy_by_host_j = BTreeMap::new();
     let summary = Summary { energy_j: 0.0, energy_by_host_j, ..gathered.summary.clone() };
-    output::result(&hcddl_report::terminal::table(&summary))
+    output::result(&hcddl_report::terminal::deployed_table(&summary))
 }
 
 /// The state of each host, for `--json`.

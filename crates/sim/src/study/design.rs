@@ -7,6 +7,7 @@ use super::axis::{Axis, Level, axes};
 use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
+use super::models::Pins;
 use super::trial::Trial;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{NodeId, Seeds};
@@ -60,6 +61,9 @@ pub struct Study<'a> {
     pub(super) live: std::sync::OnceLock<std::path::PathBuf>,
     pub(super) rows: super::rows::FixedRows,
     trial: Option<Trial>,
+    models: Pins,
+    /// The estimate for the largest run, with its data.
+    memory_bytes: u64,
     registry: &'a Registry,
 }
 
@@ -99,6 +103,15 @@ impl<'a> Study<'a> {
         options: StudyOptions,
         registry: &'a Registry,
     ) -> Result<Self, StudyError> {
+        Self::with_models(written, options, registry, Pins::default())
+    }
+
+    fn with_models(
+        written: StudyWritten,
+        options: StudyOptions,
+        registry: &'a Registry,
+        models: Pins,
+    ) -> Result<Self, StudyError> {
         let axes = axes(&written.source, &written.file, &written.sets)?;
         let file = &written.file;
         if let Some(target) = file.target_accuracy
@@ -114,12 +127,10 @@ impl<'a> Study<'a> {
         let runs = levels.iter().chain(&seed_counts).try_fold(1u64, |runs, count| runs.checked_mul(*count));
         let runs = runs.filter(|runs| *runs <= options.runs_max);
         let runs = runs.ok_or_else(|| too_many(&levels, &seed_counts, options.runs_max))?;
-        let name = file.study.clone().unwrap_or_else(|| {
-            let stem = std::path::Path::new(&written.source.file).file_stem();
-            stem.map_or("study".to_owned(), |stem| stem.to_string_lossy().into_owned())
-        });
         let mut study = Self {
-            name,
+            name: written.name(),
+            models,
+            memory_bytes: 0,
             question: file.question.clone(),
             axes,
             seeds: seeds.clone(),
@@ -152,11 +163,17 @@ impl<'a> Study<'a> {
         let mut known: BTreeMap<String, u32> = BTreeMap::new();
         let (mut classes, mut timing_only, mut contents) = (Vec::new(), true, Contents::default());
         let (mut plans, mut refusal) = (Vec::new(), None);
+        let (mut models, mut memory_bytes) = (self.models.clone(), 0);
         let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
-            let mut written = self.scenario(&cell)?;
+            let mut written = self.unpinned(&cell)?;
             self.hash(&mut hasher, combination, &identity(&written, &mut contents));
+            if written.unpinned_model().is_some() {
+                // Mistakes are reported before a download begins.
+                self.plan_of(&cell, &written)?;
+                models.resolve(&mut written).map_err(|error| self.at(&cell, error))?;
+            }
             let plan = self.resolve(&cell, &mut written)?;
             warnings.extend(plan.warnings.iter().cloned());
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
@@ -173,6 +190,8 @@ impl<'a> Study<'a> {
                     self.former_learner(&written, &plan).ok_or(error)
                 })?;
                 self.check_keep(learner.as_ref())?;
+                memory_bytes =
+                    super::memory::estimate(&plan, learner.as_ref(), self.registry).max(memory_bytes);
                 // A learner that loads a module draws its frozen weights from the init seed too.
                 let has_module = self.registry.learner_reads_data(plan.learning.learner.as_ref());
                 if has_module || learner.capabilities().frozen.is_some_and(|frozen| frozen.is_seeded()) {
@@ -205,7 +224,7 @@ impl<'a> Study<'a> {
         if self.target_accuracy.is_none() && targets.len() == 1 {
             self.target_accuracy = targets.pop_first().flatten().map(f64::from_bits);
         }
-        self.timing_only = timing_only;
+        (self.timing_only, self.models, self.memory_bytes) = (timing_only, models, memory_bytes);
         (self.classes, self.seeded) = (classes, seeded);
         self.warnings = warnings.into_iter().collect();
         (self.inputs, self.refusal) = (inputs, refusal);
@@ -288,6 +307,13 @@ impl<'a> Study<'a> {
         self.trial
     }
 
+    /// The estimated memory of the largest run, with its data.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
+    }
+
     /// Which learner a run needs: runs of the same one can share it.
     #[must_use]
     pub fn learner_key(&self, cell: &Cell<'_>) -> (u32, u64) {
@@ -301,6 +327,12 @@ impl<'a> Study<'a> {
     /// # Errors
     /// What the scenario's reader refuses, with the level that it comes from.
     pub fn scenario(&self, cell: &Cell<'_>) -> Result<Written, UserError> {
+        let mut written = self.unpinned(cell)?;
+        self.models.apply(&mut written);
+        Ok(written)
+    }
+
+    fn unpinned(&self, cell: &Cell<'_>) -> Result<Written, UserError> {
         let study = &self.written.source;
         let written = self.written.base.with(|source, value| {
             source.apply_sets(value, &self.written.sets)?;

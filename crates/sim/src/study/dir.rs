@@ -6,13 +6,14 @@
 use super::design::Study;
 use super::outcome::{Finished, Status};
 use super::{StudyError, tables};
+use hcddl_files::lock::Lock;
 use hcddl_plan::release;
 use hcddl_runtime::record::provenance::Provenance;
 use hcddl_runtime::record::rundir::file_name;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File};
 use std::io::{BufRead, BufReader, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
@@ -147,19 +148,12 @@ pub struct StudyDir {
     path: PathBuf,
     /// What the study is.
     pub json: StudyJson,
-    log: File,
+    log: Lock,
     /// Where the line of each run that is over begins, and its length.
     lines: BTreeMap<u64, (u64, u64)>,
     /// Those of them that failed: they are tried again.
     failed: BTreeSet<u64>,
     end: u64,
-}
-
-impl Drop for StudyDir {
-    /// Closing the file would not be enough: a process that is just being started has a copy of it until its program runs.
-    fn drop(&mut self) {
-        let _ = self.log.unlock();
-    }
 }
 
 impl StudyDir {
@@ -181,18 +175,10 @@ impl StudyDir {
             }
         }
         let log_path = path.join(file::FINISHED);
-        let log = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&log_path);
-        let log = log.map_err(StudyError::io("open", &log_path))?;
-        match log.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                return Err(StudyError::dir(
-                    path,
-                    "is being written to by another process; wait for it to end",
-                ));
-            }
-            Err(TryLockError::Error(error)) => return Err(StudyError::io("lock", &log_path)(error)),
-        }
+        let log = Lock::try_take(&log_path).map_err(StudyError::io("open", &log_path))?;
+        let log = log.ok_or_else(|| {
+            StudyError::dir(path, "is being written to by another process; wait for it to end")
+        })?;
         let mut dir = Self {
             path: path.to_owned(),
             json,
@@ -208,7 +194,7 @@ impl StudyDir {
     /// Finds the lines of finished.jsonl and cuts a torn last one off.
     fn index(&mut self) -> Result<(), StudyError> {
         let path = self.path.join(file::FINISHED);
-        let log = self.log.try_clone().map_err(StudyError::io("read", &path))?;
+        let log = self.log.file().try_clone().map_err(StudyError::io("read", &path))?;
         let mut reader = BufReader::new(log);
         let (mut line, mut number, mut end) = (Vec::new(), 0u64, 0u64);
         loop {
@@ -238,7 +224,7 @@ impl StudyDir {
             end += read;
         }
         self.end = end;
-        self.log.set_len(end).map_err(StudyError::io("truncate", &path))?;
+        self.log.file().set_len(end).map_err(StudyError::io("truncate", &path))?;
         Ok(())
     }
 
@@ -280,8 +266,9 @@ impl StudyDir {
         let line = serde_json::to_string(finished).expect("plain data") + "\n";
         let io = StudyError::io("write", &path);
         self.log
+            .file()
             .seek(SeekFrom::Start(self.end))
-            .and_then(|_| self.log.write_all(line.as_bytes()))
+            .and_then(|_| self.log.file().write_all(line.as_bytes()))
             .map_err(io)?;
         self.take_down(finished, (self.end, line.len() as u64));
         self.end += line.len() as u64;
@@ -313,7 +300,7 @@ impl StudyDir {
     /// A full disk.
     pub fn write_tables(&mut self) -> Result<(), StudyError> {
         let path = self.path.join(file::FINISHED);
-        self.log.sync_data().map_err(StudyError::io("write", &path))?;
+        self.log.file().sync_data().map_err(StudyError::io("write", &path))?;
         tables::write(self)?;
         self.json.complete = self.finished() == self.json.runs && self.failed.is_empty();
         replace(&self.path.join(file::STUDY), json_text(&self.json).as_bytes())

@@ -118,6 +118,19 @@ pub struct StudyWritten {
     pub sets: Vec<String>,
 }
 
+impl StudyWritten {
+    /// The study's name, or else its file's.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn name(&self) -> String {
+        let stem = Path::new(&self.source.file).file_stem();
+        self.file
+            .study
+            .clone()
+            .unwrap_or_else(|| stem.map_or("study".to_owned(), |stem| stem.to_string_lossy().into_owned()))
+    }
+}
+
 /// Keys of a study that `--set` may name; every other key is the scenario's.
 const OWN: [&str; 4] = ["seeds", "target_accuracy", "keep", "question"];
 

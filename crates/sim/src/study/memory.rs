@@ -10,6 +10,20 @@ use std::sync::{Condvar, Mutex, PoisonError};
 /// Estimates leave out the allocator's overhead. Waiting costs only time, so parallel runs must fit this many times.
 const HEADROOM: u64 = 2;
 
+/// The bytes of a run and its training samples, with headroom.
+pub(super) fn estimate(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> u64 {
+    let holders = (0..).zip(&plan.nodes).filter(|(_, node)| node.shard.is_some());
+    let samples: usize = holders.map(|(id, _)| learner.shard_len(hcddl_domain::NodeId(id))).sum();
+    // The samples of a timing-only run may not exist.
+    let data = learner
+        .capabilities()
+        .data
+        .filter(|_| !plan.timing_only)
+        .map_or(0.0, |data| data.sample_bytes() * samples as f64);
+    let run = Footprint::of(plan, learner, registry).map_or(0, |footprint| footprint.simulation);
+    run.saturating_add(data as u64).saturating_mul(HEADROOM)
+}
+
 #[derive(Default)]
 pub struct Budget {
     bytes: Mutex<Bytes>,

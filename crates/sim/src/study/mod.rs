@@ -19,6 +19,7 @@ mod live;
 #[doc(hidden)]
 pub mod memory;
 pub mod merge;
+mod models;
 pub mod outcome;
 pub mod queue;
 mod rows;

@@ -30,7 +30,8 @@ impl Catalogue {
     }
 
     pub fn candidates(&self, platform: &Platform) -> Candidates {
-        let architectures = platform.architectures();
+        // The kernel's architecture comes first: the armv7 program has no vector kernels.
+        let architectures: Vec<&str> = platform.architectures().into_iter().rev().collect();
         let given = architectures.iter().filter_map(|name| self.binaries.given.get(*name));
         let mut paths: Vec<PathBuf> = given.cloned().collect();
         // A program that the user named may have components of its own, so no other stands in for it.

@@ -253,7 +253,7 @@ fn last_line(text: &str) -> &str {
 fn no_program(host: &Host, platform: &Platform, rejected: &[String]) -> String {
     let reasons: String = rejected.iter().flat_map(|reason| [reason, "; "]).collect();
     let architectures = platform.architectures();
-    let wanted = architectures.iter().find(|name| super::build::ARCHITECTURES.contains(name));
+    let wanted = architectures.iter().rfind(|name| super::build::ARCHITECTURES.contains(name));
     let step = build_step(wanted.unwrap_or(&architectures[0]));
     format!("`{}` is {platform}, and there is no program for it; {reasons}{step}", host.name)
 }

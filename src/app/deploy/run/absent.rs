@@ -92,7 +92,11 @@ pub(super) fn check(
         Err(why) => why.to_string(),
     };
     problems.for_each(|problem| cx.problem(&problem));
-    anyhow::bail!("{} of {} hosts are not usable; nothing was started: {why}", hosts.len(), fleet.hosts.len())
+    anyhow::bail!(
+        "{} of {} cannot be used; nothing was started: {why}",
+        hosts.len(),
+        hcddl_report::terminal::counted(fleet.hosts.len(), "host")
+    )
 }
 
 /// Inspects the hosts that can be reached. The others get an empty probe.

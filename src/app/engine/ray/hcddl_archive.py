@@ -5,6 +5,7 @@ Ray's `working_dir` would limit their size, and holds only one folder.
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import hashlib
 import os
@@ -83,14 +84,19 @@ def unpack(archive: Archive, session: str) -> Path:
     if root.parent.lstat().st_uid != os.getuid():
         raise PermissionError(f"{root.parent} belongs to another user")
     with root.with_suffix(".lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        # Ray's nodes may lack hcddl's package, and with it its locks. This one only saves work.
+        with contextlib.suppress(OSError):
+            fcntl.flock(lock, fcntl.LOCK_EX)
         if not root.exists():
-            partial = root.with_suffix(".part")
-            shutil.rmtree(partial, ignore_errors=True)
+            partial = Path(tempfile.mkdtemp(".part", dir=root.parent))
             for chunk in archive.chunks:
                 for name, piece in ray.get(chunk):
                     _append(partial / name.lstrip("/"), piece)
-            partial.rename(root)
+            try:
+                partial.rename(root)
+            except OSError:
+                if not root.exists():
+                    raise
     return root
 
 

@@ -59,6 +59,8 @@ def _endpoint(address: str) -> tuple[str, int]:
 
 
 def _import_ray() -> Any:
+    # Under `uv run`, Ray would send the whole working directory.
+    os.environ.setdefault("RAY_ENABLE_UV_RUN_RUNTIME_ENV", "0")
     try:
         # A submodule, because any folder called `ray` would pass for the package.
         importlib.import_module("ray.exceptions")

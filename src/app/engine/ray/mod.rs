@@ -60,7 +60,7 @@ pub(super) fn run(
     sink: &mut Sink<'_>,
 ) -> anyhow::Result<()> {
     let folder = temporary_folder()?;
-    let needs = bundle::create(work, &options.node, folder.path())?;
+    let needs = bundle::create(work, &options.node, bundle::Files::Sent, folder.path())?;
     let python = options.python.clone().or(needs.python).unwrap_or_else(|| "python3".into());
     let target = (python, options.address.clone());
     let idle = || options.idle.lock().unwrap_or_else(PoisonError::into_inner);

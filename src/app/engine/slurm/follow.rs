@@ -1,11 +1,12 @@
 //! Collects results as they appear, and resubmits the runs of tasks that have left the queue without them.
 
-use super::jobs::{ERROR, Jobs, Task};
+mod recovery;
+
+use super::jobs::{ERROR, Jobs};
 use super::{SlurmOptions, client};
 use crate::app::Context;
-use crate::app::engine::{RETRIES, Sink, Work, bundle, tail};
-use anyhow::{Context as _, bail, ensure};
-use hcddl_sim::study::outcome::Finished;
+use crate::app::engine::{Sink, Work, bundle};
+use anyhow::{Context as _, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, Instant};
@@ -32,6 +33,10 @@ struct Follower<'a, 'b> {
     /// The runs of lost tasks, until Slurm has accepted them again.
     lost: Vec<Vec<u64>>,
     reasons_shown: BTreeSet<String>,
+    /// The runs that a worker has failed at, with its node.
+    failed_on: BTreeSet<(u64, String)>,
+    /// Why later arrays ask for other nodes or more memory.
+    setback: Option<String>,
 }
 
 pub(in crate::app::engine) fn run(
@@ -42,7 +47,16 @@ pub(in crate::app::engine) fn run(
 ) -> anyhow::Result<()> {
     let jobs = Jobs::open(options, work)?;
     let pending = work.runs.iter().map(|run| (*run, 0)).collect();
-    let mut follower = Follower { cx, sink, jobs, pending, lost: Vec::new(), reasons_shown: BTreeSet::new() };
+    let mut follower = Follower {
+        cx,
+        sink,
+        jobs,
+        pending,
+        lost: Vec::new(),
+        reasons_shown: BTreeSet::new(),
+        failed_on: BTreeSet::new(),
+        setback: None,
+    };
     // A mistyped option of a command that attaches must not cancel the running jobs.
     follower.start(work)?;
     match follower.follow() {
@@ -96,10 +110,8 @@ impl Follower<'_, '_> {
             std::thread::sleep(
                 (started.elapsed() / 200).clamp(Duration::from_millis(50), RESULTS_INTERVAL_MAX),
             );
-            if let Some(task) = self.collect()? {
-                let log = self.jobs.log(&task);
-                bail!("Slurm task {task} failed; `{}` ends with:\n{}", log.display(), tail(&log));
-            }
+            let errors = self.collect()?;
+            self.move_failed(&errors)?;
             if asked.elapsed() < (started.elapsed() / 10).clamp(Duration::from_secs(1), QUEUE_INTERVAL_MAX) {
                 continue;
             }
@@ -113,6 +125,12 @@ impl Follower<'_, '_> {
             asked = Instant::now();
             match (contact, failing_since) {
                 (Ok(()), _) => failing_since = None,
+                (Err(error), _) if self.setback.is_some() && !client::is_transient(&error) => {
+                    anyhow::bail!(
+                        "{}\nSlurm refuses to run it again: {error}",
+                        self.setback.take().unwrap_or_default()
+                    )
+                }
                 (Err(error), None) => {
                     self.cx.warn(&format!("{error}; trying again for {} s", OUTAGE_MAX.as_secs()));
                     failing_since = Some(asked);
@@ -123,9 +141,9 @@ impl Follower<'_, '_> {
         Ok(())
     }
 
-    /// Hands over new results. Returns the name of a task that has reported an error, if any has.
-    fn collect(&mut self) -> anyhow::Result<Option<String>> {
-        let (results, mut failed) = (self.jobs.bundle.join(bundle::RESULTS), None);
+    /// Hands over new results. Returns the tasks that have reported an error, with their nodes.
+    fn collect(&mut self) -> anyhow::Result<BTreeMap<String, String>> {
+        let (results, mut failed) = (self.jobs.bundle.join(bundle::RESULTS), BTreeMap::new());
         for entry in fs::read_dir(&results).with_context(|| format!("cannot read `{}`", results.display()))? {
             let name = entry?.file_name().to_string_lossy().into_owned();
             if let Ok(run) = name.parse::<u64>() {
@@ -134,15 +152,17 @@ impl Follower<'_, '_> {
                     self.pending.remove(&run);
                 }
                 fs::rename(results.join(&name), self.jobs.bundle.join(bundle::COLLECTED).join(&name))?;
-            } else if let Some(name) = name.strip_suffix(ERROR) {
-                failed = failed.or_else(|| self.jobs.tasks.iter().map(Task::name).find(|task| task == name));
+            } else if let Some(task) = name.strip_suffix(ERROR)
+                && self.jobs.tasks.iter().any(|known| known.name() == task)
+            {
+                failed.insert(task.to_owned(), fs::read_to_string(results.join(&name))?.trim().to_owned());
             }
         }
         Ok(failed)
     }
 
     fn reconcile(&mut self, queue: &BTreeMap<(u64, usize), String>) -> anyhow::Result<()> {
-        let mut ended = Vec::new();
+        let (mut ended, ids) = (Vec::new(), self.jobs.ids());
         for mut task in std::mem::take(&mut self.jobs.tasks) {
             let reason = queue.get(&(task.job, task.index));
             if let Some(reason) = reason
@@ -159,34 +179,11 @@ impl Follower<'_, '_> {
                 self.jobs.tasks.push(task);
             }
         }
-        ended.into_iter().try_for_each(|task| self.recover(task))
-    }
-
-    /// Takes back the unfinished runs of a task that has ended. Only the run that was under way uses up a retry.
-    fn recover(&mut self, mut task: Task) -> anyhow::Result<()> {
-        task.runs.retain(|run| self.pending.contains_key(run));
-        let Some(&run) = task.runs.first() else { return Ok(()) };
-        let losses = self.pending[&run] + 1;
-        self.pending.insert(run, losses);
-        if losses > RETRIES {
-            let log = self.jobs.log(&task.name());
-            ensure!(
-                log.exists(),
-                "Slurm task {} ended without writing `{}`; choose an --out that all nodes share",
-                task.name(),
-                log.display()
-            );
-            let why = format!(
-                "its task was killed {losses} times, perhaps at a time or memory limit; see `{}`",
-                log.display()
-            );
-            (self.sink)(Finished::failed(run, why))?;
-            self.pending.remove(&task.runs.remove(0));
-        }
-        if !task.runs.is_empty() {
-            self.lost.push(task.runs);
-        }
-        Ok(())
+        ended.retain(|task| task.runs.iter().any(|run| self.pending.contains_key(run)));
+        let accounts = if ended.is_empty() { BTreeMap::new() } else { client::accounts(&ids) };
+        ended
+            .into_iter()
+            .try_for_each(|task| self.recover(&accounts.get(&task.name()).cloned().unwrap_or_default(), task))
     }
 
     fn resubmit(&mut self) -> anyhow::Result<()> {

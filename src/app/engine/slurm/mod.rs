@@ -34,6 +34,13 @@ const RESERVED: [(&str, Option<&str>, &str); 8] = [
 ];
 
 impl SlurmOptions {
+    fn sets_memory(&self) -> bool {
+        self.sbatch.iter().any(|option| option.starts_with("--mem=") || option.starts_with("--mem-per"))
+            || ["NODE", "CPU", "GPU"]
+                .iter()
+                .any(|unit| std::env::var_os(format!("SBATCH_MEM_PER_{unit}")).is_some())
+    }
+
     pub(super) fn check(&self) -> Result<(), Usage> {
         for option in &self.sbatch {
             let name = option.split('=').next().unwrap_or_default();

@@ -12,6 +12,7 @@ const GROUPS: [&str; 6] = ["topology", "policy", "cohort", "local_steps", "learn
 const LOCAL_POLICIES: [&str; 3] = ["fedavg", "fedbuff", "fedasync"];
 const ROOT_POLICIES: [&str; 6] = ["fedavg", "fedbuff", "fedasync", "fedavgm", "fedadam", "scaffold"];
 const UPDATE_CODECS: [&str; 5] = ["fp16", "qsgd(8)", "qsgd(4)", "top_k(0.1)", "top_k(0.01)"];
+/// The second is refused for models and never runs. Stored searches identify their space by this list.
 const MODEL_CODECS: [&str; 2] = ["fp16", "qsgd(8)"];
 
 pub fn space(task: &Task<'_>, only: &[String]) -> Result<Space, Usage> {

@@ -1,6 +1,6 @@
 //! Continues a study with the defaults and data that it began with.
 
-use super::{Cell, Hasher, Study};
+use super::{Cell, Hasher, Pins, Registry, Study, StudyOptions, StudyWritten};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::identity_in_first_release;
@@ -30,7 +30,32 @@ pub fn provenance(dir: &Path) -> Result<Provenance, UserError> {
     }))
 }
 
-impl Study<'_> {
+impl<'a> Study<'a> {
+    /// [`Study::new`] and [`Study::continue_in`], with the pretrained models that `dir` records.
+    #[doc(hidden)]
+    pub fn in_dir(
+        written: StudyWritten,
+        options: StudyOptions,
+        registry: &'a Registry,
+        dir: &Path,
+    ) -> Result<Self, StudyError> {
+        let mut study = Self::with_models(written, options, registry, Pins::read(dir)?)?;
+        study.continue_in(dir)?;
+        Ok(study)
+    }
+
+    /// The `--set` options of the scenario without any level, with those that pin its model.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn base_sets(&self) -> Vec<String> {
+        let mut sets = self.written.sets.clone();
+        if let Ok(mut base) = self.written.base.with(|source, value| source.apply_sets(value, &sets)) {
+            self.models.apply(&mut base);
+            sets.extend(base.model_pin().iter().map(|(key, value)| format!("model.{key}={value}")));
+        }
+        sets
+    }
+
     /// Adopts the defaults of the runs in `dir`, if it holds this study. Call it before [`StudyDir::open`].
     ///
     /// # Errors
@@ -84,6 +109,7 @@ impl Study<'_> {
     /// # Errors
     /// A full disk.
     pub fn record(&self, dir: &StudyDir) -> Result<(), StudyError> {
+        self.models.write(dir.path())?;
         let text = hcddl_files::json(&self.provenance.clone().running(self.inputs.clone()));
         replace(&dir.path().join(provenance::FILE), text.as_bytes())
     }
