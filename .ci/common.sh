@@ -24,4 +24,5 @@ install() {
 }
 
 # The longest tests of the lab, which only .ci/full runs.
-slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals)
+slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals
+    lab::logs:: ::asynchronous_runs_survive ::peers_go_on_after_a_partition ::a_server_is_found_again)
