@@ -95,7 +95,9 @@ nav:
   - Reference:
       - Commands: commands.md
       - Scenario keys: scenario-keys.md
+      - study-keys.md
       - Algorithms and components: algorithms.md
+      - component-options.md
       - Which settings work together: compatibility.md
       - Python: python-reference.md
       - pretrained.md

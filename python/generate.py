@@ -162,23 +162,25 @@ def reference() -> str:
         if name not in ("laws", "test", "trackers"):
             lines += entry(f"hcddl.{name}", getattr(hcddl, name))
     lines += entry("hcddl.laws.check", hcddl.laws.check)
+    lines += entry("hcddl.laws.LawBroken", hcddl.laws.LawBroken)
     for name in hcddl.test.__all__:
         lines += entry(f"hcddl.test.{name}", getattr(hcddl.test, name))
-    for name in ("MLflow", "WandB", "track", "follow"):
+    for name in hcddl.trackers.__all__:
         lines += entry(f"hcddl.trackers.{name}", getattr(hcddl.trackers, name))
-    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model"]), ("flower", ["run_app", "simulate", "start_simulation"])):
+    for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model", "JaxModel"]), ("flower", ["run_app", "simulate", "start_simulation"])):
         lines += source(module, names)
+    lines += source("flower", ["FlowerClients"], "_flower_learner")
     return "\n".join(lines)
 
 
-def source(module: str, names: list[str]) -> list[str]:
+def source(module: str, names: list[str], file: str | None = None) -> list[str]:
     """Functions of modules that need libraries which may not be there: read, not imported."""
-    tree = ast.parse((HERE / "hcddl" / f"{module}.py").read_text(encoding="utf-8"))
+    tree = ast.parse((HERE / "hcddl" / f"{file or module}.py").read_text(encoding="utf-8"))
     lines = []
     for node in tree.body:
-        if isinstance(node, ast.FunctionDef) and node.name in names:
+        if isinstance(node, (ast.FunctionDef, ast.ClassDef)) and node.name in names:
             name = f"hcddl.{module}.{node.name}"
-            call = f"{name}({ast.unparse(node.args)})"
+            call = f"{name}({ast.unparse(node.args)})" if isinstance(node, ast.FunctionDef) else name
             lines += [f"## `{name}`", "", "```python", call, "```", "", prose(ast.get_docstring(node) or ""), ""]
     return lines
 

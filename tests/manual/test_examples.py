@@ -47,6 +47,11 @@ def requote(quoted, printed):
 
 @pytest.mark.parametrize("page", EXECUTED, ids=name)
 def test_page(page, shell, tmp_path, keep_current):
+    if page == ROOT / "README.md":
+        for link in list(tmp_path.iterdir()):
+            link.unlink()
+        assert read(page).count("```sh") == 1, "all of its commands after the installation are executed"
+
     def command(match):
         code = re.search(r"# exit code (\d+)$", match["command"])
         printed = shell(match["command"], int(code[1]) if code else 0)
