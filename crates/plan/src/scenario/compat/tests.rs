@@ -91,7 +91,9 @@ fn hips() {
         &yaml,
         &[
             "fanout: [2, 2]",
-            "model:  # main.0.n, main.1.n, main.2.n, main.3.n\n  name: alexnet\n  variant: imagenet",
+            "model:  # main.0.n, main.1.n, main.2.n, main.3.n",
+            "name: alexnet",
+            "variant: imagenet",
             "partition: slices",
         ],
     );
