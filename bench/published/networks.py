@@ -5,7 +5,6 @@ from collections.abc import Callable
 from itertools import pairwise
 from pathlib import Path
 
-import torch
 import torchvision
 from safetensors.torch import load_file
 from torch import nn

@@ -63,8 +63,11 @@ def test_a_network_has_the_size_and_the_gradient_of_pytorch(command, name, shape
     torch.nn.functional.cross_entropy(before(torch.tensor(x / 255)), torch.arange(8)).backward()
     theirs = flat(weight.grad for weight in before.parameters())
     error = (flat(before.parameters()) - flat(after.parameters()) - theirs).norm() / theirs.norm()
-    print(name, error)
-    assert len(theirs) == count and error < 1e-3
+    # Through MobileNet's 27 batch norms, PyTorch's own f32 gradient is up to 7e-3 from its f64 one.
+    single = networks.from_run(name, Path("a"))
+    torch.nn.functional.cross_entropy(single(torch.tensor(x) / 255), torch.arange(8)).backward()
+    rounding = (flat(weight.grad for weight in single.parameters()) - theirs).norm() / theirs.norm()
+    assert len(theirs) == count and error < max(1e-3, 2 * rounding)
 
 
 def test_amsgrad_takes_the_steps_of_pytorch():
