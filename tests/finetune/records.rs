@@ -68,3 +68,29 @@ fn init_writes_a_scenario_that_learns_each_kind_of_text() {
     // The default model is not needed yet.
     project.run("init - --data shops", &[], true, "SmolLM2");
 }
+
+#[test]
+fn init_says_what_is_wrong_with_records() {
+    let project = Project::new(Family::Llama);
+    let chat = json!({"instruction": "the cat eats", "output": "a bird"});
+    let titled =
+        "Our questions,\ninstruction,output\nwhat the cat eats at home,a bird\nwhat the fox eats,a dog\n";
+    for (file, content, flags, said) in [
+        ("a.json", format!("[\n{chat},\n]"), "", "trailing comma at line 3"),
+        ("b.jsonl", format!("{{\"output\": \"a\"}}\n{chat}\n"), "", "line 1 of"),
+        ("c.csv", titled.to_owned(), " --model base", "Our questions"),
+        ("d.csv", "instruction,output\n".to_owned(), " --model base", "holds no records"),
+    ] {
+        project.write(file, content);
+        project.run(&format!("init - --data {file}{flags}"), &[], false, said);
+    }
+}
+
+#[test]
+fn unused_and_misspelt_labels_are_pointed_out() {
+    let project = Project::new(Family::Llama);
+    project.write("t.csv", "kind,text\ncat,the cat eats\nCat,a cat eats\nfox,the fox eats\nfox,a fox eats\n");
+    project.run("init - --data t.csv", &[], true, "to classify them, add --label");
+    project.run("init t.yml --data t.csv --label kind --model base", &[], true, "");
+    project.run("check t.yml", &[], true, "`Cat` and `cat` differ only");
+}

@@ -3,6 +3,7 @@
 use super::InitOptions;
 use super::pretrained::{self, Text};
 use crate::app::Usage;
+use hcddl_learn::data::documents::field_names;
 use hcddl_learn::data::folders::class_counts;
 use hcddl_learn::data::table::{expand, files_in, is_partition, split_pattern, tables_besides};
 use hcddl_learn::sites::subfolders;
@@ -56,10 +57,23 @@ impl Layout {
                 "`{given}` holds images, whose folders are their labels; remove --label, --target and the other options about columns"
             )));
         }
+        let fields = || field_names(&layout.path).map_err(|error| Usage(error.to_string()));
         if !layout.has_images() && options.model.is_some() {
+            let header = if layout.path.is_file() {
+                format!(" whose first row names the columns {:?}", fields()?)
+            } else {
+                String::new()
+            };
             return Err(Usage(format!(
-                "--model needs text or images, and `{given}` is read as a table; name its one column of text with --data-option text=COLUMN"
+                "--model needs text or images, and `{given}` is read as a table{header}; remove any rows above the header, or name its one column of text with --data-option text=COLUMN"
             )));
+        }
+        // Chats need no output, but damaged ones are not recognised.
+        if !has_output
+            && layout.path.is_file()
+            && layout.path.extension().is_some_and(|end| end == "json" || end == "jsonl")
+        {
+            fields()?;
         }
         if !layout.has_images() && !has_output {
             return Err(Usage(format!(

@@ -11,6 +11,7 @@ mod template;
 pub use example::Example;
 
 use crate::app::{Context, Error, Overrides, Scenario, Usage, UserError, session};
+use hcddl_learn::data::documents::Outline;
 use layout::{Kind, Layout};
 use recipe::{Recipe, noted};
 use std::collections::BTreeSet;
@@ -150,6 +151,9 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         };
         let mut recipe = Recipe::for_text(text, &load(&draft)?.plan.learning.data, options, cx.registry)?;
         recipe.dataset.splice(..0, draft.dataset);
+        if let (Outline::Texts(field), None) = (&text.outline, &options.label) {
+            cx.note("task", &format!("the model learns to continue the texts in `{field}`, and reads no other field; to classify them, add --label FIELD"));
+        }
         if options.model.is_none() {
             cx.note(
                 "model",

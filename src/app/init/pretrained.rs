@@ -21,7 +21,7 @@ const BATCH: usize = 4;
 const TEST_ROWS: usize = 200;
 
 pub(super) struct Text {
-    outline: Outline,
+    pub outline: Outline,
     /// The training and any test data, unless there are sites.
     pub files: Option<(PathBuf, Option<PathBuf>)>,
     pub sites: Vec<PathBuf>,

@@ -4,6 +4,7 @@ use super::files::{EXTENSIONS, Files};
 use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
+use crate::dataset::table::vocabulary::normalised;
 use crate::dataset::unit::RecordKeys;
 use crate::dataset::{DataSet, Samples, shuffled};
 use crate::shape::{DataShape, Input, Output};
@@ -102,7 +103,8 @@ impl Corpus {
             let message = format!("the number of classes is {}", classes.len());
             return Err(OptionError::new("label", message, "2 to 65536"));
         }
-        let notes = self.notes([&train, &test], encoder);
+        let mut notes = self.notes([&train, &test], encoder);
+        notes.extend(similar_classes(classes));
         let (train, test) = match self.test.is_empty() {
             true => self.hold_out(train, seed),
             false => (train.into_samples(is_labelled), test.into_samples(is_labelled)),
@@ -184,4 +186,14 @@ impl Corpus {
         ];
         notes.into_iter().flatten().collect()
     }
+}
+
+/// Such classes are not merged: a trained classifier or another site may tell them apart.
+fn similar_classes(classes: &[String]) -> Option<String> {
+    let mut seen = BTreeMap::new();
+    let (first, second) =
+        classes.iter().find_map(|name| Some((seen.insert(normalised(name), name)?, name)))?;
+    Some(format!(
+        "the labels `{first}` and `{second}` differ only in case, spacing or Unicode form, and count as two classes; if they are one, spell them alike"
+    ))
 }

@@ -4,7 +4,7 @@ use super::files::Files;
 use super::read::{self, Content, Format};
 use super::record::has_chat;
 use super::{Corpus, Options, refusal};
-use crate::dataset::files::read_text;
+use crate::dataset::files::{read_text, wrong};
 use crate::dataset::{DataOptions, DataSet};
 use hcddl_domain::{Choice, OptionError, Tables};
 use serde_json::{Map, Value};
@@ -37,13 +37,7 @@ pub fn outline(path: &Path, ignored: &[&str], is_labelled: bool, field: Option<&
         };
         return (!is_labelled && read_text(file).is_ok_and(is_prose)).then_some(Outline::Plain);
     }
-    let mut records = Vec::new();
-    // An error ends the scan. Loading the data reports a real one.
-    let _ = read::records(file, &mut |mut record, _| {
-        record.retain(|name, _| !ignored.iter().any(|other| other.eq_ignore_ascii_case(name)));
-        records.push(record);
-        if records.len() < RECORDS_SEEN { Ok(()) } else { Err(refusal("", "", "")) }
-    });
+    let records = first_records(file, ignored).ok()?;
     let first = records.first()?;
     if let Some(field) = field {
         return Some(if first.get(field).is_some_and(Value::is_array) {
@@ -52,14 +46,43 @@ pub fn outline(path: &Path, ignored: &[&str], is_labelled: bool, field: Option<&
             Outline::Texts(field.to_owned())
         });
     }
-    if has_chat(first) && !is_labelled {
+    if records.iter().any(has_chat) && !is_labelled {
         return Some(Outline::Chats);
     }
     let named = first.keys().find(|name| name.eq_ignore_ascii_case("text") && !is_labelled);
     let inputs: Vec<_> =
         named.map_or_else(|| first.keys().filter(|name| !is_identifier(name)).collect(), |name| vec![name]);
     let [name] = inputs[..] else { return None };
-    is_free_text(&records, name).then(|| Outline::Texts(name.clone()))
+    // Text without a name is no index: the first row is a title.
+    (is_free_text(&records, name) && (named.is_some() || !has_unnamed_text(&records)))
+        .then(|| Outline::Texts(name.clone()))
+}
+
+/// The names of the fields in a file's first record.
+///
+/// # Errors
+/// It has no record that can be read.
+pub fn field_names(file: &Path) -> Result<Vec<String>, OptionError> {
+    Ok(first_records(file, &[])?[0].keys().cloned().collect())
+}
+
+/// At least one.
+fn first_records(file: &Path, ignored: &[&str]) -> Result<Vec<Map<String, Value>>, OptionError> {
+    let mut records = Vec::new();
+    // An error ends the scan. Loading the data reports a real one in a later record.
+    let scan = read::records(file, &mut |mut record, _| {
+        record.retain(|name, _| !ignored.iter().any(|other| other.eq_ignore_ascii_case(name)));
+        records.push(record);
+        if records.len() < RECORDS_SEEN { Ok(()) } else { Err(refusal("", "", "")) }
+    });
+    if records.is_empty() { scan.and(Err(wrong(file, "holds no records", ""))) } else { Ok(records) }
+}
+
+fn has_unnamed_text(records: &[Map<String, Value>]) -> bool {
+    records
+        .iter()
+        .filter_map(|record| record.get("")?.as_str())
+        .any(|cell| cell.contains(char::is_alphabetic))
 }
 
 /// The number of documents to train on, and of their bytes. Relative paths start in `folder`.

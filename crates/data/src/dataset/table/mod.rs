@@ -55,7 +55,7 @@ mod summary;
 mod survey;
 mod units;
 mod values;
-mod vocabulary;
+pub(super) mod vocabulary;
 mod words;
 
 pub use agree::{Agreement, agree};

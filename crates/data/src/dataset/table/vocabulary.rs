@@ -57,7 +57,7 @@ impl Counter {
 }
 
 /// What the spellings of a name share: case, spacing, Unicode form, a final full stop and the notation of a number do not count.
-pub(super) fn normalised(name: &str) -> String {
+pub(in crate::dataset) fn normalised(name: &str) -> String {
     let name: String = name.nfkc().collect();
     if let Some(value) = number::parse(&name, Decimal::Point).filter(|value| value.abs() < 1e15) {
         return value.to_string();
