@@ -21,7 +21,7 @@ def shifted(ids: torch.Tensor) -> torch.Tensor:
 
 def load(case: Case, dtype: torch.dtype) -> Any:
     if case.inputs.is_floating_point() and "model_type" in Path(case.folder, "config.json").read_text():
-        options = {"dtype": dtype, "num_labels": case.classes, "ignore_mismatched_sizes": True}
+        options: dict[str, Any] = {"dtype": dtype, "num_labels": case.classes, "ignore_mismatched_sizes": True}
         return transformers.AutoModelForImageClassification.from_pretrained(case.folder, **options)
     if case.inputs.is_floating_point():
         return timm.create_model(f"local-dir:{case.folder}", pretrained=True, num_classes=case.classes).to(dtype)

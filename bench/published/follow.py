@@ -62,7 +62,7 @@ def fedavg(case: Case, model: torch.nn.Module) -> Iterator[float]:
         for x, y in case.shards:
             local = copy.deepcopy(model)
             optimizer = case.optimizer(local.parameters())
-            for inputs, labels in zip(x.split(batch), y.split(batch), strict=True):
+            for inputs, labels in zip(torch.split(x, batch), torch.split(y, batch), strict=True):
                 optimizer.zero_grad()
                 torch.autograd.backward(functional.cross_entropy(local(inputs), labels))
                 optimizer.step()
@@ -70,7 +70,7 @@ def fedavg(case: Case, model: torch.nn.Module) -> Iterator[float]:
                 mean[name] += value * (len(y) / total)
         model.load_state_dict(mean)
         if number % case.scenario["evaluation"]["every"] == 0:
-            guesses = torch.cat([model(inputs).argmax(1) for inputs in case.test[0].split(100)])
+            guesses = torch.cat([model(inputs).argmax(1) for inputs in torch.split(case.test[0], 100)])
             yield float((guesses == case.test[1]).double().mean())
 
 

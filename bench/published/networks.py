@@ -5,7 +5,7 @@ from collections.abc import Callable
 from itertools import pairwise
 from pathlib import Path
 
-import torchvision
+import torchvision  # type: ignore[import-untyped]
 from safetensors.torch import load_file
 from torch import nn
 
