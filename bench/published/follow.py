@@ -47,12 +47,13 @@ def writers(part: str) -> Iterator[Samples]:
 
 
 def fedml(program: str, folder: Path) -> Case:
-    """Every writer is a client, and takes part in every round."""
-    command = "python main_fedavg.py --dataset femnist --model cnn --client_optimizer adam --lr 0.001"
-    scenario = imported(program, f"{command} --comm_round 6 --frequency_of_the_test 2", folder)
-    shards, (x, y) = list(writers("train")), map(torch.cat, zip(*writers("test"), strict=True))
+    """Ten writers train, and all test. The loss leaves its first plateau only after hundreds of steps per writer."""
+    command = "python main_fedavg.py --dataset femnist --model cnn --client_optimizer sgd --lr 0.03"
+    scenario = imported(program, f"{command} --comm_round 60 --frequency_of_the_test 20", folder)
+    shards, (x, y) = list(writers("train"))[:10], map(torch.cat, zip(*writers("test"), strict=True))
     scenario["topology"] = f"flat({len(shards)})"
-    return Case("cnn", scenario, shards, (x, y), lambda own: torch.optim.Adam(own, weight_decay=1e-4, amsgrad=True))
+    scenario["data"] = {"name": "femnist", "limit_train": sum(len(labels) for _, labels in shards)}
+    return Case("cnn", scenario, shards, (x, y), lambda weights: torch.optim.SGD(weights, 0.03))
 
 
 def fedavg(case: Case, model: torch.nn.Module) -> Iterator[float]:
