@@ -43,7 +43,8 @@ pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptio
     }
     let ignored: Vec<&str> =
         options.label.iter().chain(&options.group).chain(&options.skip).map(String::as_str).collect();
-    let outline = |path: &Path| documents::outline(path, &ignored, options.label.is_some(), written("text="));
+    let outline =
+        |path: &Path| documents::outline(path, &ignored, options.label.as_deref(), written("text="));
     let train = below.get("train").map_or(path, PathBuf::as_path);
     if train == path
         && below.len() > 1

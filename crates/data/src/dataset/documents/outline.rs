@@ -27,7 +27,8 @@ pub enum Outline {
 /// What a file or a folder holds, apart from the `ignored` fields; `None` for anything else, such as a table. `field` is
 /// where the user says that the text is.
 #[must_use]
-pub fn outline(path: &Path, ignored: &[&str], is_labelled: bool, field: Option<&str>) -> Option<Outline> {
+pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option<&str>) -> Option<Outline> {
+    let is_labelled = label.is_some();
     let files = Files::find(path, None, &Options::default()).ok()?.train;
     let file = files.iter().find(|file| Format::of(file) != Some(Format::Plain)).or(files.first())?;
     if Format::of(file)? == Format::Plain {
@@ -45,6 +46,10 @@ pub fn outline(path: &Path, ignored: &[&str], is_labelled: bool, field: Option<&
         } else {
             Outline::Texts(field.to_owned())
         });
+    }
+    // A table may have its label on another sheet, or below a title.
+    if let Some(label) = label {
+        field_names(file).ok()?.iter().find(|name| name.eq_ignore_ascii_case(label))?;
     }
     if records.iter().any(has_chat) && !is_labelled {
         return Some(Outline::Chats);
