@@ -39,7 +39,7 @@ def test_algorithms(shell, keep_current):
         (
             "This is the registry of every component that a scenario can name, as `hcddl list` prints it.\n"
             "The [algorithm pages](index.md#algorithms) have formulas and sources, and\n"
-            "[Options of components](component-options.md) explains every option."
+            "[Option reference](component-options.md) explains every option."
         ),
     ]
     for entries in filter(None, json.loads(shell("hcddl list --json")).values()):
@@ -56,7 +56,7 @@ def option_table(keys):
 
 def test_options(shell, keep_current):
     start = "`hcddl list NAME` prints the same for one component. Those without options are only in [the list](algorithms.md)."
-    parts = ["# Options of components", NOTICE, start]
+    parts = ["# Option reference", NOTICE, start]
     for entries in filter(None, json.loads(shell("hcddl list --json")).values()):
         sections = [
             f"All take these options.\n\n{option_table(keys)}" for keys in [entries[0]["common_details"]] if keys

@@ -32,7 +32,7 @@ struct Options {
     decay: f64,
     /// Whether peers mix or step first.
     first: First,
-    /// Which neighbour models are mixed: those from the start of the round, or those that earlier peers have already mixed.
+    /// Which neighbour models are mixed: those from the start of the round, or those that preceding peers have already mixed.
     order: Order,
 }
 
