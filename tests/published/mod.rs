@@ -56,6 +56,14 @@ fn every_command_is_imported_and_sends_a_model_of_the_original_size() {
         ),
         (&rpc(0), 7_850, 1, "amsgrad: true"),
         (&(rpc(1) + &rpc(0)), 7_850, 1, "flat(1000)"),
+        ("sh run_fedavg_cross_zone.sh 1", 7_850, 2, "if you edited the script, import it"),
+        (
+            &[1, 2, 0].map(|rank| format!("sh run_fedavg_cross_zone.sh {rank}\n")).concat(),
+            7_850,
+            2,
+            "rounds: 50",
+        ),
+        (&format!("RANK=$1\n{}", rpc(7).replace("index 7", "index $RANK")), 7_850, 1, "rounds: 50"),
     ] {
         let text = String::from_utf8(hcddl(script, "import start.sh").stdout).unwrap();
         assert!(
@@ -73,7 +81,7 @@ fn every_command_is_imported_and_sends_a_model_of_the_original_size() {
 #[test]
 fn unknown_arguments_of_a_launch_script_are_not_guessed() {
     for script in [
-        "sh run_fedavg_cross_zone.sh 1",
+        "sh run_fedavg_cross_zone.sh 1 0",
         "sh run_fedavg_distributed_pytorch.sh 10 10 resnet56 homo 100 20 64 0.001 cinic10 data 0",
     ] {
         assert!(

@@ -109,6 +109,7 @@ fn program(reading: &mut Reading) -> Result<Option<&'static str>, UserError> {
 fn read(reading: &mut Reading) -> Result<(), UserError> {
     let mut notes = Vec::new();
     let dashes = if program(reading)?.is_some() { "--" } else { "" };
+    launch_script(reading, &mut notes)?;
     let mut is_left_out = |names: &[&str]| names.iter().all(|name| reading.find(name).is_none());
     let left_out = LEFT_OUT.iter().filter(|(names, _)| is_left_out(names));
     let left_out: Vec<String> =
@@ -181,6 +182,21 @@ fn read(reading: &mut Reading) -> Result<(), UserError> {
             .to_owned(),
     );
     reading.mean(scenario, notes);
+    Ok(())
+}
+
+/// Says that a script's options are those that FedML ships, since the script itself was not read.
+fn launch_script(reading: &mut Reading, notes: &mut Vec<String>) -> Result<(), UserError> {
+    let Some(path) = reading.find(launch::SCRIPT) else { return Ok(()) };
+    let script: String = reading.get(&path)?.unwrap_or_default();
+    if reading.find_all("dataset").len() > 1 {
+        let message = format!("`{script}` is called here, and its options are also given in another file");
+        return Err(reading.error(&path, message, "", "import only the script"));
+    }
+    reading.replace(&path, "the options that FedML ships in this script");
+    notes.push(format!(
+        "the options of `{script}` are those that FedML ships; if you edited the script, import it instead"
+    ));
     Ok(())
 }
 

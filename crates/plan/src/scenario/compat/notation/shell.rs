@@ -95,13 +95,12 @@ impl Script {
             let values: Vec<&str> = arguments.iter().map(|(word, _)| word.as_str()).collect();
             // Without arguments, it is only mentioned.
             if !values.is_empty() {
-                let names = launch::options(&words[at].0, &values)
+                let call = launch::call(&words[at].0, &values)
                     .map_err(|problem| (Some(words[at].1), problem.to_string()))?;
-                let options = names
-                    .split(' ')
-                    .zip(arguments)
-                    .map(|(name, (value, line))| (name.to_owned(), scalar(value), *line));
-                self.calls.push(("main_fedavg".to_owned(), options.collect()));
+                let lines = arguments.iter().map(|(_, line)| *line).chain(std::iter::repeat(words[at].1));
+                let options = call.options.into_iter().zip(lines);
+                let options = options.map(|((name, value), line)| (name.to_owned(), scalar(value), line));
+                self.calls.push((call.program.to_owned(), options.collect()));
             }
         }
         Ok(())
