@@ -73,8 +73,7 @@ fn init_writes_a_scenario_that_learns_each_kind_of_text() {
 fn init_says_what_is_wrong_with_records() {
     let project = Project::new(Family::Llama);
     let chat = json!({"instruction": "the cat eats", "output": "a bird"});
-    let titled =
-        "Our questions,\ninstruction,output\nwhat the cat eats at home,a bird\nwhat the fox eats,a dog\n";
+    let titled = "Our questions,\nasked,said\nwhat the cat eats at home,a bird\nwhat the fox eats,a dog\n";
     for (file, content, flags, said) in [
         ("a.json", format!("[\n{chat},\n]"), "", "trailing comma at line 3"),
         ("b.jsonl", format!("{{\"output\": \"a\"}}\n{chat}\n"), "", "line 1 of"),
@@ -84,6 +83,30 @@ fn init_says_what_is_wrong_with_records() {
         project.write(file, content);
         project.run(&format!("init - --data {file}{flags}"), &[], false, said);
     }
+}
+
+#[test]
+fn titles_and_spaces_after_separators_change_no_weight() {
+    let project = Project::new(Family::Llama);
+    let rows = |separator: &str| {
+        let rows =
+            [["instruction", "output"], ["the cat eats", "\"a bird, a dog\""], ["the fox eats", "a dog"]];
+        rows.map(|row| row.join(separator) + "\n").concat()
+    };
+    let digest = |name: &str, content: String, said: &str| {
+        project.write(&format!("{name}.csv"), content);
+        project.run(&format!("init - --data {name}.csv"), &[], true, "assistant_only");
+        let data = format!("data={{name: documents, train: {name}.csv, test: {name}.csv}}");
+        project.run("check s.yml", &[&data], true, said);
+        project.train("sim", name, &[&data])["weight_digest"].clone()
+    };
+    let plain = digest("plain", rows(","), "");
+    assert_eq!(digest("padded", rows(", "), ""), plain);
+    assert_eq!(digest("titled", format!("Questions,\n,\n{}", rows(",")), "skipped as a title"), plain);
+    assert_eq!(
+        digest("both", format!("Questions, answers\nMay\n\n{}", rows("; ")), "the 2 rows above"),
+        plain
+    );
 }
 
 #[test]

@@ -206,11 +206,12 @@ fn value(field: &Field) -> Value {
 }
 
 impl Source for Parquet {
-    fn objects(&self, visit: VisitObject<'_>) -> Result<()> {
+    fn objects(&self, _: &[&str], visit: VisitObject<'_>) -> Result<usize> {
         let (damaged, file) =
             (|error| TableError::damaged(&self.path, "Parquet", error), reader(&self.path)?);
         let rows = file.get_row_iter(None).map_err(damaged)?;
-        rows.zip(1..).try_for_each(|(row, number)| visit(number, Ok(object(&row.map_err(damaged)?))))
+        rows.zip(1..).try_for_each(|(row, number)| visit(number, Ok(object(&row.map_err(damaged)?))))?;
+        Ok(0)
     }
 
     fn scan(&self, visit: Visit<'_>) -> Result<()> {

@@ -57,15 +57,16 @@ impl Layout {
                 "`{given}` holds images, whose folders are their labels; remove --label, --target and the other options about columns"
             )));
         }
-        let fields = || field_names(&layout.path).map_err(|error| Usage(error.to_string()));
+        let fields =
+            || field_names(&layout.path, options.label.as_deref()).map_err(|error| Usage(error.to_string()));
         if !layout.has_images() && options.model.is_some() {
             let header = if layout.path.is_file() {
-                format!(" whose first row names the columns {:?}", fields()?)
+                format!(" with the columns {:?}", fields()?)
             } else {
                 String::new()
             };
             return Err(Usage(format!(
-                "--model needs text or images, and `{given}` is read as a table{header}; remove any rows above the header, or name its one column of text with --data-option text=COLUMN"
+                "--model needs text or images, and `{given}` is read as a table{header}; name its one column of text with --data-option text=COLUMN"
             )));
         }
         // Chats need no output, but damaged ones are not recognised.

@@ -18,20 +18,24 @@ pub struct Corpus {
     test: Vec<Document>,
     options: Options,
     files: Files,
+    /// What was skipped within the files.
+    skipped: Vec<String>,
 }
 
 impl Corpus {
     pub(super) fn open(train: &Path, test: Option<&Path>, options: &Options) -> Result<Self, OptionError> {
         let files = Files::find(train, test, options)?;
-        let read = |files: &[PathBuf]| -> Result<Vec<Document>, OptionError> {
+        let mut skipped = Vec::new();
+        let mut read = |files: &[PathBuf]| -> Result<Vec<Document>, OptionError> {
             let mut documents = Vec::new();
             for file in files {
-                documents.extend(read::file(file, &options.fields())?);
+                documents.extend(read::file(file, &options.fields(), &mut skipped)?);
             }
             Ok(documents)
         };
-        let corpus =
-            Self { train: read(&files.train)?, test: read(&files.test)?, options: options.clone(), files };
+        let (train_documents, test) = (read(&files.train)?, read(&files.test)?);
+        skipped.dedup();
+        let corpus = Self { train: train_documents, test, options: options.clone(), files, skipped };
         corpus.check_labels()?;
         if options.isolates_records
             && matches!(corpus.train[..], [Document { content: Content::Plain(_), .. }])
@@ -184,7 +188,7 @@ impl Corpus {
             (unread > 0).then(|| format!("{unread} files or subfolders are not read: text must be in {EXTENSIONS} files")),
             has_unused_labels.then(|| "the model learns to predict the next token and ignores the field `label`; to classify, set `dataset.label: label`".to_owned()),
         ];
-        notes.into_iter().flatten().collect()
+        notes.into_iter().flatten().chain(self.skipped.iter().cloned()).collect()
     }
 }
 

@@ -52,8 +52,8 @@ impl Fields {
         Options::from_choice(&choice).ok().map(|options| options.fields())
     }
 
-    fn documents(&self, path: &Path) -> Result<Vec<Document>, OptionError> {
-        let documents = read::file(path, &Self { is_input: true, ..self.clone() })?;
+    fn documents(&self, path: &Path, notes: &mut Vec<String>) -> Result<Vec<Document>, OptionError> {
+        let documents = read::file(path, &Self { is_input: true, ..self.clone() }, notes)?;
         let [Document { content: Content::Plain(text), place, .. }] = &documents[..] else {
             return Ok(documents);
         };
@@ -72,13 +72,14 @@ impl Fields {
     /// # Errors
     /// The file cannot be read, or a record has no text.
     pub fn encode(&self, path: &Path, encoder: &Encoder, classes: &[String]) -> Result<Inputs, OptionError> {
-        let (documents, mut rows) = (self.documents(path)?, Rows::default());
+        let mut warnings = Vec::new();
+        let (documents, mut rows) = (self.documents(path, &mut warnings)?, Rows::default());
         documents.iter().try_for_each(|document| rows.add_labelled(document, 0, encoder, self.length))?;
         let class =
             |document: &Document| classes.iter().position(|class| Some(class) == document.label.as_ref());
-        let warning = (rows.truncated > 0).then(|| {
+        warnings.extend((rows.truncated > 0).then(|| {
             format!("{} texts are truncated to {} tokens, as in training", rows.truncated, self.length)
-        });
+        }));
         Ok(Inputs {
             identifiers: Vec::new(),
             places: Vec::new(),
@@ -88,7 +89,7 @@ impl Fields {
                 documents.iter().map(|document| shown(&document.content)).collect(),
             )],
             labels: documents.iter().map(|document| class(document).map(|class| class as u16)).collect(),
-            warnings: warning.into_iter().collect(),
+            warnings,
         })
     }
 
@@ -121,6 +122,6 @@ impl Fields {
             }
             Ok(Prompt { text: shown(&content), ids })
         };
-        self.documents(path)?.into_iter().map(prompt).collect()
+        self.documents(path, &mut Vec::new())?.into_iter().map(prompt).collect()
     }
 }

@@ -38,7 +38,7 @@ pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option
         };
         return (!is_labelled && read_text(file).is_ok_and(is_prose)).then_some(Outline::Plain);
     }
-    let records = first_records(file, ignored).ok()?;
+    let records = first_records(file, ignored, field).ok()?;
     let first = records.first()?;
     if let Some(field) = field {
         return Some(if first.get(field).is_some_and(Value::is_array) {
@@ -47,9 +47,9 @@ pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option
             Outline::Texts(field.to_owned())
         });
     }
-    // A table may have its label on another sheet, or below a title.
+    // A table without a header has its label at a position.
     if let Some(label) = label {
-        field_names(file).ok()?.iter().find(|name| name.eq_ignore_ascii_case(label))?;
+        field_names(file, Some(label)).ok()?.iter().find(|name| name.eq_ignore_ascii_case(label))?;
     }
     if records.iter().any(has_chat) && !is_labelled {
         return Some(Outline::Chats);
@@ -63,19 +63,23 @@ pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option
         .then(|| Outline::Texts(name.clone()))
 }
 
-/// The names of the fields in a file's first record.
+/// The names of the fields in a file's first record. The name of a `known` one helps to find the header.
 ///
 /// # Errors
 /// It has no record that can be read.
-pub fn field_names(file: &Path) -> Result<Vec<String>, OptionError> {
-    Ok(first_records(file, &[])?[0].keys().cloned().collect())
+pub fn field_names(file: &Path, known: Option<&str>) -> Result<Vec<String>, OptionError> {
+    Ok(first_records(file, &[], known)?[0].keys().cloned().collect())
 }
 
 /// At least one.
-fn first_records(file: &Path, ignored: &[&str]) -> Result<Vec<Map<String, Value>>, OptionError> {
+fn first_records(
+    file: &Path,
+    ignored: &[&str],
+    known: Option<&str>,
+) -> Result<Vec<Map<String, Value>>, OptionError> {
     let mut records = Vec::new();
     // An error ends the scan. Loading the data reports a real one in a later record.
-    let scan = read::records(file, &mut |mut record, _| {
+    let scan = read::records(file, ignored.iter().copied().chain(known), false, &mut |mut record, _| {
         record.retain(|name, _| !ignored.iter().any(|other| other.eq_ignore_ascii_case(name)));
         records.push(record);
         if records.len() < RECORDS_SEEN { Ok(()) } else { Err(refusal("", "", "")) }

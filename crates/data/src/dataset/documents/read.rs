@@ -1,10 +1,10 @@
 //! Reads documents from files. Errors name the file and line, and never quote the text: they may leave a site.
 
-use super::record::document;
+use super::record::{document, known_names};
 use super::{Chat, Fields, refusal};
 use crate::dataset::files::{read_text, wrong};
 use crate::dataset::images::name;
-use crate::dataset::table::format::{Damage, objects};
+use crate::dataset::table::format::{Damage, Sought, objects};
 use crate::dataset::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
 use serde_json::{Map, Value, json};
@@ -85,14 +85,23 @@ impl Place {
     }
 }
 
-/// The documents of a file; at least one.
-pub(super) fn file(path: &Path, fields: &Fields) -> Result<Vec<Document>, OptionError> {
+/// The documents of a file; at least one. What is skipped in it is added to the `notes`.
+pub(super) fn file(
+    path: &Path,
+    fields: &Fields,
+    notes: &mut Vec<String>,
+) -> Result<Vec<Document>, OptionError> {
     let mut documents = Vec::new();
     match Format::of(path).unwrap_or(Format::Plain) {
         Format::Plain => documents.extend(plain(path, fields)?),
-        _ => records(path, &mut |object, place| {
-            document(object, place, fields).map(|one| documents.push(one))
-        })?,
+        _ => {
+            let own = [Some(&*fields.text), fields.label.as_deref(), fields.group.as_deref()];
+            let skipped =
+                records(path, own.into_iter().flatten(), fields.is_former, &mut |object, place| {
+                    document(object, place, fields).map(|one| documents.push(one))
+                })?;
+            notes.extend(skipped.into_iter().map(|note| format!("`{}`: {note}", name(path))));
+        }
     }
     if documents.is_empty() { Err(wrong(path, "holds no text", "")) } else { Ok(documents) }
 }
@@ -111,11 +120,17 @@ fn plain(path: &Path, fields: &Fields) -> Result<Option<Document>, OptionError> 
 
 type Visit<'a> = &'a mut dyn FnMut(Map<String, Value>, Place) -> Result<(), OptionError>;
 
-pub(super) fn records(path: &Path, visit: Visit<'_>) -> Result<(), OptionError> {
+/// Returns what was skipped. The names of the user's `own` fields help to find the header.
+pub(super) fn records<'a>(
+    path: &Path,
+    own: impl IntoIterator<Item = &'a str>,
+    is_former: bool,
+    visit: Visit<'_>,
+) -> Result<Vec<String>, OptionError> {
     let quoting = "put text that holds separators or quotes in double quotes, and double the quotes in it";
     let (file, is_json) =
         (Arc::<Path>::from(path), matches!(Format::of(path), Some(Format::JsonLines | Format::Json)));
-    let read = objects(path, is_json, &mut |line, object| {
+    let read = objects(path, Sought { names: &known_names(own), is_json, is_former }, &mut |line, object| {
         let place = Place { file: Arc::clone(&file), line };
         let object = object.map_err(|damage| match damage {
             Damage::Json => place.error(

@@ -28,6 +28,11 @@ fn pair(fields: &Map<String, Value>) -> Option<[&'static str; 2]> {
     PAIRS.into_iter().find(|pair| pair.iter().all(|name| has(fields, name)))
 }
 
+/// The names of the fields that can hold a text or a chat, and of the user's `own`.
+pub(super) fn known_names<'a>(own: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    own.into_iter().chain(PAIRS.into_iter().flatten()).chain(LISTS).chain(["text"]).collect()
+}
+
 pub(super) fn has_chat(fields: &Map<String, Value>) -> bool {
     pair(fields).is_some() || LISTS.iter().any(|name| has(fields, name))
 }

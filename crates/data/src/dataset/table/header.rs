@@ -8,7 +8,7 @@ use super::vocabulary::normalised;
 use std::collections::BTreeSet;
 
 /// Rows in which a header is looked for.
-const TITLE_ROWS_MAX: usize = 50;
+pub(super) const TITLE_ROWS_MAX: usize = 50;
 
 #[derive(Debug)]
 pub(super) struct Header {
@@ -21,13 +21,11 @@ pub(super) struct Header {
 
 /// `head` has at least one row and no empty ones.
 pub(super) fn find(head: &[Record], format: &Format, wanted: &[&str]) -> Header {
-    let wanted: BTreeSet<String> =
-        wanted.iter().filter(|name| name.parse::<usize>().is_err()).map(|name| normalised(name)).collect();
+    let wanted = names(wanted);
     let (filled, _) = mode(head.iter().map(|record| record.filled().count()));
     let (width, _) = mode(head.iter().map(Record::len));
     let is_full = |record: &Record| 2 * record.filled().count() > filled && record.len() + 1 >= width;
-    let has_wanted =
-        |record: &Record| record.filled().any(|cell| wanted.contains(&normalised(&cell.to_string())));
+    let has_wanted = |record: &Record| count_names(record, &wanted) > 0;
     let candidates = || head.iter().take(if format.skip_rows.is_some() { 1 } else { TITLE_ROWS_MAX });
     let named = candidates().position(|record| is_full(record) && has_wanted(record));
     let named = named.or_else(|| candidates().position(has_wanted));
@@ -52,6 +50,25 @@ pub(super) fn find(head: &[Record], format: &Format, wanted: &[&str]) -> Header 
         *name = format!("{UNNAMED}{at}");
     }
     Header { names, titles, record: Some(first.clone()) }
+}
+
+/// The number of rows above the header of a file of text records, if a row names one of the `wanted` fields. Such a file always
+/// has a header, but its cells are prose, so their types cannot tell where that is.
+pub(super) fn titles_of_records(head: &[Record], wanted: &[&str]) -> Option<usize> {
+    let wanted = names(wanted);
+    let at = head.iter().position(|record| count_names(record, &wanted) > 0)?;
+    // Otherwise it is a row of data in which a cell happens to say `text`.
+    let is_title = |record: &Record| record.filled().count() < head[at].filled().count().max(2);
+    (count_names(&head[at], &wanted) > 1 || head[..at].iter().all(is_title)).then_some(at)
+}
+
+/// A number stands for a column's position, not for its name.
+fn names(wanted: &[&str]) -> BTreeSet<String> {
+    wanted.iter().filter(|name| name.parse::<usize>().is_err()).map(|name| normalised(name)).collect()
+}
+
+fn count_names(record: &Record, names: &BTreeSet<String>) -> usize {
+    record.filled().filter(|cell| names.contains(&normalised(&cell.to_string()))).count()
 }
 
 /// How pandas begins the name of a column without one.

@@ -1,6 +1,6 @@
 //! CSV with any separator.
 
-use super::{Damage, Format, Record, Result, Source, TableError, TextFile, Visit, VisitObject, mode};
+use super::{Format, Record, Result, Source, TableError, TextFile, Visit, mode};
 use csv::{ByteRecord, StringRecord};
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,41 +56,6 @@ pub(super) fn detect(start: &[u8]) -> u8 {
     // The last one wins a tie, since commas may be decimal marks.
     let scored = b": ~^,|;\t".iter().filter_map(|separator| Some((*separator, score(*separator)?)));
     scored.max_by_key(|(_, score)| *score).map_or(b',', |(separator, _)| separator)
-}
-
-/// As [`Source::objects`]. Prose is full of punctuation, so the header alone decides the separator.
-pub(super) fn objects(file: &TextFile, visit: VisitObject<'_>) -> Result<()> {
-    let text = crate::dataset::files::read_text(&file.path)?;
-    let header = text.lines().find(|line| !line.is_empty()).unwrap_or_default();
-    let usual = if file.path.to_string_lossy().to_lowercase().trim_end_matches(".gz").ends_with(".tsv") {
-        b'\t'
-    } else {
-        b','
-    };
-    let separator =
-        [usual, b';', b'\t', b'|'].into_iter().find(|one| header.contains(char::from(*one))).unwrap_or(usual);
-    let (mut reader, mut row, mut names, mut begin) =
-        (reader(text.as_bytes(), separator), StringRecord::new(), Vec::new(), 0);
-    while reader.read_record(&mut row).map_err(|error| TableError::io(&file.path, &error.into()))? {
-        let end = reader.position().byte() as usize;
-        let quotes = text.as_bytes()[std::mem::replace(&mut begin, end)..end]
-            .iter()
-            .filter(|byte| **byte == b'"')
-            .count();
-        let fields = match row.len() {
-            // The reader would silently take the following rows for part of the text.
-            _ if quotes % 2 == 1 && row.as_slice().contains('\n') => Err(Damage::OpenQuote),
-            _ if row.as_slice().trim().is_empty() => continue,
-            _ if names.is_empty() => {
-                names.extend(row.iter().map(|name| name.trim().to_owned()));
-                continue;
-            }
-            len if len != names.len() => Err(Damage::Width),
-            _ => Ok(names.iter().cloned().zip(row.iter().map(Into::into)).collect()),
-        };
-        visit(row.position().map_or(1, csv::Position::line), fields)?;
-    }
-    Ok(())
 }
 
 impl Source for Delimited {

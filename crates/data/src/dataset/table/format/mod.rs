@@ -4,12 +4,15 @@ mod delimited;
 mod json;
 pub(super) mod long;
 pub(super) mod parts;
+mod records;
 pub(super) mod stream;
+
+pub(in crate::dataset) use records::{Sought, objects};
 
 use super::cell::Record;
 use super::error::{Result, TableError};
 use super::options::Format;
-use super::snapshot::{FixedFile, fix};
+use super::snapshot::FixedFile;
 use crate::dataset::files::Unpacked;
 use crate::dataset::readers::Readers;
 use encoding_rs::Encoding;
@@ -36,20 +39,10 @@ pub trait Source: std::fmt::Debug + Send + Sync {
     /// Reads the rows from the start, including titles and the header.
     fn scan(&self, visit: Visit<'_>) -> Result<()>;
 
-    /// Reads the rows as records whose text and lists stay whole. The first row is the header.
-    fn objects(&self, visit: VisitObject<'_>) -> Result<()> {
-        let mut names = self.names();
-        self.scan(&mut |record| {
-            let cells = record.cells().map(|cell| cell.to_string());
-            match &names {
-                _ if record.filled().next().is_none() => {}
-                None => names = Some(cells.collect()),
-                Some(names) => {
-                    visit(record.row, Ok(names.iter().cloned().zip(cells.map(Value::from)).collect()))?
-                }
-            }
-            Ok(true)
-        })
+    /// Reads the rows as records whose text and lists stay whole, and returns the number of title rows. The names of `wanted`
+    /// fields help to find the header.
+    fn objects(&self, wanted: &[&str], visit: VisitObject<'_>) -> Result<usize> {
+        records::from_rows(self, wanted, visit)
     }
 
     fn describe(&self) -> String;
@@ -86,20 +79,6 @@ const UNSUPPORTED: [(&[u8], &str); 9] = [
     (b"\xff\xfe\0\0", "encoded in UTF-32"),
 ];
 const SAVE_AS: &str = "save it as CSV (plain or gzip), Parquet, xlsx or JSON Lines";
-
-/// Visits the records of a file. Without `is_json`, the format is recognised.
-pub(in crate::dataset) fn objects(path: &Path, is_json: bool, visit: VisitObject<'_>) -> Result<()> {
-    for file in fix(path, None, &[])? {
-        match recognise(&file, &Format::default(), &[])? {
-            Recognised::Text { file, start, has_objects } if has_objects || is_json => {
-                json::whole_objects(&file, &start, visit)?
-            }
-            Recognised::Text { file, .. } => delimited::objects(&file, visit)?,
-            Recognised::Binary(source) => source.objects(visit)?,
-        }
-    }
-    Ok(())
-}
 
 enum Recognised {
     Binary(Box<dyn Source>),
