@@ -34,7 +34,7 @@ fn cell(sets: &str, [key, column]: [&str; 2], registry: &Registry, needs: &mut V
             };
             format!("{needer} needs {need}. Allowed: {}.", error.allowed)
         }
-        None => "The number of clients or the graph does not fit these options.".to_owned(),
+        None => format!("With the options of `hcddl list`, {}. Allowed: {}.", error.message, error.allowed),
     };
     if !needs.contains(&need) {
         needs.push(need.clone());
