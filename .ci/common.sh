@@ -25,4 +25,9 @@ install() {
 
 # The longest tests of the lab, which only .ci/full runs.
 slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals
-    lab::logs:: ::asynchronous_runs_survive ::peers_go_on_after_a_partition ::a_server_is_found_again)
+    lab::logs:: ::asynchronous_runs_survive ::peers_go_on_after_a_partition ::a_server_is_found_again
+    lab::nodes::synchronous_runs_have ::a_server_on_two_networks ::one_run_at_a_time)
+
+# Likewise the longest simulations.
+slow_sweeps=(device::a_machine_with_a_gigabyte servers::a_server_that_is_lost servers::slices_repeat faults::pulling_and_compression
+    determinism::looking_ahead memory::a_slow_way_up memory::a_root_that_is_away relay::runs_repeat_continue)

@@ -206,6 +206,7 @@ fn digests_of_the_models_before_have_not_moved() {
 /// From 4,096 nodes on the simulator looks ahead in its queues. The digest under `fair_share` is that of a program that did not;
 /// TCP's own looking ahead has a test beside it.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn looking_ahead_in_a_large_run_changes_nothing() {
     let large = "timing_only: true\ntopology: {name: tree, fanout: [42, 100]}\nmodel: softmax\ntraining: {rounds: 2}\n\
          tiers:\n  global: {policy: fedavg}\n  \

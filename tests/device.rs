@@ -12,6 +12,7 @@ fn peak_mib(process: u32) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_machine_with_a_gigabyte_can_measure_itself_and_be_simulated() {
     let dir = tempfile::tempdir().unwrap();
     let hcddl = |words: &str| {

@@ -77,6 +77,7 @@ fn holds_little(text: &str) {
 const DEPLOYED: &str = "faults: {events: [{at: 10h, crash: worker1}]}";
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_slow_way_up_fills_no_memory() {
     let uplinks = [
         "wait: false",
@@ -103,6 +104,7 @@ fn a_slow_way_up_fills_no_memory() {
 
 /// A cluster that has lost its root for long goes on, and does not hoard what it commits.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_root_that_is_away_fills_no_memory() {
     for trials in hcddl::policy::trials() {
         let policy = trials[0];

@@ -4,6 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+const MATRIX: &str = "python/tests/test_matrix.py";
+
 /// The interpreter of the environment that `HCDDL_TEST_VENV` names, or else of the one that the script creates.
 pub fn interpreter(root: &Path) -> PathBuf {
     let named = std::env::var_os("HCDDL_TEST_VENV").filter(|path| !path.is_empty());
@@ -23,20 +25,26 @@ pub fn module() -> PathBuf {
     here.parent().unwrap().join(name)
 }
 
-// Two halves, because pytest uses one core and is the last to finish.
+// Three parts, because pytest uses one core and is the last to finish.
 #[test]
 #[ignore = "needs Python: run scripts/python.sh"]
 fn the_package_passes_its_tests_from_a_to_m() {
-    test_package_without("*/test_[n-z]*.py");
+    test_package(&["--ignore-glob=*/test_[n-z]*.py", "--ignore", MATRIX, "python/tests"]);
 }
 
 #[test]
 #[ignore = "needs Python: run scripts/python.sh"]
 fn the_package_passes_its_tests_from_n_to_z() {
-    test_package_without("*/test_[a-m]*.py");
+    test_package(&["--ignore-glob=*/test_[a-m]*.py", "python/tests"]);
 }
 
-fn test_package_without(files: &str) {
+#[test]
+#[ignore = "needs Python: run scripts/python.sh"]
+fn the_package_passes_its_matrix() {
+    test_package(&[MATRIX]);
+}
+
+fn test_package(selection: &[&str]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let python = interpreter(root);
     let folder = tempfile::tempdir().unwrap();
@@ -61,6 +69,6 @@ fn test_package_without(files: &str) {
         said
     };
     let pytest = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no_skips"];
-    println!("{}", run(&[&pytest[..], &["--ignore-glob", files, "python/tests"]].concat()));
+    println!("{}", run(&[&pytest[..], selection].concat()));
     run(&["python/generate.py", "--check"]);
 }

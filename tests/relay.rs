@@ -78,6 +78,7 @@ const WORLD: &str = "devices: {workers: fixed(20ms), servers: fixed(1ms), hetero
 
 /// Whatever the policy, threads, interruptions and faults, in trees as well. Of relayed policies each meets one kind of fault.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn runs_repeat_continue_and_survive() {
     let events = "{at: 150ms, crash: worker2}, {at: 400ms, restart: worker2}, {at: 800ms, crash: global}, {at: 1s, restart: global}, \
                   {at: 1100ms, link_down: [worker1, worker3]}, {at: 1400ms, link_up: [worker1, worker3]}";

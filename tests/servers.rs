@@ -107,6 +107,7 @@ fn runs_repeat_and_continue() {
 
 /// Servers and workers crash, links break, messages get lost: training waits for a part that is away, and goes on.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_server_that_is_lost_keeps_its_part() {
     let events = "{at: 150ms, crash: global2}, {at: 400ms, restart: global2}, {at: 500ms, crash: worker1}, \
                   {at: 700ms, restart: worker1}, {at: 800ms, crash: global}, {at: 1s, restart: global}, \
@@ -260,6 +261,7 @@ fn overlapped(policy: &str, topology: &str, more: &str) -> Case {
 
 /// Every policy meets two worlds, and every world each topology, though not everything meets everything.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn slices_repeat_continue_and_survive() {
     let plain = |policy: &&&'static str| {
         let made = composition(policy);

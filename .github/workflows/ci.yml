@@ -19,7 +19,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     container:
       # The compiler of bench/drift/figures.csv.
       image: rust:1.95.0-bookworm

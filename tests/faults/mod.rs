@@ -134,6 +134,7 @@ fn every_policy_survives_every_fault() {
 /// The other ways that models and updates travel: every policy and every fault meets each of them, though not every policy with
 /// every fault.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn pulling_and_compression_survive_every_fault() {
     let ways = [
         ", traffic: pull",
