@@ -11,7 +11,7 @@ import torch
 import transformers
 from huggingface_hub import snapshot_download
 from native import Case, Native
-from reference import Reference, compare, follow, shifted
+from reference import TOLERANCE, Reference, compare, follow, shifted
 
 MODELS = {
     "llama": "HuggingFaceTB/SmolLM2-135M-Instruct",
@@ -87,8 +87,10 @@ def main() -> None:
         torch.manual_seed(0)
         case = replace(make_case(family, arguments.rows, arguments.length), bits=arguments.bits)
         if arguments.measure == "gradients":
+            # Among millions of ReLUs, rounding may flip one. That moves PyTorch's own gradient by 3e-3 from its f64 one.
+            tolerance = 1e-2 if family == "resnet" else TOLERANCE
             for tuning in ["lora", "all"] + (["head"] if case.classes else []):
-                print(f"{family}, {tuning}:", compare(replace(case, tuning=tuning)))
+                print(f"{family}, {tuning}:", compare(replace(case, tuning=tuning), tolerance))
         elif arguments.measure == "features":
             print(f"{family}:", speed(replace(case, tuning="head"), arguments))
         elif arguments.measure == "adamw":

@@ -75,7 +75,7 @@ class Reference:
         return (hidden * mask[..., None]).sum(1) / mask.sum(1, keepdim=True)
 
 
-def compare(case: Case) -> str:
+def compare(case: Case, gradient_tolerance: float = TOLERANCE) -> str:
     """Checks the loss, the accuracy and each tensor's gradient; or the features of a frozen encoder."""
     native = Native(case)
     for name, values in native.named(native.weights).items():
@@ -99,7 +99,7 @@ def compare(case: Case) -> str:
         query = re.sub(r"k(_lin|_proj)\.bias", r"q\1.bias", name.replace("key.bias", "query.bias"))
         scale = reference.trained[query].grad.norm()
         errors[name] = float((ours - reference.trained[name].grad).norm() / scale)
-        assert errors[name] < TOLERANCE, (name, errors[name])
+        assert errors[name] < gradient_tolerance, (name, errors[name])
     if not case.classes:
         compare_generation(native, reference)
     return f"loss {reply['loss']:.5f} ({abs(reply['loss'] - loss):.0e}), worst gradient {max(errors.values()):.0e}"
