@@ -22,7 +22,7 @@ pub(super) struct Settings {
     /// Whether to recompute activations in the backward pass, which saves memory and costs time.
     #[serde(default)]
     pub recompute: bool,
-    /// Stores the frozen weights in 8 or 4 bits and multiplies in integers, which saves memory and time. Default: as stored.
+    /// Stores the frozen weights in 8 or 4 bits and multiplies in integers, which saves memory. Default: as stored.
     pub quantise: Option<u8>,
     /// What a head on text reads. Default: `model` if `from` is a trained classifier, otherwise `mean`.
     pub pooling: Option<Pooled>,

@@ -137,7 +137,7 @@ impl Recipe {
             clients,
             dataset: limit.into_iter().collect(),
             model: format!(
-                "\n  name: pretrained\n  from: {}\n  lora: {{rank: 16, alpha: 32, targets: [all-linear]}}\n  # quantise: 8                 # less memory and time; 4 for a billion weights in 2 GB\n  # recompute: true             # less memory, more time",
+                "\n  name: pretrained\n  from: {}\n  lora: {{rank: 16, alpha: 32, targets: [all-linear]}}\n  # quantise: 8                 # less memory; 4 for a billion weights in 2 GB\n  # recompute: true             # less memory, more time",
                 base(options, LANGUAGE_MODEL)
             ),
             training: [
