@@ -12,6 +12,7 @@ import pytest
 import runs
 import torch
 from PIL import Image
+from safetensors.torch import load_file, save_file
 
 PROGRAM = os.environ["HCDDL_BIN"]
 FEDML = "python main_fedavg.py --dataset {} --model"
@@ -43,6 +44,32 @@ def flat(values):
     return torch.cat([value.detach().flatten() for value in values])
 
 
+def keep_relus_off_zero(name, run, x):
+    """Moves each bias of a stored MobileNet's batch norms a little, so that zero lies in a wide gap between its outputs.
+
+    Otherwise rounding flips a few of the millions of ReLUs, and one flip can change the gradient by 5e-3.
+    """
+
+    def shift(norm, _, output):
+        values = output.transpose(0, 1).flatten(1).sort().values
+        middles = (values[:, 1:] + values[:, :-1]) / 2
+        widest = (values.diff() / (1 + 100 * middles**2)).argmax(1, keepdim=True)
+        offsets = middles.gather(1, widest)
+        norm.bias -= offsets[:, 0]
+        return output - offsets[..., None]
+
+    network, stored = networks.from_run(name, run), load_file(run / "model.safetensors")
+    norms = [module for module in network.modules() if isinstance(module, torch.nn.BatchNorm2d)]
+    for norm in norms:
+        norm.register_forward_hook(shift)
+    with torch.no_grad():
+        network(torch.tensor(x) / 255)
+    biases = {f"batch_norm{number}.bias": norm.bias.detach() for number, norm in enumerate(norms, 1)}
+    # The loaded tensors still map this file.
+    (run / "model.safetensors").unlink()
+    save_file(stored | biases, run / "model.safetensors")
+
+
 @pytest.mark.parametrize(
     "command, name, shape, classes, count",
     [
@@ -58,16 +85,15 @@ def flat(values):
 def test_a_network_has_the_size_and_the_gradient_of_pytorch(command, name, shape, classes, count):
     model, x = runs.imported(PROGRAM, f"{command} {name}", Path())["model"], noise(8, *shape)
     # After a step, no residual block is closed any more.
-    before = networks.from_run(name, train("a", model, arrays(x, classes))).double()
+    start = train("a", model, arrays(x, classes))
+    if name.startswith("mobilenet"):
+        keep_relus_off_zero(name, start, x)
+    before = networks.from_run(name, start).double()
     after = networks.from_run(name, train("b", model, arrays(x, classes), "sgd(1)", init_from="a"))
     torch.nn.functional.cross_entropy(before(torch.tensor(x / 255)), torch.arange(8)).backward()
     theirs = flat(weight.grad for weight in before.parameters())
     error = (flat(before.parameters()) - flat(after.parameters()) - theirs).norm() / theirs.norm()
-    # Through MobileNet's 27 batch norms, PyTorch's own f32 gradient is up to 7e-3 from its f64 one.
-    single = networks.from_run(name, Path("a"))
-    torch.nn.functional.cross_entropy(single(torch.tensor(x) / 255), torch.arange(8)).backward()
-    rounding = (flat(weight.grad for weight in single.parameters()) - theirs).norm() / theirs.norm()
-    assert len(theirs) == count and error < max(1e-3, 2 * rounding)
+    assert len(theirs) == count and error < 1e-3
 
 
 def test_amsgrad_takes_the_steps_of_pytorch():
