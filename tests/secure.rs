@@ -84,3 +84,16 @@ fn hiding_costs_bytes_and_time() {
     assert_eq!(hidden.bytes_up - plain.bytes_up, more);
     assert!(hidden.virtual_time_s > plain.virtual_time_s);
 }
+
+/// A local server is then inside two wrappers, each with a state of its own.
+#[test]
+fn a_secure_server_continues_below_any_global_tier() {
+    for (servers, traffic) in [(1, "relay"), (1, "overlay"), (2, "broadcast")] {
+        let case = inline(&format!(
+            "topology: {{name: tree, fanout: [2, 3], global_servers: {servers}}}\nmodel: linear\ntraining: {{rounds: 12}}\n\
+             evaluation: {{every: 1}}\n\
+             tiers: {{global: {{policy: fedavg, traffic: {traffic}}}, local: {{policy: fedavg, secure: {{}}}}}}\n"
+        ));
+        assert_eq!(case.repeats(10).summary.reason, Reason::Rounds, "{}", case.line);
+    }
+}

@@ -148,6 +148,7 @@ impl<'a> Factory<'a> {
         life: u32,
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
+        // From the outermost wrapper inwards. Out of order, the node inside would miss its state and begin anew.
         let (begin, evaluation) = evaluation::unwrapped(begin);
         let (begin, reliable) = match begin {
             Begin::Continue(NodeState::Reliable(both)) => (Begin::Continue(both.1), Some(both.0)),
@@ -159,11 +160,7 @@ impl<'a> Factory<'a> {
             Begin::Restart(Some(NodeState::Lossy(both))) => (Begin::Restart(Some(both.1)), None),
             begin => (begin, None),
         };
-        let (begin, secure) = match begin {
-            Begin::Continue(NodeState::Secure(both)) => (Begin::Continue(both.1), Some(both.0)),
-            Begin::Restart(Some(NodeState::Secure(both))) => (Begin::Restart(Some(both.1)), None),
-            begin => (begin, None),
-        };
+        let (begin, relay) = relay::unwrapped(begin);
         let (begin, parts) = match begin {
             Begin::Continue(NodeState::Parts(both)) => (Begin::Continue(both.1), Some(both.0)),
             Begin::Restart(Some(NodeState::Parts(both))) => {
@@ -171,7 +168,11 @@ impl<'a> Factory<'a> {
             }
             begin => (begin, None),
         };
-        let (begin, relay) = relay::unwrapped(begin);
+        let (begin, secure) = match begin {
+            Begin::Continue(NodeState::Secure(both)) => (Begin::Continue(both.1), Some(both.0)),
+            Begin::Restart(Some(NodeState::Secure(both))) => (Begin::Restart(Some(both.1)), None),
+            begin => (begin, None),
+        };
         let (begin, sliced) = match begin {
             Begin::Continue(NodeState::Sliced(both)) => (Begin::Continue(both.1), Some(both.0)),
             Begin::Restart(Some(NodeState::Sliced(both))) => (Begin::Restart(Some(both.1)), None),
