@@ -80,6 +80,35 @@ fn alone_a_client_learns_only_its_own_classes() {
     }
 }
 
+/// When such a run ends, some peers are ahead of the last evaluated round, or one of that round is lost.
+#[test]
+fn the_score_of_peers_is_that_of_the_saved_model_however_the_run_ends() {
+    let mut wrong = Vec::new();
+    for (end, events) in [
+        ("target: {metric: loss, at_most: 2.25}", ""),
+        ("max_time: 100ms", ""),
+        ("max_time: 25ms", "{at: 24ms, crash: peer1}"),
+    ] {
+        let speeds = if events.is_empty() { "'uniform(1, 3)'" } else { "none" };
+        let case = inline(&format!(
+            "topology: ring(8)\nmodel: softmax\npeers: {{algorithm: d_psgd}}\ntraining: {{rounds: 500, {end}}}\n\
+             evaluation: {{every: 1}}\ndevices: {{workers: fixed(10ms), heterogeneity: {speeds}}}\nfaults: {{events: [{events}]}}\n"
+        ));
+        let (result, split) = (case.run(), hcddl::learn::Split::Test);
+        assert!(result.summary.commits < 500, "{}", case.line);
+        let parts = (0..case.learner.eval_parts(split))
+            .map(|part| case.learner.evaluate(result.model.values().unwrap(), split, part));
+        let (sum, count) =
+            parts.fold((0.0, 0), |(sum, count), part| (sum + part.loss_sum, count + part.count));
+        let (printed, saved) = (result.summary.loss.unwrap(), sum / count as f64);
+        assert!(printed <= 2.25 || !end.starts_with("target"));
+        if (printed - saved).abs() > 1e-9 {
+            wrong.push((end, printed, saved));
+        }
+    }
+    assert_eq!(wrong, []);
+}
+
 #[test]
 fn what_cannot_be_measured_is_refused() {
     let registry = hcddl::Registry::default();

@@ -73,6 +73,7 @@ features:
       baselines: {sets: [evaluation.baselines=true]}
       metrics of each node: {sets: ['evaluation.metrics=[loss, clients]', 'evaluation.per_node=true']}
       target: {sets: ['training.target_accuracy=<0.4|0.9>']}
+      time limit: {sets: ['training.max_time=<40ms|70ms>']}
       target on the loss: {sets: ['training.target={metric: loss, at_most: <0.9|1.1>, hold: <1|2>, stop: <true|false>}']}
       huge learning rate: {sets: ['training.optimizer={learning_rate: <30|1.0e+12>}', 'training.not_finite=<stop|skip>']}
       AMSGrad: {sets: ['training.optimizer={name: adam, amsgrad: true, beta2: 0.5, persistent: true}']}

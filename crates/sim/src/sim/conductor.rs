@@ -64,6 +64,8 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub finished_peers: BTreeSet<NodeId>,
     /// The peer that an evaluation last waited for: where to look first, which decides nothing.
     pub laggard: NodeId,
+    /// The peers' models whose evaluation ended the run. Fast peers are further by then.
+    pub at_target: Option<BTreeMap<NodeId, Params>>,
     pub finished: Option<Reason>,
     pub clock: RealClock,
     pub options: &'a SimOptions,

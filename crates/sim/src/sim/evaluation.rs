@@ -37,6 +37,8 @@ impl<R: Runner> Conductor<'_, R> {
         while let Some(round) = self.finished_round() {
             let models = self.probe.state.rounds.remove(&round).unwrap_or_default();
             if let Some(reason) = self.evaluate(Version(round), &models) {
+                // A replay ends with the models that its deployment ended with.
+                self.at_target = self.gate.is_none().then_some(models);
                 return Some(reason);
             }
         }
@@ -122,8 +124,11 @@ impl<R: Runner> Conductor<'_, R> {
         }
     }
 
-    /// The models of those who are there, or of all if nobody is.
+    /// The models that reached the target; otherwise of those who are there, or of all if nobody is.
     pub(super) fn last_models(&self) -> BTreeMap<NodeId, Params> {
+        if let Some(models) = &self.at_target {
+            return models.clone();
+        }
         let there: BTreeMap<_, _> = self
             .models
             .iter()
@@ -131,6 +136,13 @@ impl<R: Runner> Conductor<'_, R> {
             .map(|(id, m)| (*id, m.clone()))
             .collect();
         if there.is_empty() { self.models.clone() } else { there }
+    }
+
+    /// Whether the peers' last models are not those of this round: one is further, or one that finished it is gone.
+    fn peers_have_left(&self, round: Version) -> bool {
+        let has_left =
+            |(peer, own): (&NodeId, &u64)| *own > round.0 || *own == round.0 && self.down.contains(peer);
+        self.probe.state.peer_rounds.iter().any(has_left)
     }
 
     /// Settles the run's model and its evaluation. Returns the commits that led to it.
@@ -142,13 +154,17 @@ impl<R: Runner> Conductor<'_, R> {
             }
             return reached.version.0;
         }
+        if let Some(models) = &self.at_target {
+            self.models.extend(models.clone());
+            return self.commits();
+        }
         let version = self.plan.last_whole(Version(self.commits()));
         if self.has_long_jobs && self.finished == Some(Reason::Interrupted) {
             self.probe.abandon(version);
             return self.commits();
         }
         self.probe.stop_asking_sites();
-        if !self.probe.has_evaluated(version) {
+        if !self.probe.has_evaluated(version) || self.peers_have_left(version) {
             let models = self.last_models();
             self.evaluate_of(self.probe.state.committed, version, &models);
         }

@@ -276,6 +276,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             models: BTreeMap::new(),
             finished_peers: BTreeSet::new(),
             laggard: NodeId(0),
+            at_target: None,
             finished: None,
             clock: RealClock::new(options.clock),
             options,

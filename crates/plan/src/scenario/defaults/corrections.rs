@@ -48,6 +48,11 @@ const CORRECTIONS: &[Correction] = &[
         text: "DP-SGD takes the gradient of a sequence without the padding of its batch",
     },
     Correction {
+        until: Revision::THIRD,
+        affects: |plan| plan.peers.is_some() && plan.target().is_some_and(|target| target.stop),
+        text: "simulated peers end with the models that reached the target, not with those of later rounds",
+    },
+    Correction {
         until: Revision::SECOND,
         affects: crate::measure::privacy::adds_noise,
         text: "privacy noise is fresh after a restart and when a server aggregates twice on one model, and \
