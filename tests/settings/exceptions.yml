@@ -8,9 +8,15 @@
 - key: training.rounds
   when: ['training.max_time=5ms']
   reason: The time limit ends the run first.
-- key: training.optimizer* | training.schedule* | dataset.* | seeds.data
+- key: training.optimizer* | training.schedule* | training.shuffle | dataset.* | partition* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
+- key: tiers.*.policy
+  when: ['*.policy=*fedavg*', '*.policy=*timeout: 1h* | *.policy=*deadline, after: 50ms*']
+  reason: No client is late, so the round ends as that of FedAvg.
+- key: attacks.from
+  when: ['*.policy=*clients: 1*']
+  reason: The attacker is not sampled in the first rounds.
 - key: training.drop_last
   when: ['training.split=vertical']
   reason: A round is one batch, so the run ends before its first epoch does.
@@ -20,6 +26,9 @@
 - key: network.wan.bandwidth | network.wan.up | network.wan.down
   when: ['network.lan.*=1Mbps']
   reason: The server's NIC is no faster than its access link.
+- key: network.lan.bandwidth
+  when: ['network.lan.up=1Mbps', 'peers.algorithm=*gossip*']
+  reason: A gossiping peer seldom receives from two at once, so the sender's uplink limits the throughput.
 - key: network.resend_after
   when: [network.reliable=true]
   reason: It acts only when an acknowledgement is late.
@@ -46,6 +55,15 @@
 - key: tiers.global.policy
   when: ['*.policy=*fedavg*', '*.policy=sync | *.policy={name: sync*', '*.update=gradient']
   reason: FedAvg on gradients is synchronous SGD.
+- key: tiers.global.policy
+  when: ['topology={name: tree*', 'tiers.global.policy=*fedavg*', 'tiers.global.policy=sync | tiers.global.policy={name: sync, backup: 0*']
+  reason: Both wait for all local servers and average what they push.
+- key: tiers.*.aggregator
+  when: ['*.aggregator=weighted', '*.aggregator=nova', 'training.shard_limit=*']
+  reason: With equal numbers of steps, FedNova is the weighted mean.
+- key: tiers.*.aggregator
+  when: ['*.aggregator=mean', '*.aggregator=by_work', 'training.drop_last=true']
+  reason: Every gradient is of one full batch, so all weights are equal.
 - key: peers.mixing
   when: ['topology=ring(4) | topology=complete(4)']
   reason: The mixing rules agree on these regular graphs.
@@ -64,6 +82,12 @@
 - key: training.nodes.worker1 | training.nodes.peer2 | tiers.*.policy.parts
   when: ['training.shard_limit=*']
   reason: An epoch of so small a shard has two steps.
+- key: training.local
+  when: ['training.shard_limit=*', 'training.drop_last=true']
+  reason: An epoch of so small a shard has one full batch.
+- key: attacks.scale
+  when: ['*.aggregator=majority']
+  reason: A majority vote uses only the signs.
 - key: training.clip_norm | tiers.*.max_norm
   when: ['*.aggregator=majority']
   reason: Clipping keeps the signs, and a majority vote uses nothing else.
@@ -71,7 +95,7 @@
   when: ['*.policy=*fedasync*', '*.aggregator=*dp_f*']
   reason: A private aggregator clips the weighted update, so the weight of a long one cancels out.
 - key: attacks.z
-  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for*']
+  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for* | *.policy=*fedbuff, k: 2* | *.policy=*after: 100us*']
   reason: ALIE scales the deviation of a commit's honest updates, which is 0 for fewer than two.
 - key: partition*
   when: ['attacks=*0.7*drawn*']

@@ -81,7 +81,7 @@ impl Search {
             let mut log = Log::default();
             let interrupt = log.interrupt.clone();
             Ok(match hcddl::sim::run(&plan, &self.registry, learner, &direct(), &mut log, interrupt, None) {
-                Ok(result) if result.summary.reason != Reason::Interrupted => {
+                Ok(result) if !matches!(result.summary.reason, Reason::Interrupted | Reason::Failed(_)) => {
                     Outcome::Ran { digests: digests(&result), warnings }
                 }
                 _ => Outcome::Failed,

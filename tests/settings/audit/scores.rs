@@ -104,7 +104,13 @@ pub fn continued(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
         format!("seed={}", case.seed + 1),
         "training.max_time=1ns".to_owned(),
     ]);
-    let next = app::simulate(&Context::new(&Registry::default()), &options)?.runs.remove(0);
+    let next = match app::simulate(&Context::new(&Registry::default()), &options) {
+        // Under privacy each group is placed at random, so another seed may leave a worker without any.
+        Err(error) if !run.summary.privacy.is_empty() && error.to_string().contains("holds no samples") => {
+            return Ok(false);
+        }
+        next => next?.runs.remove(0),
+    };
     let input = case.path(case.input);
     for ((_, old), (_, new)) in predict(&run.dir, &input)?.iter().zip(predict(&next.dir, &input)?) {
         ensure!(
