@@ -14,6 +14,9 @@
 - key: tiers.*.policy
   when: ['*.policy=*fedavg*', '*.policy=*timeout: 1h* | *.policy=*deadline, after: 50ms*']
   reason: No client is late, so the round ends as that of FedAvg.
+- key: attacks.scale
+  when: ['attacks=*from: 5*', 'training={rounds: 3,*']
+  reason: The run ends before the attack begins.
 - key: attacks.from
   when: ['*.policy=*clients: 1*']
   reason: The attacker is not sampled in the first rounds.
