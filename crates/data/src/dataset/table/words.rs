@@ -1,6 +1,6 @@
 //! The hashing trick for free text. It needs no vocabulary, so sites reveal no word.
 
-/// The words of [`push`] as a regular expression on text in ASCII lower case. Each East Asian character or emoji is a word.
+/// The words of `push` as a regular expression on text in ASCII lower case. Each East Asian character or emoji is a word.
 pub const WORD_PATTERN: &str = r"[0-9a-z\x{C0}-\x{1FFF}]+|[\x{2E80}-\x{10FFFF}]";
 
 /// Appends so many inputs, of which those of the text's words are 1. ONNX Runtime has the same hash.
