@@ -164,7 +164,9 @@ impl<R: Runner> Conductor<'_, R> {
             return self.commits();
         }
         self.probe.stop_asking_sites();
-        if !self.probe.has_evaluated(version) || self.peers_have_left(version) {
+        // Noise is drawn per version, so a second private evaluation would reveal its exact difference from the first.
+        let is_outdated = self.peers_have_left(version) && !self.probe.evaluator.is_noisy();
+        if !self.probe.has_evaluated(version) || is_outdated {
             let models = self.last_models();
             self.evaluate_of(self.probe.state.committed, version, &models);
         }
