@@ -80,19 +80,24 @@ fn alone_a_client_learns_only_its_own_classes() {
     }
 }
 
-/// When such a run ends, some peers are ahead of the last evaluated round, or one of that round is lost.
+/// When such a run ends, some peers are ahead of the last evaluated round, one of that round is lost, or one has returned.
 #[test]
 fn the_score_of_peers_is_that_of_the_saved_model_however_the_run_ends() {
     let mut wrong = Vec::new();
-    for (end, events) in [
-        ("target: {metric: loss, at_most: 2.25}", ""),
-        ("max_time: 100ms", ""),
-        ("max_time: 25ms", "{at: 24ms, crash: peer1}"),
+    let mut ends = vec![("target: {metric: loss, at_most: 2.25}".to_owned(), "")];
+    for events in [
+        "",
+        "{at: 24ms, crash: peer1}",
+        "{at: 4ms, crash: peer1}, {at: 44ms, restart: peer1}",
+        "{at: 14ms, crash: peer1}, {at: 24ms, restart: peer1}",
     ] {
+        ends.extend((25..=100).step_by(5).map(|ms| (format!("max_time: {ms}ms"), events)));
+    }
+    for (end, events) in ends {
         let speeds = if events.is_empty() { "'uniform(1, 3)'" } else { "none" };
         let case = inline(&format!(
             "topology: ring(8)\nmodel: softmax\npeers: {{algorithm: d_psgd}}\ntraining: {{rounds: 500, {end}}}\n\
-             evaluation: {{every: 1}}\ndevices: {{workers: fixed(10ms), heterogeneity: {speeds}}}\nfaults: {{events: [{events}]}}\n"
+             evaluation: {{every: 1}}\ndevices: {{workers: fixed(10ms), heterogeneity: {speeds}}}\nfaults: {{detection: 2ms, events: [{events}]}}\n"
         ));
         let (result, split) = (case.run(), hcddl::learn::Split::Test);
         assert!(result.summary.commits < 500, "{}", case.line);
@@ -103,7 +108,7 @@ fn the_score_of_peers_is_that_of_the_saved_model_however_the_run_ends() {
         let (printed, saved) = (result.summary.loss.unwrap(), sum / count as f64);
         assert!(printed <= 2.25 || !end.starts_with("target"));
         if (printed - saved).abs() > 1e-9 {
-            wrong.push((end, printed, saved));
+            wrong.push((end, events, printed, saved));
         }
     }
     assert_eq!(wrong, []);

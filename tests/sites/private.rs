@@ -134,6 +134,49 @@ fn a_budget_covers_the_last_evaluation() {
     }
 }
 
+/// Two peers, of which the faster has finished one round more at the time limit.
+const CUT_SHORT: [&str; 6] = [
+    "--set=topology=complete(2)",
+    "--set=tiers={}",
+    "--set=peers={algorithm: d_psgd}",
+    "--set=devices={workers: fixed(10ms), slowdown: {peer2: 3}}",
+    "--set=training.max_time=80ms",
+    "--set=evaluation.every=1",
+];
+
+#[test]
+fn private_peers_score_the_model_that_they_save() {
+    let farms = Farms::new();
+    let [exact, noisy] = ["0", "0.00001"].map(|noise| {
+        let set = format!("--set=evaluation.noise_multiplier={noise}");
+        farms.private("sim", noise, &[&CUT_SHORT[..], &[&set]].concat())
+    });
+    assert_eq!(exact["weight_digest"], noisy["weight_digest"]);
+    let [exact, noisy] = [exact, noisy].map(|run| metric(&run, "loss"));
+    assert!((exact - noisy).abs() < 1e-4, "{exact} {noisy}");
+}
+
+#[test]
+fn the_second_score_of_a_round_has_its_own_noise_and_is_charged() {
+    let farms = Farms::new();
+    let sets = [
+        "--set=training.optimizer.learning_rate=1.0e-5",
+        "--set=training.privacy.epsilon=50",
+        "--set=evaluation.noise_multiplier=0.5",
+        "--set=evaluation.metrics=[loss, epsilon]",
+    ];
+    farms.private("sim", "run", &[&CUT_SHORT[..], &sets].concat());
+    let table = fs::read_to_string(farms.path("run/metrics.csv")).unwrap();
+    let rows: Vec<[f64; 3]> = hcddl_files::columns::read(&table, ["version", "loss", "epsilon"])
+        .map(|row| row.map(|cell| cell.parse().unwrap()))
+        .collect();
+    let [first, second] = rows.last_chunk().unwrap();
+    assert_eq!(first[0], second[0], "{table}");
+    // The models barely move, so the same noise would give the same loss.
+    assert!((first[1] - second[1]).abs() > 1e-3, "{table}");
+    assert!(second[2] > gaussian_epsilon(0.5, rows.len() as f64, 1e-5), "{table}");
+}
+
 #[test]
 fn a_site_that_cannot_be_asked_is_charged_in_full() {
     let farms = Farms::new();

@@ -59,3 +59,6 @@ features:
   - chance: 0.2
     of:
       restart: {sets: ['faults={detection: 5ms, events: [{at: 12ms, crash: NODE}, {at: 40ms, restart: NODE}]}']}
+  - chance: 0.15
+    of:
+      time limit: {sets: ['training.max_time=<40ms|70ms>']}

@@ -47,6 +47,9 @@ pub struct ProbeState {
     pub rounds: BTreeMap<u64, BTreeMap<NodeId, Params>>,
     /// Last round of each peer.
     pub peer_rounds: BTreeMap<NodeId, u64>,
+    /// The simulated peers of the last evaluation. Empty if one of them was further by then, or any peer has committed since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scored_peers: Vec<NodeId>,
     /// Weighted training loss of the commits since the last evaluation.
     loss_sum: f64,
     loss_samples: u64,

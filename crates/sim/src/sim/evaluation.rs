@@ -29,6 +29,7 @@ impl<R: Runner> Conductor<'_, R> {
         }
         let round = commit.version.0;
         self.probe.state.peer_rounds.insert(node, round);
+        self.probe.state.scored_peers.clear();
         // One that was started again may repeat rounds that the others had finished without it.
         let is_new = self.probe.state.evaluated.is_none_or(|last| round > last.0);
         if is_new && self.probe.is_due(round) {
@@ -72,6 +73,7 @@ impl<R: Runner> Conductor<'_, R> {
         models: &BTreeMap<NodeId, Params>,
     ) -> Option<Reason> {
         self.keep_models(version, models);
+        self.note_scored_peers(version, models);
         let charged = self.probe.charge_sites(models, &mut self.core.account);
         self.probe.begin(&mut self.pool, version, models, &self.core.account, at, &charged);
         let wait = self.plan.target().is_some_and(|target| target.stop)
@@ -138,11 +140,12 @@ impl<R: Runner> Conductor<'_, R> {
         if there.is_empty() { self.models.clone() } else { there }
     }
 
-    /// Whether the peers' last models are not those of this round: one is further, or one that finished it is gone.
-    fn peers_have_left(&self, round: Version) -> bool {
-        let has_left =
-            |(peer, own): (&NodeId, &u64)| *own > round.0 || *own == round.0 && self.down.contains(peer);
-        self.probe.state.peer_rounds.iter().any(has_left)
+    /// Remembers whose latest models an evaluation scores, so that the end of the run can tell whether it saves just those.
+    fn note_scored_peers(&mut self, round: Version, models: &BTreeMap<NodeId, Params>) {
+        let state = &mut self.probe.state;
+        let is_latest = |peer| state.peer_rounds.get(peer).copied().unwrap_or(0) == round.0;
+        let are_latest = self.plan.peers.is_some() && models.keys().all(is_latest);
+        state.scored_peers = if are_latest { models.keys().copied().collect() } else { Vec::new() };
     }
 
     /// Settles the run's model and its evaluation. Returns the commits that led to it.
@@ -164,10 +167,13 @@ impl<R: Runner> Conductor<'_, R> {
             return self.commits();
         }
         self.probe.stop_asking_sites();
-        // Noise is drawn per version, so a second private evaluation would reveal its exact difference from the first.
-        let is_outdated = self.peers_have_left(version) && !self.probe.evaluator.is_noisy();
+        let models = self.last_models();
+        let is_outdated = self.plan.peers.is_some() && !models.keys().eq(&self.probe.state.scored_peers);
         if !self.probe.has_evaluated(version) || is_outdated {
-            let models = self.last_models();
+            if self.probe.state.evaluated >= Some(version) {
+                // Seeded noise is named by the version, and two scores with the same noise reveal their exact difference.
+                self.probe.evaluator.noise = self.probe.evaluator.noise.clone().repeated(1);
+            }
             self.evaluate_of(self.probe.state.committed, version, &models);
         }
         self.probe.collect(&mut self.pool, self.observer, true);
