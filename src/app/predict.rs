@@ -119,7 +119,8 @@ pub(crate) fn in_parts(cx: &Context<'_>, options: &PredictOptions, sink: Sink<'_
 }
 
 fn generate(cx: &Context<'_>, model: &SavedModel, options: &PredictOptions) -> anyhow::Result<Predictions> {
-    let rows = model.generate(&options.input, options.generate, &|| cx.check_cancelled().is_ok());
+    let go_on = || cx.check_cancelled().is_ok();
+    let rows = model.generate(&options.input, options.generate, &go_on, &|warning| cx.warn(warning));
     cx.check_cancelled()?;
     Ok(Predictions::generated(rows.map_err(|error| Usage(error.to_string()))?))
 }

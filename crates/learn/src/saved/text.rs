@@ -48,7 +48,7 @@ impl SavedModel {
         }
     }
 
-    /// Each prompt of a file with its continuation. Stops early unless `go_on`.
+    /// Each prompt of a file with its continuation. Stops early unless `go_on`. `warn` hears of what is skipped in the file.
     ///
     /// # Errors
     /// This is no language model, an option is out of bounds, or a prompt does not fit.
@@ -57,6 +57,7 @@ impl SavedModel {
         input: &Path,
         options: GenerateOptions,
         go_on: &dyn Fn() -> bool,
+        warn: &dyn Fn(&str),
     ) -> Result<Vec<(String, String)>, OptionError> {
         let Some((model, fields)) = self.text_model().filter(|(model, _)| model.is_generative()) else {
             let hint = "leave out the options of generation".to_owned();
@@ -74,10 +75,10 @@ impl SavedModel {
             "a temperature of 0 or more",
         )?;
         let encoder = model.encoder()?;
-        let mut rows = Vec::new();
-        for prompt in
-            fields.prompts(input, &encoder, chat, model.positions())?.into_iter().take_while(|_| go_on())
-        {
+        let (mut rows, mut warnings) = (Vec::new(), Vec::new());
+        let prompts = fields.prompts(input, &encoder, chat, model.positions(), &mut warnings)?;
+        warnings.iter().for_each(|warning| warn(warning));
+        for prompt in prompts.into_iter().take_while(|_| go_on()) {
             let stop = encoder.end_token().into_iter().collect();
             let how = Sampling { tokens, temperature, seed: derived(seed, rows.len() as u64), stop };
             let new = model.generate(&self.weights, &prompt.ids, how)?;

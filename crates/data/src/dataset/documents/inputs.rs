@@ -94,6 +94,7 @@ impl Fields {
     }
 
     /// The prompts of a file, each of fewer than `positions` tokens. With `is_chat`, a text is a user's message.
+    /// What is skipped in the file is added to the `warnings`.
     ///
     /// # Errors
     /// The file cannot be read, a prompt is empty or too long, or a chat has no template.
@@ -103,6 +104,7 @@ impl Fields {
         encoder: &Encoder,
         is_chat: bool,
         positions: usize,
+        warnings: &mut Vec<String>,
     ) -> Result<Vec<Prompt>, OptionError> {
         let prompt = |Document { mut content, place, .. }: Document| {
             let ids = match &mut content {
@@ -122,6 +124,6 @@ impl Fields {
             }
             Ok(Prompt { text: shown(&content), ids })
         };
-        self.documents(path, &mut Vec::new())?.into_iter().map(prompt).collect()
+        self.documents(path, warnings)?.into_iter().map(prompt).collect()
     }
 }
