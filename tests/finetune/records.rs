@@ -79,6 +79,7 @@ fn init_says_what_is_wrong_with_records() {
         ("b.jsonl", format!("{{\"output\": \"a\"}}\n{chat}\n"), "", "line 1 of"),
         ("c.csv", titled.to_owned(), " --model base", "Our questions"),
         ("d.csv", "instruction,output\n".to_owned(), " --model base", "holds no records"),
+        ("e.csv", "instruction,output\n".to_owned(), "", "holds no records"),
     ] {
         project.write(file, content);
         project.run(&format!("init - --data {file}{flags}"), &[], false, said);
@@ -107,6 +108,7 @@ fn titles_and_spaces_after_separators_change_no_weight() {
         digest("both", format!("Questions, answers\nMay\n\n{}", rows("; ")), "the 2 rows above"),
         plain
     );
+    project.run("predict plain titled.csv", &[], true, "skipped as a title");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::InitOptions;
 use super::pretrained::{self, Text};
 use crate::app::Usage;
-use hcddl_learn::data::documents::field_names;
+use hcddl_learn::data::documents::{field_names, has_no_records};
 use hcddl_learn::data::folders::class_counts;
 use hcddl_learn::data::table::{expand, files_in, is_partition, split_pattern, tables_besides};
 use hcddl_learn::sites::subfolders;
@@ -69,11 +69,9 @@ impl Layout {
                 "--model needs text or images, and `{given}` is read as a table{header}; name its one column of text with --data-option text=COLUMN"
             )));
         }
-        // Chats need no output, but damaged ones are not recognised.
-        if !has_output
-            && layout.path.is_file()
-            && layout.path.extension().is_some_and(|end| end == "json" || end == "jsonl")
-        {
+        // Chats need no output, but damaged or missing ones are not recognised.
+        let is_json = layout.path.extension().is_some_and(|end| end == "json" || end == "jsonl");
+        if !has_output && layout.path.is_file() && (is_json || has_no_records(&layout.path)) {
             fields()?;
         }
         if !layout.has_images() && !has_output {

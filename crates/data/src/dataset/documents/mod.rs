@@ -17,7 +17,7 @@ mod tokenizer;
 pub use corpus::Corpus;
 pub use encoder::Encoder;
 pub use inputs::{Fields, Prompt};
-pub use outline::{Outline, field_names, outline, size};
+pub use outline::{Outline, field_names, has_no_records, outline, size};
 pub(crate) use rows::empty_set;
 pub use text_model::TextModel;
 pub use tokenizer::{

@@ -71,6 +71,13 @@ pub fn field_names(file: &Path, known: Option<&str>) -> Result<Vec<String>, Opti
     Ok(first_records(file, &[], known)?[0].keys().cloned().collect())
 }
 
+/// Whether a file can be read, and holds at most a header.
+#[must_use]
+pub fn has_no_records(file: &Path) -> bool {
+    // The first record ends the scan with an error.
+    read::records(file, [], false, &mut |_, _| Err(refusal("", "", ""))).is_ok()
+}
+
 /// At least one.
 fn first_records(
     file: &Path,
@@ -84,7 +91,11 @@ fn first_records(
         records.push(record);
         if records.len() < RECORDS_SEEN { Ok(()) } else { Err(refusal("", "", "")) }
     });
-    if records.is_empty() { scan.and(Err(wrong(file, "holds no records", ""))) } else { Ok(records) }
+    if records.is_empty() {
+        scan.and(Err(wrong(file, "holds no records", "a file with at least one record")))
+    } else {
+        Ok(records)
+    }
 }
 
 fn has_unnamed_text(records: &[Map<String, Value>]) -> bool {
