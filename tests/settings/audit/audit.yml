@@ -3,6 +3,8 @@
 scenarios: 120
 # One scenario in so many is also deployed on this machine.
 deployed: 8
+# Few scenarios have a test file, and only their scores can be checked by predictions.
+deployed_with_test_file: 2
 
 base: |
   model: {name: mlp, hidden: [6]}

@@ -68,6 +68,7 @@ const OF_TEXT: Invariants = &[
 struct Audit {
     scenarios: u64,
     deployed: u64,
+    deployed_with_test_file: Option<u64>,
     base: String,
     shapes: Vec<Shape>,
     features: Vec<Group>,
@@ -127,12 +128,14 @@ impl Audit {
         let folder = tempfile::tempdir().unwrap();
         data::write_all(folder.path(), stream);
         std::fs::write(folder.path().join("scenario.yml"), &self.base).unwrap();
+        let has_test_file = sets.iter().any(|set| set.contains("test: test.csv"));
+        let period = self.deployed_with_test_file.filter(|_| has_test_file).unwrap_or(self.deployed);
         Case {
             seed,
             sets,
             features: Vec::new(),
             input: "",
-            is_deployed: seed.is_multiple_of(self.deployed) || std::env::var_os("AUDIT_DEPLOY_ALL").is_some(),
+            is_deployed: seed.is_multiple_of(period) || std::env::var_os("AUDIT_DEPLOY_ALL").is_some(),
             folder,
         }
     }
