@@ -366,7 +366,8 @@ fn peers_that_were_stopped_go_on_from_where_they_were() {
         assert!(log.contains("continues from checkpoint"), "{algorithm}: {log}");
         let all = fs::read_to_string(site.path("out/commits.csv")).unwrap();
         let made = all.lines().filter(|line| line.starts_with("peer2,")).count();
-        assert!((60..75).contains(&made), "{algorithm}: peer2 has made {made} rounds");
+        // A peer keeps its checkpoint but joins the others' round, if they are at most one round per peer ahead.
+        assert!((57..75).contains(&made), "{algorithm}: peer2 has made {made} rounds");
     }
 }
 
