@@ -243,9 +243,13 @@ fn peers_finish_together() {
 
 /// A run that lasts a few seconds: every step takes 10 ms, losses are noticed after one second.
 fn slow(policy: &str, topology: &str, rounds: u64) -> Run {
+    paced(policy, topology, rounds, 10)
+}
+
+fn paced(policy: &str, topology: &str, rounds: u64, step_ms: u64) -> Run {
     Run::new(&format!(
         "name: slow\ntopology: {topology}\nmodel: softmax\ntraining: {{rounds: {rounds}, batch: 8}}\n{policy}\n\
-         devices: {{workers: {{name: fixed, step_time: 10ms}}, servers: instant}}\n\
+         devices: {{workers: {{name: fixed, step_time: {step_ms}ms}}, servers: instant}}\n\
          deploy: {{detection: 1s, heartbeat: 200ms, paced: true, checkpoint_every: 5}}\n"
     ))
 }

@@ -1,6 +1,6 @@
 //! What deployed runs tell: one timeline over all nodes, where a simulation differs, a profile that predicts, energy.
 
-use super::{Run, slow};
+use super::{Run, paced, slow};
 use hcddl::report::read::timeline::{Kind, Timeline};
 use hcddl::report::read::{Run as Read, Source};
 use hcddl::report::run::path::{Cause, of_run};
@@ -106,15 +106,16 @@ fn a_life_that_was_killed_and_the_next_one_are_on_it() {
 /// A run against two simulations of it, one of which takes steps to be twice as short; its profile; its report.
 #[test]
 fn a_deployed_run_is_explained_profiled_and_reported() {
-    let run = slow("tiers: {global: {policy: sync}}", "flat(2)", 60);
+    // Other tests delay a round by tens of milliseconds, which must be small beside a step.
+    let run = paced("tiers: {global: {policy: sync}}", "flat(2)", 60, 100);
     ran(&run);
     let dir = run.dir.path();
     let sim = |out: &str, more: &[&str]| {
         let common = ["sim", "plan.yml", "--quiet", "--timing-only", "--out", out];
         done(dir, &[&common[..], more].concat())
     };
-    let five = "devices.workers={name: fixed, step_time: 5ms}";
-    sim("half", &["--set", five]);
+    let half = "devices.workers={name: fixed, step_time: 50ms}";
+    sim("half", &["--set", half]);
     sim("blind", &["--no-timeline"]);
 
     let text = done(dir, &["compare", ".", "half"]);
@@ -123,7 +124,7 @@ fn a_deployed_run_is_explained_profiled_and_reported() {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");
     }
     let hint = text.lines().find(|line| line.contains("times slower than modelled")).expect(&text);
-    assert!(hint.contains("2.") && hint.contains("modelled 5"), "{hint}");
+    assert!(hint.contains("2.") && hint.contains("modelled 50"), "{hint}");
     let turned = done(dir, &["compare", "half", "."]);
     assert!(
         turned.contains("simulated - deployed") && turned.contains("times slower than modelled"),
