@@ -77,7 +77,8 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
         anyhow::Ok((output.status.code(), said))
     };
     let (code, said) = deploy("run", &[])?;
-    ensure!(matches!(code, Some(0 | 2)) || said.contains("`dgt` needs direct"), "{said}");
+    let is_refused = code == Some(2) || said.contains("`dgt` needs direct");
+    ensure!(code == Some(0) || is_refused || case.is_divergence(code, &said), "{said}");
     for (name, node) in names.iter().zip(1..).filter(|_| code == Some(0)) {
         let journal = fs::read_to_string(room.path(name).join(".hcddl/site/sent.csv"))?;
         let to_nodes =

@@ -162,6 +162,12 @@ impl<'a> Case<'a> {
         self.sets.iter().any(|set| set.starts_with("faults"))
     }
 
+    /// With a huge learning rate, other rows, secret noise or another order of arrival can make a deployment diverge
+    /// although its simulation did not.
+    fn is_divergence(&self, code: Option<i32>, said: &str) -> bool {
+        code == Some(1) && self.features.contains(&"huge learning rate") && tells_of_divergence(said)
+    }
+
     /// What it adds to the counts: its outcome, its features and the invariants that applied.
     fn audit(&self, cx: &Context<'_>, invariants: Invariants) -> Result<Vec<&'a str>> {
         if let Err(refusal) = app::check(cx, &Scenario::file(self.path("scenario.yml")), &self.overrides()) {
@@ -177,8 +183,7 @@ impl<'a> Case<'a> {
         let mut counted = match run.summary.reason.problem() {
             None => [&["finished"], &self.features[..]].concat(),
             Some(why) => {
-                let has_diverged = why.contains("not finite") || why.contains("`training.not_finite");
-                ensure!(self.has_faults() || has_diverged, "stopped without a fault: {why}");
+                ensure!(self.has_faults() || tells_of_divergence(why), "stopped without a fault: {why}");
                 vec!["stopped by a fault, or diverged"]
             }
         };
@@ -187,6 +192,10 @@ impl<'a> Case<'a> {
         }
         Ok(counted)
     }
+}
+
+fn tells_of_divergence(message: &str) -> bool {
+    message.contains("not finite") || message.contains("`training.not_finite")
 }
 
 #[test]
