@@ -10,7 +10,7 @@ import hcddl
 STORED = Path(__file__).resolve().parents[2] / "tests" / "compat" / "releases"
 
 
-@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0"])
+@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0", "0.3.0"])
 def test_earlier_releases_load(tmp_path, release):
     shutil.unpack_archive(STORED / f"{release}.tar.gz", tmp_path)
     run = hcddl.load(tmp_path / "finished" / "sync")

@@ -10,6 +10,8 @@ import pytest
 
 RELEASES = Path(__file__).parents[2] / "tests/interface/releases"
 NAMES = sorted({line for path in RELEASES.glob("*/python.txt") for line in path.read_text().splitlines()})
+# Releases that share an example need it run only once.
+EXAMPLES = list({path.read_text(): path for path in sorted(RELEASES.glob("*/*.py"))}.values())
 
 
 def check_arguments(function, recorded):
@@ -40,7 +42,7 @@ def test_an_incompatible_signature_is_detected(changed):
         check_arguments(changed, ["a", "b="])
 
 
-@pytest.mark.parametrize("example", sorted(RELEASES.glob("*/*.py")), ids=lambda path: f"{path.parent.name}-{path.stem}")
+@pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_released_examples_run(example, tmp_path):
     done = subprocess.run([sys.executable, example], capture_output=True, text=True, cwd=tmp_path, check=False)
     assert done.returncode == 0, done.stderr

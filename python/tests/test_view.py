@@ -137,7 +137,7 @@ def test_a_running_study_is_told_from_a_killed_one(root, url):
     assert states(url, "long") == {"long/0": "killed"} and states(url)["long"] == "killed"
 
 
-@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0"])
+@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0", "0.3.0"])
 def test_runs_of_earlier_releases_are_shown(root, url, scenarios, release):
     shutil.unpack_archive(scenarios.parent / f"tests/compat/releases/{release}.tar.gz", root)
     found = states(url)

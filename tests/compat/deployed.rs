@@ -25,14 +25,18 @@ fn interrupted(release: &str, name: &str) -> Restored {
     unpaced(Restored::new(release, &format!("deployed/interrupted/{name}")))
 }
 
-pub fn unpaced(run: Restored) -> Restored {
-    let path = run.dir.join("deployment.json");
-    edit(&path, |deployment| {
+pub fn with_free_ports(run: &Restored) {
+    edit(&run.dir.join("deployment.json"), |deployment| {
         let nodes = deployment["nodes"].as_array_mut().unwrap();
         let ports = hcddl::transport::free_ports(nodes.len()).unwrap();
         nodes.iter_mut().zip(ports).for_each(|(node, port)| node["port"] = json!(port));
-        deployment["settings"]["paced"] = json!(false);
     });
+}
+
+pub fn unpaced(run: Restored) -> Restored {
+    with_free_ports(&run);
+    let path = run.dir.join("deployment.json");
+    edit(&path, |deployment| deployment["settings"]["paced"] = json!(false));
     fs::copy(path, on_host(&run.dir).join("deployment.json")).unwrap();
     run
 }

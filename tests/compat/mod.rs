@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod deployed;
+mod federation;
 mod projects;
 mod runs;
 mod studies;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The releases whose files are stored here, oldest first.
-pub const RELEASES: [&str; 3] = ["ee39709", "8a7e745", "0.2.0"];
+pub const RELEASES: [&str; 4] = ["ee39709", "8a7e745", "0.2.0", "0.3.0"];
 
 /// Named by the archive's digest and renamed into place, so that tests in several processes can share it.
 fn unpacked(release: &str) -> PathBuf {
@@ -78,10 +79,20 @@ impl Restored {
         Self { dir: folder.path().join("run"), origin: format!("{release}/{path}"), folder }
     }
 
+    /// Points these records of a project at its copy.
+    fn relocate(&self, records: &[PathBuf]) {
+        for path in records {
+            let text = fs::read_to_string(path).unwrap();
+            fs::write(path, text.replace("/tmp/hcddl-project", self.folder.path().to_str().unwrap()))
+                .unwrap();
+        }
+    }
+
     /// Runs today's program in the folder that holds `run`.
     pub fn hcddl(&self, args: &[&str]) -> Ran {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
         command.env("HF_HUB_CACHE", "hub").env("HF_HUB_OFFLINE", "1").env_remove("HCDDL_DATA");
+        command.env("HF_ASSETS_CACHE", "assets");
         let output = command.args(args).current_dir(self.folder.path()).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         Ran { code: output.status.code(), text }

@@ -1,4 +1,4 @@
-"""Stores runs that have inputs of their own: tables, sites and a pretrained model. Also a privacy ledger and a search."""
+"""Stores runs that have inputs of their own: tables, logs, sites and pretrained models. Also a ledger and a search."""
 
 import json
 import math
@@ -15,6 +15,7 @@ from workspace import DEPLOYED_SETTINGS, Release, StoreError, Workspace, commits
 FOLDER = Path("/tmp/hcddl-project")
 COMMON = "topology: flat(2)\ntiers: {global: {policy: fedavg}}\nevaluation: {every: 10}\n"
 SMALL = "model: {name: mlp, hidden: [4]}\ntraining: {rounds: 150, batch_size: 8}\n"
+LOG = "training: {rounds: 150, batch_size: 8}\ndataset: {name: table, train: room.csv, time: ts, window: 6, "
 SCENARIOS = {
     "table": SMALL + "dataset: {name: table, train: pets.csv, label: kind, validation: 0.2}",
     "regression": SMALL + "dataset: {name: table, train: pets.csv, target: mass, validation: 0.2}",
@@ -25,7 +26,12 @@ SCENARIOS = {
     "adapters": "model: {name: pretrained, from: tiny/llama, lora: {rank: 2, alpha: 4}}\n"
     "dataset: {name: documents, train: notes.txt, length: 8}\n"
     "training: {rounds: 30, batch_size: 2, local: {steps: 2}, optimizer: {name: adamw, learning_rate: 0.02}}",
+    "forecast": LOG + "validation: 0.2, forecast: temp, horizon: 10min}\nmodel: forecaster(4)",
+    "detector": LOG + "validation: 0.2, anomalies: true}\nmodel: mahalanobis",
 }
+SCENARIOS["quantised"] = SCENARIOS["adapters"].replace("lora:", "quantise: 4, lora:")
+# Only rows of whole blocks of 32 values are quantised.
+LLAMA_WIDTHS = {"adapters": 8, "quantised": 32}
 SEARCHED = """topology: flat(3)
 model: softmax
 dataset: {name: digits, limit_train: 300, limit_test: 100}
@@ -53,15 +59,25 @@ def pets(rows: int) -> str:
     return "\n".join(lines) + "\n"
 
 
-def write_llama(cache: Path) -> None:
+def room(rows: int) -> str:
+    """A reading every five minutes, with a daily cycle."""
+    draw, lines = random.Random(rows), ["ts,temp,humidity"]
+    for row in range(rows):
+        temp = draw.gauss(20 + 3 * math.sin(row * math.tau / 288), 0.1)
+        lines.append(f"{1743465600 + 300 * row},{temp:.2f},{draw.gauss(90 - 2 * temp, 0.3):.1f}")
+    return "\n".join(lines) + "\n"
+
+
+def write_llama(cache: Path, width: int) -> None:
     """A random model with one layer, as the Hugging Face cache would hold it."""
-    commit, width, draw = "1" * 40, len(WORDS), random.Random(0)
+    commit, draw = "1" * 40, random.Random(0)
     folder = cache / "snapshots" / commit
     write(cache / "refs/main", commit)
     config = {"model_type": "llama", "num_hidden_layers": 1, "num_attention_heads": 2, "max_position_embeddings": 16}
     config |= dict.fromkeys(["vocab_size", "hidden_size", "intermediate_size"], width)
     write(folder / "config.json", json.dumps(config | {"tie_word_embeddings": True, "eos_token_id": 2}))
-    words = {"type": "WordLevel", "vocab": {word: i for i, word in enumerate(WORDS)}, "unk_token": "?"}
+    vocabulary = WORDS + [f"word{i}" for i in range(len(WORDS), width)]
+    words = {"type": "WordLevel", "vocab": {word: i for i, word in enumerate(vocabulary)}, "unk_token": "?"}
     write(folder / "tokenizer.json", json.dumps({"pre_tokenizer": {"type": "Whitespace"}, "model": words}))
     layer = [f"self_attn.{one}_proj" for one in "qkvo"] + [f"mlp.{one}_proj" for one in ("gate", "up", "down")]
     layer += ["input_layernorm", "post_attention_layernorm"]
@@ -78,10 +94,14 @@ def write_llama(cache: Path) -> None:
 
 def write_inputs(name: str) -> None:
     write(FOLDER / "scenario.yml", COMMON + SCENARIOS[name] + "\n")
-    if name == "adapters":
-        write_llama(FOLDER / "hub/models--tiny--llama")
+    if name in LLAMA_WIDTHS:
+        write_llama(FOLDER / "hub/models--tiny--llama", LLAMA_WIDTHS[name])
         write(FOLDER / "notes.txt", "the cat sees a bird\n" * 20)
         write(FOLDER / "new.txt", "the cat\nsees a\n")
+        return
+    if SCENARIOS[name].startswith(LOG):
+        write(FOLDER / "room.csv", room(900))
+        write(FOLDER / "new.csv", room(40))
         return
     write(FOLDER / "new.csv", pets(9))
     for i, site in enumerate(["clinics/east", "clinics/west"] if "sites:" in SCENARIOS[name] else ["."]):
@@ -102,9 +122,9 @@ def project(release: Release, target: str) -> Iterator[Workspace]:
         shutil.rmtree(FOLDER)
 
 
-def store_deployment(space: Workspace) -> None:
+def store_deployment(space: Workspace, data: str) -> None:
     """Leaves a stopped deployment in `run`, and what the release made of it in `resumed`."""
-    sets = [f"--set={item}" for item in (*DEPLOYED_SETTINGS, "deploy.data=local", "training.local={steps: 1}")]
+    sets = [f"--set={item}" for item in (*DEPLOYED_SETTINGS, f"deploy.data={data}", "training.local={steps: 1}")]
     stop_midway(space, ["deploy", "scenario.yml", "--local", "--out", "run", *sets])
     shutil.copytree(FOLDER / "run", FOLDER / "stopped", symlinks=True)
     space.run("deploy", "--resume", "run")
@@ -123,10 +143,12 @@ def store_projects(release: Release) -> None:
             interrupt_midway(space, [*args, "run"], commits(FOLDER / "whole/summary.json"))
             (FOLDER / "run").rename(FOLDER / "half")
             space.run("predict", "whole", next(FOLDER.glob("new.*")).name, "--out", "predictions.csv")
-            if name == "adapters":
+            if name in LLAMA_WIDTHS:
                 space.run("export", "whole", "--format", "peft", "--out", "peft")
             if "sites:" in scenario:
-                store_deployment(space)
+                store_deployment(space, "local")
+            if name == "forecast":
+                store_deployment(space, "push")
 
 
 def store_search(release: Release) -> None:

@@ -1,4 +1,4 @@
-//! Runs on tables, sites and pretrained models, privacy ledgers and searches, after a move to another folder.
+//! Runs on tables, logs, sites and pretrained models, privacy ledgers and searches, after a move to another folder.
 
 use super::deployed::{on_host, unpaced};
 use super::{RELEASES, Restored, json, names};
@@ -7,6 +7,8 @@ use std::fs;
 
 /// The first two releases had none of these.
 const WITH_PROJECTS: &[&str] = RELEASES.split_at(2).1;
+/// Federations, sensor logs and quantised bases came with 0.3.0.
+pub const WITH_FEDERATION: &[&str] = RELEASES.split_at(3).1;
 
 fn each_project(check: impl Fn(&str, &Restored)) {
     for release in WITH_PROJECTS {
@@ -27,7 +29,8 @@ fn summary(project: &Restored, run: &str) -> Value {
 #[test]
 fn models_predict_and_export_as_they_did() {
     each_project(|name, project| {
-        let (input, format) = if name == "adapters" { ("new.txt", "peft") } else { ("new.csv", "onnx") };
+        let is_text = matches!(name, "adapters" | "quantised");
+        let (input, format) = if is_text { ("new.txt", "peft") } else { ("new.csv", "onnx") };
         project.succeeds(&["predict", "whole/model.safetensors", input, "--out", "today.csv"]);
         assert_eq!(read(project, "today.csv"), read(project, "predictions.csv"), "{name}");
         project.succeeds(&["export", "whole", "--format", format, "--out", "."]);
@@ -45,8 +48,11 @@ fn simulations_report_replay_and_resume() {
         project.succeeds(&["replay", "whole", "--data-dir", data]);
         project.succeeds(&["sim", "--resume", "half", "--data-dir", data]);
         let (mut today, then) = (summary(project, "half"), summary(project, "whole"));
-        // The releases did not report these. Every metric that they did report must be equal.
-        today["metrics"].as_object_mut().unwrap().retain(|key, _| !key.starts_with("worst_site_"));
+        // Release 0.2.0 did not report these. Every metric that a release did report must be equal.
+        today["metrics"]
+            .as_object_mut()
+            .unwrap()
+            .retain(|key, _| !key.starts_with("worst_site_") || then["metrics"].get(key).is_some());
         for key in ["weight_digest", "trace_digest", "metrics", "best"] {
             assert_eq!(today[key], then[key], "{key} of {name}");
         }
@@ -56,14 +62,11 @@ fn simulations_report_replay_and_resume() {
 /// Resumes a stopped deployment whose sites have moved with it. Returns its summary and that of the release's own resume.
 fn resume_deployment(release: &str, name: &str) -> [Value; 2] {
     let project = Restored::project(release, &format!("projects/{name}"));
-    for path in [
-        project.dir.join("deploy.json"),
-        project.dir.join("sites.json"),
-        on_host(&project.dir).join("sites.json"),
-    ] {
-        let text = fs::read_to_string(&path).unwrap();
-        fs::write(path, text.replace("/tmp/hcddl-project", project.folder.path().to_str().unwrap())).unwrap();
-    }
+    let host = on_host(&project.dir);
+    let mut records =
+        vec![project.dir.join("deploy.json"), project.dir.join("sites.json"), host.join("sites.json")];
+    records.retain(|path| path.exists());
+    project.relocate(&records);
     let project = unpaced(project);
     project.succeeds(&["deploy", "--resume", "run"]);
     project.succeeds(&["report", "run", "resumed"]);
@@ -86,6 +89,33 @@ fn deployed_sites_keep_their_schema_and_the_privacy_that_they_spent() {
         }
         let [today, then] = runs.map(|run| run["metrics"]["epsilon"].as_f64().unwrap());
         assert_eq!(today, then);
+    }
+}
+
+/// The log is no longer where the run read it, so the windows come from the pushed files.
+#[test]
+fn a_deployment_resumes_on_its_pushed_windows() {
+    for release in WITH_FEDERATION {
+        let [today, then] = resume_deployment(release, "forecast");
+        for key in ["/weight_digest", "/metrics/mae"] {
+            assert_eq!(today.pointer(key).unwrap(), then.pointer(key).unwrap(), "{key} of {release}");
+        }
+    }
+}
+
+/// A host has only the copy, and could not make it again.
+#[test]
+fn a_quantised_base_is_used_as_it_is() {
+    for release in WITH_FEDERATION {
+        let project = Restored::project(release, "projects/quantised");
+        let written = || -> Vec<_> {
+            let bases = fs::read_dir(project.folder.path().join("assets/hcddl/quantised")).unwrap();
+            let weights = bases.map(|base| base.unwrap().path().join("model.safetensors"));
+            weights.map(|path| path.metadata().unwrap().modified().unwrap()).collect()
+        };
+        let before = written();
+        project.succeeds(&["predict", "whole", "new.txt"]);
+        assert!(before.len() == 1 && written() == before, "{release}");
     }
 }
 

@@ -16,6 +16,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from federation import store_federation
 from projects import store_projects, store_search
 from workspace import ATTEMPTS, DEPLOYED_SETTINGS, Release, StoreError, commits, interrupt_midway, stop_midway
 
@@ -103,6 +104,7 @@ PARTS = {
     "device": store_device_table,
     "projects": store_projects,
     "tune": store_search,
+    "federation": store_federation,
 }
 
 

@@ -22,6 +22,7 @@ DEPLOYED_SETTINGS = (
     "devices.workers=fixed(200ms)",
     "deploy={paced: true, threads: 1, checkpoint_every: 4}",
 )
+MODEL_CACHES = {"HF_HUB_CACHE": "hub", "HF_ASSETS_CACHE": "assets", "HF_HUB_OFFLINE": "1"}
 EXIT_INTERRUPTED = 130
 ATTEMPTS = 80
 PATIENCE_S = 300
@@ -43,7 +44,7 @@ class Workspace:
             ["hcddl", *args],
             executable=self.program,
             cwd=self.folder,
-            env={"PATH": "/usr/bin:/bin", "HOME": str(self.folder), "HF_HUB_CACHE": "hub", "HF_HUB_OFFLINE": "1"},
+            env={"PATH": "/usr/bin:/bin", "HOME": str(self.folder), **MODEL_CACHES},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

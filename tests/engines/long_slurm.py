@@ -20,7 +20,7 @@ def test_a_crashing_run_fails_and_is_retried_by_the_next_command():
     cases.gives_up_on_a_crashing_run(SLURM)
 
 
-@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0"])
+@pytest.mark.parametrize("release", ["ee39709", "8a7e745", "0.2.0", "0.3.0"])
 def test_a_study_of_a_release_continues_with_its_defaults(release):
     shutil.unpack_archive(cases.ROOT / f"tests/compat/releases/{release}.tar.gz", "stored")
     stored = Path("stored/study")
