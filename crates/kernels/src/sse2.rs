@@ -82,7 +82,8 @@ impl Lanes for Four {
             if _mm_movemask_epi8(doubt) == 0 { Self(results) } else { self.carefully(b, c) }
         }
     }
-    #[inline(always)]
+    // Its sums go through memory anyway, so inlining would only cost compile time.
+    #[inline(never)]
     unsafe fn chains<const R: usize, const V: usize>(
         terms: impl Iterator<Item = (*const f32, *const f32)> + Clone,
         stride: usize,

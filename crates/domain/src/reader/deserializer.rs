@@ -1,4 +1,6 @@
 //! The part that is compiled for each type: keep it short.
+//!
+//! `#[inline(never)]` has the reader of a type optimised once, not again in each field, wrapper and crate that holds the type.
 
 use super::cursor::{Cursor, Items};
 use super::{Document, Token};
@@ -38,6 +40,7 @@ impl<'de> Deserializer<'de> for &mut Cursor<'_, 'de> {
         !matches!(self.document, Document::Binary { .. })
     }
 
+    #[inline(never)]
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.take()? {
             Token::Null => visitor.visit_unit(),
@@ -98,6 +101,7 @@ impl<'de> Deserializer<'de> for &mut Cursor<'_, 'de> {
         visitor.visit_newtype_struct(self)
     }
 
+    #[inline(never)]
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         visit!(visitor.visit_seq(self.list(&visitor)?))
     }
@@ -110,14 +114,17 @@ impl<'de> Deserializer<'de> for &mut Cursor<'_, 'de> {
         self.deserialize_seq(visitor)
     }
 
+    #[inline(never)]
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         visit!(visitor.visit_map(self.map(None, &visitor)?))
     }
 
+    #[inline(never)]
     fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value> {
         visit!(visitor.visit_map(self.map(Some(fields), &visitor)?))
     }
 
+    #[inline(never)]
     fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: Names, visitor: V) -> Result<V::Value> {
         visit!(visitor.visit_enum(self.variant()?))
     }
@@ -142,6 +149,7 @@ impl<'de> MapAccess<'de> for Items<'_, '_, 'de> {
         if self.key()? { seed.deserialize(&mut *self.cursor).map(Some) } else { Ok(None) }
     }
 
+    #[inline(never)]
     fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value> {
         self.advance()?;
         seed.deserialize(&mut *self.cursor)

@@ -36,7 +36,8 @@ pub(super) unsafe fn safe_factors(rows: impl Iterator<Item = *const f32>) -> Opt
 }
 
 /// The chain of these left factors and rows of sixteen right ones, of which `safe` is [`safe_factors`].
-#[inline(always)]
+// Inlined, it would be compiled once for each row of each tile.
+#[inline(never)]
 pub(super) unsafe fn sum(
     terms: impl Iterator<Item = (f32, *const f32)> + Clone,
     safe: Option<&RangeInclusive<u32>>,
