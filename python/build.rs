@@ -1,4 +1,4 @@
-//! On macOS, the linker must be told that the interpreter provides Python's symbols. maturin does that, but `cargo test` does not.
+//! On macOS, the linker must be told that the interpreter provides Python's symbols. maturin does that, but `cargo build` does not.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -69,7 +69,6 @@ mod deprecated;
 #[doc(hidden)]
 pub mod fetch;
 #[doc(hidden)]
-#[cfg(feature = "testing")]
 pub mod fuzzing;
 
 pub use hcddl_cluster::trace;
@@ -117,7 +116,6 @@ pub use hcddl_plan::registry;
 #[doc(hidden)]
 pub use hcddl_sim::{explore, run};
 #[doc(hidden)]
-#[cfg(feature = "testing")]
 pub use hcddl_storm as storm;
 #[doc(hidden)]
 pub use {hcddl_cluster::inject, hcddl_domain::error, hcddl_stats as stats, hcddl_yaml as yaml};

@@ -5,6 +5,7 @@ use std::process::Command;
 
 fn passes_on(engine: &str) {
     let python = crate::python::interpreter(&file(""));
+    assert!(crate::python::module().is_file(), "the sandbox links to it");
     let mut command = Command::new(file(&format!("tests/engines/{engine}.sh")));
     command.arg(python).args(["-Bm", "pytest", "-q"]).arg(file(&format!("tests/engines/test_{engine}.py")));
     let output = command.env("HCDDL_BIN", env!("CARGO_BIN_EXE_hcddl")).output().unwrap();

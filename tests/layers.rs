@@ -243,12 +243,14 @@ fn crates_stand_in_order() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let names: Vec<&str> = LAYERS.iter().map(|(member, _)| member.trim_start_matches("crates/")).collect();
     let workspace = fs::read_to_string(root.join("Cargo.toml")).unwrap();
+    assert!(
+        workspace.contains(r#"default-members = [".", "crates/*"]"#),
+        "`cargo test` must cover every crate"
+    );
     for entry in fs::read_dir(root.join("crates")).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         let place = names.iter().position(|known| *known == name);
         let place = place.unwrap_or_else(|| panic!("crates/{name} is in no layer"));
-        let is_default = workspace.contains(&format!("\"crates/{name}\",\n"));
-        assert_eq!(is_default, name != "storm", "`default-members` decides whether crates/{name} is tested");
         let manifest = fs::read_to_string(root.join("crates").join(&name).join("Cargo.toml")).unwrap();
         for line in manifest.lines().filter_map(|line| line.strip_prefix("hcddl-")) {
             let other = line.split(['.', ' ']).next().unwrap();

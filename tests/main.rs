@@ -30,6 +30,7 @@ mod layers;
 mod memory;
 mod mistakes;
 mod not_finite;
+mod one_build;
 mod pauses;
 mod personal;
 mod pieces;

@@ -1,8 +1,9 @@
-//! The package of Python, tested as its users have it: the module that this test build has made, beside the package's own
+//! The package of Python, tested as its users have it: the module built from this source, beside the package's own
 //! files. It needs the environment that `scripts/python.sh` creates.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Once;
 
 const MATRIX: &str = "python/tests/test_matrix.py";
 
@@ -18,9 +19,18 @@ pub fn interpreter(root: &Path) -> PathBuf {
     python
 }
 
-/// The module lies beside the libraries that this test was linked with.
+/// Builds the module, so that no test meets a stale one. It lies beside the libraries that this test was linked with.
 pub fn module() -> PathBuf {
+    static BUILD: Once = Once::new();
     let here = std::env::current_exe().unwrap();
+    BUILD.call_once(|| {
+        let folder = here.iter().nth_back(2).unwrap().to_str().unwrap();
+        let profile = if folder == "debug" { "dev" } else { folder };
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["build", "--package=hcddl-python", "--profile", profile]);
+        let built = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    });
     let name = format!("{}_hcddl{}", std::env::consts::DLL_PREFIX, std::env::consts::DLL_SUFFIX);
     here.parent().unwrap().join(name)
 }
@@ -56,7 +66,7 @@ fn test_package(selection: &[&str]) {
             std::fs::copy(&path, package.join(path.file_name().unwrap())).unwrap();
         }
     }
-    std::fs::copy(module(), package.join("_hcddl.abi3.so")).expect("the module is part of a test build");
+    std::fs::copy(module(), package.join("_hcddl.abi3.so")).unwrap();
     let imports = std::env::join_paths([folder.path(), root.join("tests/pytest_plugins").as_path()]).unwrap();
     let run = |arguments: &[&str]| {
         let mut command = Command::new(&python);
@@ -68,7 +78,8 @@ fn test_package(selection: &[&str]) {
         assert!(ended.status.success(), "{arguments:?}: {said}");
         said
     };
-    let pytest = ["-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "no_skips"];
+    let marks = hcddl_domain::sweep::size("not slow", "");
+    let pytest = ["-m", "pytest", "-q", "-m", marks, "-p", "no:cacheprovider", "-p", "no_skips"];
     println!("{}", run(&[&pytest[..], selection].concat()));
     run(&["python/generate.py", "--check"]);
 }

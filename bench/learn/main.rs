@@ -4,6 +4,8 @@
 //! times it; the figure is the median of a second of steps. Options, after `--`: `--models a,b` (only these),
 //! `--seconds 3`, `--threads 2` (of a step; 1), `--candle` (candle's autograd too, where it knows the layers), `--json FILE` (a line
 //! {"model", "batch", "ms_median", "params"} for each row, to be joined with PyTorch's).
+//!
+//! The columns of the gemm crate and of candle need `cargo bench --profile peers --features peers --bench learn`.
 
 mod steps;
 
@@ -21,6 +23,9 @@ use std::fs::File;
 use std::io::Write;
 use std::time::Duration;
 use steps::median;
+
+/// As the program builds them, the other libraries are far from their best, and a comparison would be unfair.
+const HAS_PEERS: bool = cfg!(feature = "peers");
 
 struct Arguments {
     models: Option<Vec<String>>,
@@ -40,6 +45,7 @@ fn arguments() -> Result<Arguments, Box<dyn std::error::Error>> {
             "--models" => result.models = Some(value()?.split(',').map(str::to_owned).collect()),
             "--seconds" => result.time = Duration::from_secs_f64(value()?.parse()?),
             "--threads" => result.threads = value()?.parse::<usize>()?.max(1),
+            "--candle" if !HAS_PEERS => return Err("--candle needs --profile peers --features peers".into()),
             "--candle" => result.candle = true,
             "--json" => result.json = Some(File::create(value()?)?),
             "--bench" => {}
@@ -85,7 +91,7 @@ fn products(time: Duration) -> f64 {
             median(time, || kernels::gemm(isa, m, n, k, View::rows(&a, k), View::rows(&b, n), &mut c, false))
                 .as_secs_f64();
         // SAFETY: the three slices hold the matrices that their sizes and strides describe.
-        let other = median(time, || unsafe {
+        let other = || unsafe {
             let (n_, k_) = (n as isize, k as isize);
             let none = ::gemm::Parallelism::None;
             let to = c.as_mut_ptr();
@@ -110,16 +116,16 @@ fn products(time: Duration) -> f64 {
                 false,
                 none,
             );
-        });
+        };
         let gflop = 2e-9 * (m * n * k) as f64;
         peak = peak.max(gflop / own);
         let shape = format!("{m}x{n}x{k}");
-        println!(
-            "{shape:>18} {:>10.2} {:>12.1} {:>12.1}",
-            own * 1e6,
-            gflop / own,
-            gflop / other.as_secs_f64()
-        );
+        let other = if HAS_PEERS {
+            format!("{:.1}", gflop / median(time, other).as_secs_f64())
+        } else {
+            "-".to_owned()
+        };
+        println!("{shape:>18} {:>10.2} {:>12.1} {other:>12}", own * 1e6, gflop / own);
     }
     peak
 }

@@ -2,7 +2,6 @@
 //! and SHA-256, archives are unpacked, and only then does a file get its name.
 
 mod unpack;
-#[cfg(feature = "testing")]
 pub(crate) use unpack::bytes as unpack_bytes;
 
 use hcddl_download::{Client, DownloadError, without_credentials};

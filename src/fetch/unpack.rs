@@ -47,7 +47,6 @@ fn unpack(
 }
 
 /// Unpacks bytes: a zip, a tar, a tar.gz.
-#[cfg(feature = "testing")]
 pub(crate) fn bytes(bytes: &[u8], kind: u8, folder: &Path) {
     let (path, length) = (Path::new("archive"), bytes.len() as u64);
     let _ = std::fs::remove_dir_all(folder);

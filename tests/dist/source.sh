@@ -10,7 +10,7 @@ cd "$(dirname "$0")/../.."
 root="$PWD"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-export CARGO_TARGET_DIR="$build/installs" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 MATURIN_PEP517_ARGS="--profile dev"
+export CARGO_TARGET_DIR="$build/installs" MATURIN_PEP517_ARGS="--profile dev"
 version="$(cargo pkgid --package hcddl | sed 's/.*[#@]//')"
 commit="$(git rev-parse HEAD)"
 digest="$(grep 'weight digest' README.md | grep -oE '[0-9a-f]{16,}')"

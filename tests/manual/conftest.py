@@ -17,7 +17,7 @@ def pytest_addoption(parser):
 def environment(tmp_path_factory):
     program = Path(os.environ.get("HCDDL_BIN", ROOT / "target/debug/hcddl")).resolve()
     module = program.parent / "deps/lib_hcddl.so"
-    assert program.exists() and module.exists(), "build the program and its Python module: `cargo test --no-run`"
+    assert program.exists() and module.exists(), "build them with `cargo build -p hcddl -p hcddl-python`"
     home = tmp_path_factory.mktemp("home")
     package = home / "lib/hcddl"
     package.mkdir(parents=True)

@@ -29,6 +29,8 @@ pub mod schema;
 mod spare;
 pub mod split;
 pub mod strange;
+#[doc(hidden)]
+pub mod sweep;
 pub mod table;
 pub mod text;
 pub mod time;

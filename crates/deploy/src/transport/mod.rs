@@ -9,7 +9,6 @@ pub(crate) mod dial;
 pub mod door;
 mod edge;
 #[doc(hidden)]
-#[cfg(feature = "testing")]
 pub mod fuzzing;
 pub(crate) mod gate;
 mod heads;

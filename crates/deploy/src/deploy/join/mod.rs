@@ -9,7 +9,6 @@ mod desk;
 mod device;
 mod frame;
 #[doc(hidden)]
-#[cfg(feature = "testing")]
 pub mod fuzzing;
 mod relay;
 mod replies;
