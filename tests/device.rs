@@ -56,5 +56,8 @@ fn a_table_that_cannot_be_written_is_refused_by_name_before_the_work() {
     let output = Command::new(env!("CARGO_BIN_EXE_hcddl")).args(words).current_dir(&dir).output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{text}");
-    assert!(text.starts_with("error: cannot write `missing/device.json`"), "{text}");
+    assert!(
+        text.contains("error: cannot write `missing/device.json`") && !text.contains("measuring"),
+        "{text}"
+    );
 }

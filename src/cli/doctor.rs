@@ -4,7 +4,7 @@ use crate::app::deploy::{Hosts, InventoryOptions};
 use crate::app::{self, Diagnosis, DoctorOptions, SelfTest};
 use crate::cli::deploy::{ReachArgs, programs};
 use crate::cli::terminal::context;
-use crate::cli::{Ending, output};
+use crate::cli::{Ending, output, slow_build};
 use clap::Args;
 use hcddl_domain::text::in_line;
 use hcddl_plan::registry::Registry;
@@ -50,6 +50,12 @@ pub fn execute(args: DoctorArgs, registry: &Registry) -> anyhow::Result<Ending> 
         options.hosts = Some((hosts, programs(&binaries)?));
     }
     let machines = app::doctor(&context(registry), &options)?;
+    for machine in &machines {
+        if machine.facts.get("build").is_some_and(|build| build == "debug") {
+            let finding = format!("{} runs a development build, so its steps/s are too low", machine.host);
+            output::note("note", &format!("{finding}; {}", slow_build::REMEDY));
+        }
+    }
     output::result(&if json { hcddl_files::json(&machines) } else { report(&machines) })?;
     Ok(if machines.iter().all(|machine| machine.ok) { Ending::Done } else { Ending::Failed })
 }

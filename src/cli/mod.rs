@@ -34,6 +34,7 @@ mod replay;
 mod report;
 mod schema;
 mod sim;
+mod slow_build;
 mod study;
 mod terminal;
 mod test;

@@ -4,7 +4,7 @@ use crate::app;
 use crate::app::deploy::StartOptions;
 use crate::cli::deploy::TargetArgs;
 use crate::cli::terminal::Terminal;
-use crate::cli::{Ending, output};
+use crate::cli::{Ending, output, slow_build};
 use clap::Args;
 use hcddl_plan::registry::Registry;
 use std::path::PathBuf;
@@ -29,6 +29,7 @@ pub struct ProfileArgs {
 pub fn execute(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let cx = &Terminal::new(true, false).into_context(registry);
     let (target, out) = (&args.target, args.out.as_deref());
+    slow_build::note_measurement();
     let text = if args.device {
         app::device::measure(cx, out, args.passes)?
     } else if target.file()?.is_dir() {

@@ -2,13 +2,14 @@
 
 use crate::app::{Context, Event, Observer};
 use crate::cli::deploy::Progress;
+use crate::cli::slow_build::{self, Reminder};
 use crate::cli::{interrupt, output};
 use hcddl_plan::measure::outcome::Observer as _;
 use hcddl_plan::registry::Registry;
 use hcddl_report::progress::{Bar, Runs};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::io::IsTerminal;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 const LINE_EVERY: Duration = Duration::from_secs(5);
@@ -22,11 +23,23 @@ pub fn context(registry: &Registry) -> Context<'_> {
 pub struct Terminal {
     quiet: bool,
     bars: Bars,
+    reminder: OnceLock<Reminder>,
+    deployed: Once,
 }
 
 impl Terminal {
     pub fn new(quiet: bool, progress: bool) -> Self {
-        Self { quiet, bars: Bars::new(progress && !quiet) }
+        Self { quiet, bars: Bars::new(progress && !quiet), reminder: OnceLock::new(), deployed: Once::new() }
+    }
+
+    fn name_the_build(&self, event: Event<'_>) {
+        match event {
+            Event::SimulationStarted(..) | Event::StudyStarted { .. } | Event::SearchStarted(_) => {
+                self.reminder.get_or_init(Reminder::start);
+            }
+            Event::Hosts(..) => self.deployed.call_once(slow_build::note_measurement),
+            _ => {}
+        }
     }
 
     pub fn into_context(self, registry: &Registry) -> Context<'_> {
@@ -36,6 +49,9 @@ impl Terminal {
 
 impl Observer for Terminal {
     fn on(&self, event: Event<'_>) {
+        if slow_build::IS_SLOW && !self.quiet {
+            self.name_the_build(event);
+        }
         match event {
             Event::Advice(_) | Event::Step { .. } if self.quiet => {}
             Event::Warning(text) | Event::Advice(text) => output::note("warning", text),

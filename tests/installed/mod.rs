@@ -3,6 +3,7 @@
 mod doctor;
 mod examples;
 mod memory;
+mod slow_build;
 
 use std::fs;
 use std::path::Path;
