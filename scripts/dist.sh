@@ -46,7 +46,7 @@ python_wheel() {
 }
 
 for architecture in "${architectures[@]}"; do
-    scripts/cross.sh "$architecture" "$stage/devices/$architecture/hcddl"
+    scripts/cross.sh --dist "$architecture" "$stage/devices/$architecture/hcddl"
 done
 
 program="$stage/devices/$(uname -m)/hcddl"

@@ -108,7 +108,8 @@ fn the_command_that_the_error_names_builds_the_missing_program() {
     let built = site.path("home/.hcddl/bin/armv7/hcddl");
     for place in ["source", "sdist.tar.gz", &url, &format!("git+{url}@v1#subdirectory=python")] {
         write(&site, "home/.hcddl/bin/armv7/hcddl", "former");
-        site.expect(0, &format!("deploy build armv7l --source {place}"));
+        let said = site.expect(0, &format!("deploy build armv7l --source {place}"));
+        assert!(said.contains("first build takes about"), "{said}");
         assert_eq!(fs::read_to_string(&built).unwrap(), working());
         assert_eq!(fs::read(built.with_extension("old")).unwrap(), b"former");
     }

@@ -53,10 +53,24 @@ pub fn build(cx: &Context<'_>, options: &BuildOptions, programs: &Programs) -> R
         let source = source::find(options.source.as_deref(), scratch.path())?;
         let build = |name| {
             cx.step("build", &format!("{name}, from `{}`", source.display()));
+            cx.note("build", &estimate(std::thread::available_parallelism().map_or(1, usize::from)));
             compile(&source, name, &cache)
         };
         wanted.into_iter().map(build).collect()
     })
+}
+
+/// The range reaches from a recent desktop processor to the 2 GHz server of docs/performance.md.
+fn estimate(cores: usize) -> String {
+    const CPU_MINUTES: usize = 48;
+    // The largest crates depend on each other, so more cores stop helping.
+    const SERIAL_MINUTES: usize = 10;
+    let minutes = CPU_MINUTES.div_ceil(cores).max(SERIAL_MINUTES);
+    let plural = if cores == 1 { "" } else { "s" };
+    format!(
+        "an architecture's first build takes about {} to {minutes} minutes on a PC with {cores} core{plural}",
+        minutes / 2
+    )
 }
 
 fn wanted(options: &BuildOptions, programs: &Programs) -> anyhow::Result<Vec<&'static str>> {
