@@ -221,8 +221,14 @@ async fn broken_connections_lose_nothing_under_reliable_delivery() {
     ];
     let enough = |heard: &Heard| heard.lock().unwrap().len() > 250;
     let mut cuts = 0;
+    let mut pause = Duration::from_millis(150);
     while !heard.iter().any(enough) {
-        tokio::time::sleep(Duration::from_millis(150)).await;
+        let before = heard[0].lock().unwrap().len();
+        tokio::time::sleep(pause).await;
+        // On a busy machine, cuts at a fixed rate could end every connection before its handshake.
+        if heard[0].lock().unwrap().len() == before {
+            pause += Duration::from_millis(50);
+        }
         proxy.cut();
         cuts += 1;
     }
