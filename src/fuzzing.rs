@@ -293,6 +293,7 @@ pub fn portion(bytes: &[u8]) {
 mod tests {
     use super::TARGETS;
     use hcddl_domain::Stream;
+    use hcddl_domain::sweep;
     use rayon::prelude::*;
     use std::panic::{AssertUnwindSafe, catch_unwind};
     use std::path::Path;
@@ -342,7 +343,8 @@ mod tests {
             let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
             paths.sort();
             let seeds: Vec<Vec<u8>> = paths.iter().map(|path| std::fs::read(path).expect("bytes")).collect();
-            let inputs = (0..INPUTS).map(|number| changed(&seeds, &mut Stream::new(1, name, number, 0)));
+            let inputs = (0..sweep::size(INPUTS / 5, INPUTS))
+                .map(|number| changed(&seeds, &mut Stream::new(1, name, number, 0)));
             for input in seeds.iter().cloned().chain(inputs) {
                 if catch_unwind(AssertUnwindSafe(|| target(&input))).is_err() {
                     panic!("{name} panics at these bytes: b\"{}\"", input.escape_ascii());

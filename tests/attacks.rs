@@ -5,6 +5,7 @@ use hcddl::measure::outcome::{RunnerKind, SimOptions};
 use hcddl::node::Reason;
 use hcddl::registry::Registry;
 use hcddl::stats::privacy::epsilon;
+use hcddl_domain::sweep;
 
 const DIGITS: &str = "topology: flat(5)\nmodel: {name: mlp, hidden: [16]}\nevaluation: {every: 0}\n";
 
@@ -125,7 +126,9 @@ fn privacy_is_counted_step_by_step() {
 
 #[test]
 fn a_run_ends_with_its_budget() {
-    for (policy, accountant) in [("sync", "rdp"), ("async", "rdp"), ("fedavg", "rdp"), ("sync", "pld")] {
+    for (policy, accountant) in
+        sweep::sample(2, [("sync", "rdp"), ("async", "rdp"), ("fedavg", "rdp"), ("sync", "pld")])
+    {
         let privacy = format!("{{noise: 1.0, epsilon: 4, accountant: {accountant}}}");
         let case = inline(&format!(
             "{PRIVATE}training: {{rounds: 100000, batch: 48, privacy: {privacy}}}\n\

@@ -80,6 +80,7 @@ fn nobody_starves_when_nothing_takes_time() {
 
 /// A limit of time ends no run in which none passes.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_clock_that_stands_still_ends_a_run_that_waits_for_it() {
     let text = "topology: flat(2)\ntraining: {max_time: 1s, local: {steps: 1}}\ntiers: {global: {policy: async}}\n\
                 devices: {default: instant}\nnetwork: {contention: none, lan: {profile: ideal}}\nevaluation: {every: 0}\n";

@@ -5,6 +5,7 @@ use hcddl::domain::{Choice, NodeId, Params};
 use hcddl::learn::{Cost, EvalPart, Learner, Split};
 use hcddl::measure::outcome::{SpanKind, TimelineSpan};
 use hcddl::node::{Train, Trained};
+use hcddl_domain::sweep;
 use std::sync::Arc;
 
 /// A million parameters whose gradient is zero.
@@ -187,6 +188,7 @@ fn is_as_in_the_kernel(cell: &str, contention: &str) {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn asynchronous_workers_take_turns_under_tcp_as_they_do_in_the_kernel() {
     let six = "async,6,400000,30,30,0,0,40";
     let fluid = closed_loop(six, "fair_share");
@@ -238,13 +240,19 @@ const WIFI5: f64 = 90e6 / 8.0;
 /// A cell carries what its medium carries, whoever talks to whom; from station to station that is half of it.
 #[test]
 fn a_cell_of_wifi_is_one_medium() {
-    for contention in ["tcp", "{name: tcp, resolution: packets}", "fair_share", "fair_share(0.35)", "fifo"] {
-        for (topology, crossings) in [
-            ("ring(12)", 2.0),
-            ("{name: tree, fanout: [3, 4]}", 2.0),
-            ("flat(12)", 2.0),
-            ("{name: random, peers: 12, probability: 0.3}", 2.0),
-        ] {
+    for contention in sweep::sample(
+        2,
+        ["tcp", "{name: tcp, resolution: packets}", "fair_share", "fair_share(0.35)", "fifo"],
+    ) {
+        for (topology, crossings) in sweep::sample(
+            4,
+            [
+                ("ring(12)", 2.0),
+                ("{name: tree, fanout: [3, 4]}", 2.0),
+                ("flat(12)", 2.0),
+                ("{name: random, peers: 12, probability: 0.3}", 2.0),
+            ],
+        ) {
             let (case, rate) = throughput(topology, "", contention);
             assert!(rate * crossings <= WIFI5, "{topology}, {contention}: {rate} bytes/s: {}", case.line);
             assert!(

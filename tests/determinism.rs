@@ -7,6 +7,7 @@ use hcddl::domain::digest::of_values;
 use hcddl::measure::outcome::{RunnerKind, SimOptions};
 use hcddl::node::Train;
 use hcddl::node::work::UpdateKind;
+use hcddl_domain::sweep;
 use std::path::Path;
 use std::process::Command;
 
@@ -44,13 +45,19 @@ fn short(path: &Path, more: &[&str]) -> Case {
     scenario(path, &sets)
 }
 
+fn sampled_scenarios() -> impl Iterator<Item = std::path::PathBuf> {
+    // This one takes longer than all others together.
+    sweep::sample(3, scenarios())
+        .filter(|path| sweep::is_full() || !path.ends_with("ten_thousand_workers.yml"))
+}
+
 fn is_hcddl(path: &Path) -> bool {
     path.parent().is_some_and(|folder| folder.ends_with("hcddl"))
 }
 
 #[test]
 fn every_scenario_is_the_same_over_runs_threads_and_runners() {
-    for path in scenarios() {
+    for path in sampled_scenarios() {
         if is_hcddl(&path) {
             let digits = ["data=digits", "model=mlp", "training.shard_limit=200"];
             same_in_every_way(&short(&path, &digits));
@@ -63,7 +70,7 @@ fn every_scenario_is_the_same_over_runs_threads_and_runners() {
 #[test]
 fn every_scenario_is_the_same_timing_only() {
     let digits = ["data=digits", "model=mlp", "training.shard_limit=200"];
-    for path in scenarios() {
+    for path in sampled_scenarios() {
         let mut case = short(&path, if is_hcddl(&path) { &digits } else { &[] });
         // Not by `--set`: a scenario that expects an accuracy refuses it.
         case.plan.timing_only = true;

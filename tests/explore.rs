@@ -11,6 +11,7 @@ use hcddl::plan::Plan;
 use hcddl::plan::schedule::{Decision, Schedule};
 use hcddl::registry::{AroundNode, Registry};
 use hcddl::scenario::{Written, parse, resolve};
+use hcddl_domain::sweep;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -163,7 +164,7 @@ fn a_panic_is_found() {
 
 #[test]
 fn real_policies_break_no_law() {
-    let policies = hcddl::policy::trials().concat();
+    let policies: Vec<_> = sweep::sample(6, hcddl::policy::trials().concat()).collect();
     let worlds = [
         "",
         "faults: {messages: [{loss: 0.05, duplicate: 0.05}]}",
@@ -184,7 +185,7 @@ fn real_policies_break_no_law() {
                 if world.contains("loss") {
                     text = text.replace("reliable: false", "reliable: true");
                 }
-                broken.extend(breaks(&text, 6));
+                broken.extend(breaks(&text, sweep::size(3, 6)));
             }
         }
         broken
@@ -216,7 +217,7 @@ fn real_trees_and_peers_break_no_law() {
             let text = flat(1, 40, &format!("policy: {root}"), world)
                 .replace("topology: flat(1)", "topology: {name: tree, fanout: [2, 2]}")
                 .replace("tiers: {", &format!("tiers: {{local: {{policy: {local}, uplink: {{{uplink}}}}}, "));
-            broken.extend(breaks(&text, 30));
+            broken.extend(breaks(&text, sweep::size(3, 30)));
         }
     }
     let world =
@@ -228,7 +229,7 @@ fn real_trees_and_peers_break_no_law() {
         let peers = format!(
             "topology: {graph}\npeers: {{algorithm: {algorithm}}}\ntraining: {{rounds: 20}}\n{world}"
         );
-        broken.extend(breaks(&peers, 30));
+        broken.extend(breaks(&peers, sweep::size(3, 30)));
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
@@ -244,11 +245,14 @@ fn several_servers_of_one_model_break_no_law() {
                {at: 260ms, link_up: [global2, worker2]}]}";
     let worlds = [String::new(), crash("global"), crash("global2"), crash("worker2"), cut.to_owned()];
     let mut broken = Vec::new();
-    for policy in ["sync", "{name: sync, clients: 2}", "async", "dc_asgd", "ssp(1)", "k_async(2)", "fedavg"] {
+    for policy in sweep::sample(
+        4,
+        ["sync", "{name: sync, clients: 2}", "async", "dc_asgd", "ssp(1)", "k_async(2)", "fedavg"],
+    ) {
         for world in &worlds {
             let text = flat(3, 40, &format!("policy: {policy}, whole_below: 1"), world)
                 .replace("topology: flat(3)", "topology: {name: flat, workers: 3, servers: 3}");
-            broken.extend(breaks(&text, 30));
+            broken.extend(breaks(&text, sweep::size(3, 30)));
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));

@@ -2,6 +2,7 @@
 
 use crate::common::{inline, quadratic};
 use hcddl::node::Reason;
+use hcddl_domain::sweep;
 
 /// Three workers on a line that loses one packet of twenty.
 fn lossy(codec: &str, more: &str) -> (f64, f64, f64, String) {
@@ -65,7 +66,7 @@ const LOST: &str = "devices: {workers: fixed(20ms), servers: fixed(1ms)}\nnetwor
 
 #[test]
 fn runs_with_pieces_survive_faults() {
-    for policy in ["sync", "async", "fedavg", "ssp(1)"] {
+    for policy in sweep::sample(3, ["sync", "async", "fedavg", "ssp(1)"]) {
         for servers in [1, 3] {
             let case = quadratic(&format!(
                 "topology: {{name: flat, workers: 3, servers: {servers}}}\ntraining: {{rounds: 150}}\nevaluation: {{every: 50}}\n\

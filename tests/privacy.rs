@@ -8,6 +8,7 @@ use hcddl::domain::noise::NoiseSource;
 use hcddl::domain::{Choice, math};
 use hcddl::policy::fold::Slice;
 use hcddl::stats::privacy::{epsilon, tree_epsilon};
+use hcddl_domain::sweep;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -150,7 +151,7 @@ fn no_noise_or_mask_repeats_across_a_simulated_crash() {
     static SEEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
     for (text, node) in spy::scenarios() {
         // At several points of a round.
-        for at in [300, 320, 340, 360] {
+        for at in sweep::sample(4, [300, 320, 340, 360]) {
             let mut case = inline(&format!(
                 "{text}network: {{lan: {{latency: 10ms}}}}\n\
                  faults: {{detection: 30ms, events: [{{at: {at}ms, crash: {node}}}, {{at: 450ms, restart: {node}}}]}}\n"

@@ -5,6 +5,7 @@ use hcddl::domain::Span;
 use hcddl::measure::outcome::{EvaluationRow, RunnerKind, SimOptions};
 use hcddl::node::Reason;
 use hcddl::record::checkpoint;
+use hcddl_domain::sweep;
 
 /// A row of metrics, bit by bit: version, nanoseconds, values by name.
 type Row = (u64, u64, Vec<(String, u64)>);
@@ -85,9 +86,10 @@ fn jobs_under_way_keep_their_names_on_the_timeline() {
 /// What children and server keep for their algorithm is in the checkpoint.
 #[test]
 fn children_with_memory_continue() {
-    for policy in
-        ["scaffold", "feddyn", "mime", "'easgd(0.2)'", "diloco", "'streaming_diloco(2)'", "async_diloco"]
-    {
+    for policy in sweep::sample(
+        4,
+        ["scaffold", "feddyn", "mime", "'easgd(0.2)'", "diloco", "'streaming_diloco(2)'", "async_diloco"],
+    ) {
         let text = format!(
             "topology: flat(3)\nmodel: {{name: mlp, hidden: [16]}}\ndata: digits\n\
              training: {{rounds: 400, local: {{steps: 3}}, max_time: 1h}}\nevaluation: {{every: 10}}\n\
@@ -148,6 +150,7 @@ fn turns_continue() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn hidden_updates_continue() {
     let text = "topology: flat(4)\nmodel: softmax\ntraining: {rounds: 300, batch: 64}\nevaluation: {every: 50}\n\
         tiers: {global: {policy: fedavg, secure: {threshold: 0.7}}}";
@@ -178,7 +181,7 @@ fn traces_continue() {
         - {where: [worker4, worker5], available: 'weibull(200ms, 50ms)'}\n\
         - {where: worker6, available: {name: diurnal, period: 300ms, share: 0.7}}";
     resumed(&inline(text), &[20, 60]);
-    for contention in ["fifo", "none", "{name: tcp, resolution: packets}"] {
+    for contention in sweep::sample(3, ["fifo", "none", "{name: tcp, resolution: packets}"]) {
         resumed(&inline(&text.replace("fair_share(0.3)", contention)), &[40]);
     }
 }

@@ -6,6 +6,7 @@ use hcddl::domain::{Choice, Params};
 use hcddl::policy::fold::{self, Demands, Fold};
 use hcddl::registry::Registry;
 use hcddl::scenario::{parse, resolve};
+use hcddl_domain::sweep;
 
 /// Every coordinate of every honest minimum is within 0.1 of this.
 const OPTIMUM: f32 = 5.0;
@@ -34,6 +35,7 @@ fn error(case: &Case) -> f32 {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn every_policy_that_accepts_median_keeps_learning() {
     let registry = Registry::default();
     let (mut learned, mut failed) = (0, Vec::new());
@@ -73,7 +75,7 @@ fn commits_that_may_be_too_small_for_a_median_draw_a_warning() {
 fn every_defence_covers_the_state_of_drift_correction() {
     let aggregators =
         ["median", "trimmed_mean", "krum", "geometric_median", "bulyan", "zeno", "centred_clipping(0.1)"];
-    for defence in aggregators.iter().chain(&["mean, max_norm: 0.5"]) {
+    for defence in sweep::sample(7, aggregators.iter().chain(&["mean, max_norm: 0.5"])) {
         for policy in ["scaffold", "feddyn", "mime"] {
             let case =
                 with_faulty_worker(&scenario(&format!("policy: {policy}, aggregator: {defence}"), 400));

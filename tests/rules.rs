@@ -9,6 +9,7 @@ use hcddl::plan::Plan;
 use hcddl::run::rules::recorded::{Conditions, Recorded};
 use hcddl::scenario::keys_markdown;
 use hcddl::sim::{Ended, Imposed, Parts, Start, run_imposed};
+use hcddl_domain::sweep;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -132,7 +133,7 @@ fn led(entry: &str, durations: &Arc<Recorded>) -> String {
 
 #[test]
 fn what_is_new_acts_on_top_of_recorded_durations() {
-    for (key, then, without, with) in entries() {
+    for (key, then, without, with) in sweep::sample(5, entries()) {
         let durations = Arc::new(recorded(&quadratic(&scenario(without)).plan));
         let (before, after) = (led(without, &durations), led(with, &durations));
         match then {

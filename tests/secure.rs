@@ -3,6 +3,7 @@
 use crate::common::{digests, direct, inline, quadratic};
 use hcddl::measure::outcome::{RunnerKind, SimOptions};
 use hcddl::node::Reason;
+use hcddl_domain::sweep;
 
 const DIGITS: &str = "topology: flat(5)\nmodel: {name: mlp, hidden: [16]}\nevaluation: {every: 0}\n";
 
@@ -13,9 +14,10 @@ fn text(policy: &str, secure: &str) -> String {
 #[test]
 fn the_model_is_that_of_a_plain_run() {
     let policies = ["sync", "fedavg", "{name: fedavg, clients: 4}", "fedadam", "local_sgd"];
-    for (policy, scheme) in
-        policies.iter().flat_map(|policy| ["pairwise", "coded"].map(|scheme| (policy, scheme)))
-    {
+    for (policy, scheme) in sweep::sample(
+        5,
+        policies.iter().flat_map(|policy| ["pairwise", "coded"].map(|scheme| (policy, scheme))),
+    ) {
         let plain = inline(&text(policy, "")).run();
         let case = inline(&text(policy, &format!(", secure: {{scheme: {scheme}}}")));
         let hidden = case.run();
@@ -33,7 +35,7 @@ fn the_model_is_that_of_a_plain_run() {
 /// Seven workers, of which some crash, come back, leave and join at different moments.
 #[test]
 fn runs_go_on_without_who_is_lost() {
-    for seed in 1..=16 {
+    for seed in 1..=sweep::size(2, 16) {
         let scheme = if seed % 2 == 0 { "coded" } else { "pairwise" };
         let case = quadratic(&format!(
             "seed: {seed}\ntopology: flat(7)\ntraining: {{rounds: 40}}\n\

@@ -2,6 +2,7 @@
 
 use crate::common::{Case, composition, inline, quadratic};
 use hcddl::node::Reason;
+use hcddl_domain::sweep;
 
 /// Policies that several servers may follow, with their settings.
 fn policies() -> Vec<&'static str> {
@@ -86,7 +87,7 @@ const WORLD: &str = "devices: {workers: fixed(20ms), servers: fixed(1ms), hetero
 /// Whatever the policy, the threads and the interruptions.
 #[test]
 fn runs_repeat_and_continue() {
-    for policy in policies() {
+    for policy in sweep::sample(20, policies()) {
         let tree = "{name: tree, fanout: [3, 2], global_servers: 2}".to_owned();
         // Only workers can ask how long they shall train, and make steps that can be counted.
         let made = composition(policy);
@@ -231,7 +232,7 @@ fn all_reduces_in_buckets_change_no_weights() {
         ("tree_all_reduce", "complete(5)"),
         ("two_level_all_reduce(2)", "complete(4)"),
     ];
-    for (algorithm, topology) in algorithms {
+    for (algorithm, topology) in sweep::sample(2, algorithms) {
         let run = |overlap: bool| {
             let case = inline(&format!(
                 "topology: {topology}\nmodel: {{name: mlp, hidden: [1024, 512, 128]}}\ntraining: {{rounds: 3, overlap: {overlap}}}\n\

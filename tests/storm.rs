@@ -1,10 +1,11 @@
-//! Deployed code in a modelled world that breaks: see [`hcddl::storm`]. Some hundreds of runs here; as many as wanted with
+//! Deployed code in a modelled world that breaks: see [`hcddl::storm`]. Some hundreds of runs in a full sweep; as many as wanted with
 //! `cargo run --release --example storm -- --seeds 0..100000`.
 
 use hcddl::learn::kernels::Isa;
 use hcddl::storm::fleet::{self, Unrest};
 use hcddl::storm::plain::{Digests, Plain, same};
 use hcddl::storm::{Weather, run, shrink};
+use hcddl_domain::sweep;
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -24,7 +25,8 @@ fn place() -> tempfile::TempDir {
 fn runs_end_and_nothing_of_them_is_wrong_whatever_breaks() {
     let dir = place();
     let (mut lives, mut commits) = (0, 0);
-    for seed in 0..400 {
+    let seeds = sweep::size(25, 400);
+    for seed in 0..seeds {
         let weather = Weather::of(seed);
         let ran = run(&weather, &dir.path().join("run"));
         let _ = std::fs::remove_dir_all(dir.path().join("run"));
@@ -37,13 +39,13 @@ fn runs_end_and_nothing_of_them_is_wrong_whatever_breaks() {
         }
     }
     // The weather is bad enough to matter.
-    assert!(lives > 1500 && commits > 8000, "{lives} lives, {commits} commits");
+    assert!(4 * lives > 15 * seeds && commits > 20 * seeds, "{lives} lives, {commits} commits");
 }
 
 #[test]
 fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
     let dir = place();
-    let seeds = std::env::var("STORM_FEDERATIONS").map_or(60, |count| count.parse().unwrap());
+    let seeds = std::env::var("STORM_FEDERATIONS").map_or(sweep::size(4, 60), |count| count.parse().unwrap());
     for weather in (0..seeds).map(Weather::of_federation) {
         let ran = run(&weather, &dir.path().join("run"));
         let _ = std::fs::remove_dir_all(dir.path().join("run"));
@@ -57,7 +59,7 @@ fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
 #[test]
 fn a_seed_says_everything_that_happens() {
     let dir = place();
-    for seed in 0..40 {
+    for seed in 0..sweep::size(4, 40) {
         let [first, second] = [0, 1].map(|turn| {
             let ran = run(&Weather::of(seed), &dir.path().join(format!("{seed}-{turn}")));
             ran.unwrap_or_else(|why| panic!("storm seed {seed}: {why}"))
@@ -70,7 +72,7 @@ fn a_seed_says_everything_that_happens() {
 fn fleets_end_with_everything_fetched_whoever_is_killed() {
     let _alone = FORKS.lock().unwrap_or_else(PoisonError::into_inner);
     let dir = place();
-    for seed in 0..400 {
+    for seed in 0..sweep::size(25, 400) {
         let unrest = Unrest::of(seed);
         if let Err(why) = fleet::run(&unrest, dir.path()) {
             let (least, why) = fleet::shrink(&unrest, why, dir.path());
@@ -82,7 +84,7 @@ fn fleets_end_with_everything_fetched_whoever_is_killed() {
 #[test]
 fn plain_simulations_are_the_same_in_every_way_they_are_run() {
     let dir = place();
-    for seed in 0..30 {
+    for seed in 0..sweep::size(4, 30) {
         let plain = Plain::of(seed);
         let fails = |plain: &Plain| plain.compare(&dir.path().join("plain")).err();
         if let Some(why) = fails(&plain) {
@@ -107,7 +109,7 @@ fn with_kernels(scenario: &str, isa: Isa, folder: &Path) -> Digests {
 
 #[test]
 fn plain_simulations_are_the_same_with_every_kernel() {
-    for seed in 0..8 {
+    for seed in 0..sweep::size(2, 8) {
         let scenario = Plain::of(seed).scenario();
         let found = Isa::available().iter().map(|isa| {
             let folder = place();

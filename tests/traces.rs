@@ -104,6 +104,7 @@ fn generated_traces_are_the_same_whatever_carries_them() {
 
 /// A trace without an end does not keep a run alive in which nothing else can happen.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn traces_alone_do_not_go_on_for_ever() {
     for trace in [
         "traces: [{where: worker1, rate: {name: random_walk, min: 1mbit, max: 2mbit, step: 1ms}}]\n",

@@ -85,6 +85,7 @@ def as_told(run, monkeypatch):
 
 
 @pytest.mark.parametrize("family", TEXT)
+@pytest.mark.slow
 def test_a_pipeline_classifies_text_as_predict_does(family, monkeypatch):
     # An encoder that was saved like this has no pooler.
     save(family, transformers.AutoModelForCausalLM if family in DECODERS else transformers.AutoModelForMaskedLM)

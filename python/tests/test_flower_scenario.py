@@ -115,6 +115,7 @@ def test_a_study_shows_warnings_and_continues_after_an_exception(write):
 
 
 @pytest.mark.parametrize("space", [None, {"flower.run_config.lr": [0.05, 0.8]}])
+@pytest.mark.slow
 def test_tune_searches_the_run_config(space):
     changes = {"training.target_accuracy": 0.7, "flower.run_config.rounds": 20}
     tuning = hcddl.tune(SCENARIO, set=changes, space=space, budget="900steps")

@@ -116,6 +116,7 @@ WAYS = {
 
 
 @pytest.mark.parametrize("way", WAYS)
+@pytest.mark.slow
 def test_the_way_of_saving_changes_no_bit(way):
     room().to_csv("plain.csv", index=False)
     WAYS[way](room())

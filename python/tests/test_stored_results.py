@@ -66,6 +66,7 @@ def test_a_finished_study_refuses_other_code(run_script, old, new):
 
 
 @pytest.mark.filterwarnings("ignore:.*accuracy")
+@pytest.mark.slow
 def test_a_study_accepts_the_same_code_in_another_process(run_script):
     # The study does not use this namesake of its dataset.
     hcddl.aggregator(lambda updates, weights, model: updates[0], name="digits")

@@ -35,6 +35,7 @@ def frame():
     return pd.DataFrame(columns)
 
 
+@pytest.mark.slow
 def test_every_format_trains_the_same_model(train, frame, tmp_path):
     frame.to_csv("t.csv", index=False)
     frame.to_csv("t.csv.gz", sep=";", decimal=",", date_format="%d.%m.%Y %H:%M", encoding="cp1252")

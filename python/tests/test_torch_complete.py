@@ -189,6 +189,7 @@ def test_sites_train_and_score_on_their_own_data(sites):
     assert run.sites.num_rows == 3 and {"val_loss", "auroc"} <= run.summary.metrics.keys()
 
 
+@pytest.mark.slow
 def test_sites_deploy_with_the_scores_of_the_simulation(sites, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / "site_task.py").write_text(

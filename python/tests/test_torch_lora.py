@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 import torch
 from tokenizers import Tokenizer, models, pre_tokenizers
 from transformers import LlamaConfig, LlamaForCausalLM, PreTrainedTokenizerFast
@@ -51,6 +52,7 @@ def test_the_example_sends_only_adapters_and_generates(tmp_path, monkeypatch, ca
     assert len(EXAMPLE.read_text().splitlines()) < 40
 
 
+@pytest.mark.slow
 def test_a_deployment_with_a_frozen_base_and_state_equals_its_simulation(tmp_path):
     (tmp_path / "mine.py").write_text(DEPLOYED)
     scenario = tmp_path / "s.yml"

@@ -85,6 +85,7 @@ def started(folder, *arguments):
             process.send_signal(2)
 
 
+@pytest.mark.slow
 def test_points_arrive_during_a_simulation_and_a_resumed_run_adds_the_rest(tmp_path):
     out, store = tmp_path / "run", tmp_path / "store"
     mlflow = MLflow("tests", tracking_uri=store, timeout=120)

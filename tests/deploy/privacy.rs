@@ -3,6 +3,7 @@
 use super::{Logs, Registry, Run, end_of, eventually, replay};
 use crate::privacy::spy;
 use hcddl::stats::privacy::epsilon;
+use hcddl_domain::sweep;
 use std::fs;
 use std::process::{Child, Command};
 
@@ -22,14 +23,17 @@ fn read(run: &Run, name: &str) -> String {
 #[test]
 fn two_deployments_differ_unless_their_noise_is_seeded() {
     // Noise of 0 or 1e-60 changes no f32, which leaves the sampling as the only difference.
-    for (privacy, tier) in [
-        (", batch: 2000, privacy: {noise: 1}", ""),
-        (", privacy: {noise: 0}", ""),
-        ("", "fold: private"),
-        ("", "fold: dp_ftrl"),
-        ("", "policy: {name: sync, clients: 1}, fold: 'private(1, 1.0e-60)'"),
-        ("", "policy: {name: sync, clients: 1}, select: poisson, fold: 'private(1, 1.0e-60)'"),
-    ] {
+    for (privacy, tier) in sweep::sample(
+        2,
+        [
+            (", batch: 2000, privacy: {noise: 1}", ""),
+            (", privacy: {noise: 0}", ""),
+            ("", "fold: private"),
+            ("", "fold: dp_ftrl"),
+            ("", "policy: {name: sync, clients: 1}, fold: 'private(1, 1.0e-60)'"),
+            ("", "policy: {name: sync, clients: 1}, select: poisson, fold: 'private(1, 1.0e-60)'"),
+        ],
+    ) {
         let text = format!(
             "topology: flat(2)\nmodel: softmax\ntraining: {{rounds: 24{privacy}}}\ntiers: {{global: {{{tier}}}}}\n"
         );
@@ -77,7 +81,7 @@ fn no_noise_or_mask_repeats_across_a_kill() {
         let arguments: [std::ffi::OsString; 4] = ["hcddl".into(), "node".into(), dir, node];
         std::process::exit(hcddl::cli::run_code(arguments, &registry).into());
     }
-    for (text, victim) in spy::scenarios() {
+    for (text, victim) in sweep::sample(3, spy::scenarios()) {
         std::thread::scope(|scope| {
             scope.spawn(|| kill_and_resume(&text, victim, "seeded"));
             kill_and_resume(&text, victim, "secret");

@@ -1,6 +1,7 @@
 //! Every rule of servers and every algorithm of peers as processes, and peers whose links come and go.
 
 use super::{Registry, Run, slow_peers};
+use hcddl_domain::sweep;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -33,6 +34,7 @@ fn deployed(text: &str) {
 
 /// Two at a time; tells all that fail.
 fn all(texts: Vec<String>) {
+    let texts: Vec<String> = sweep::sample(4, texts).collect();
     let (left, failed) = (Mutex::new(texts), Mutex::new(Vec::new()));
     let next = || left.lock().unwrap().pop();
     let work = || {

@@ -4,6 +4,7 @@ use crate::common::{ENDLESS, Log, composition, direct, quadratic};
 use hcddl::domain::work::UpdateKind;
 use hcddl::node::Reason;
 use hcddl::sim::RunResult;
+use hcddl_domain::sweep;
 use std::collections::BTreeSet;
 
 /// Every policy with settings that reach its branches.
@@ -124,7 +125,7 @@ const SURVIVED: &[(&str, &str)] = &[
 
 #[test]
 fn every_policy_survives_every_fault() {
-    for policy in policies() {
+    for policy in sweep::sample(16, policies()) {
         for (_, faults) in SURVIVED {
             finishes(&flat(policy, "", faults));
         }
@@ -158,7 +159,7 @@ fn pulling_and_compression_survive_every_fault() {
 /// Reliable delivery makes losses and repetitions invisible: nothing is lost, nothing is applied twice.
 #[test]
 fn with_reliable_delivery_every_update_is_applied_once() {
-    for policy in policies() {
+    for policy in sweep::sample(8, policies()) {
         for faults in [
             "messages: [{loss: 0.2}]",
             "messages: [{duplicate: 0.3}]",

@@ -2,6 +2,7 @@
 
 use super::Project;
 use hcddl::app::{self, Context, Event, Scenario, SimulateOptions};
+use hcddl_domain::sweep;
 use hcddl_pretrained::Family;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -48,14 +49,14 @@ fn is_interrupted(project: &Project, sets: &[String]) -> bool {
 
 #[test]
 fn unfinished_jobs_and_evaluations_are_computed_again_after_a_resume() {
-    for last in ["data.test=notes.txt", "sites=sites"] {
+    for last in sweep::sample(2, ["data.test=notes.txt", "sites=sites"]) {
         let project = Project::new(Family::Llama);
         // Steps are shown once a job has kept the run waiting, so the job grows until it does.
         let sets = |steps: u32| {
             [&format!("training.local.steps={steps}"), "training.rounds=2", "evaluation.every=1", last]
                 .map(str::to_owned)
         };
-        let sets = (9..16).map(|power| sets(1 << power)).find(|sets| is_interrupted(&project, sets)).unwrap();
+        let sets = (6..16).map(|power| sets(1 << power)).find(|sets| is_interrupted(&project, sets)).unwrap();
         let whole = project.train("sim", "whole", &sets.each_ref().map(String::as_str));
         let read = |name: &str| std::fs::read(project.path(name)).unwrap();
         assert!(String::from_utf8_lossy(&read("run/checkpoint.bin")).contains("unfinished"));

@@ -25,6 +25,17 @@ macro_rules! test_example {
             assert!(nodes(0, tempfile::tempdir().unwrap().path()).unwrap() > 0);
         }
     };
+    (candle_model) => {
+        #[test]
+        fn runs() {
+            if hcddl_domain::sweep::is_full() {
+                return compare().unwrap();
+            }
+            let scenario = "{topology: flat(2), model: gelu_mlp(32), training: {rounds: 3}}";
+            let run = hcddl::simulate_text(scenario, &[], &registry(), &SimOptions::default(), &mut Silent);
+            assert_eq!(run.unwrap().summary.commits, 3);
+        }
+    };
     ($comparison:ident) => {
         #[test]
         fn runs() {

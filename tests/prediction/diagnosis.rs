@@ -2,6 +2,7 @@
 
 use super::{folder, number};
 use hcddl::domain::Stream;
+use hcddl_domain::sweep;
 
 fn pick<'a>(stream: &mut Stream, options: &[&'a str]) -> &'a str {
     options[stream.below(options.len() as u64) as usize]
@@ -62,9 +63,10 @@ fn planted(kind: &str, stream: &mut Stream) -> (String, String, Vec<String>) {
 
 #[test]
 fn a_planted_bottleneck_is_found_in_nine_of_ten_scenarios_of_each_kind() {
+    let seeds = sweep::size(2, 20);
     for kind in ["device", "uplink", "downlink", "server", "wan", "straggler"] {
         let mut wrong = Vec::new();
-        for seed in 0..20 {
+        for seed in 0..seeds {
             let (scenario, worker, causes) = planted(kind, &mut Stream::new(seed, kind, 0, 0));
             let farms = folder(&scenario);
             farms.train("sim", "run", &[]);
@@ -73,8 +75,8 @@ fn a_planted_bottleneck_is_found_in_nine_of_ten_scenarios_of_each_kind() {
                 || causes.is_empty() && !found.split([' ', ',']).any(|word| word == worker);
             wrong.extend((!is_right).then(|| format!("{found}\n{scenario}")));
         }
-        println!("{kind}: {} of 20 wrong", wrong.len());
-        assert!(wrong.len() <= 2, "{kind}: {}", wrong.join("\n"));
+        println!("{kind}: {} of {seeds} wrong", wrong.len());
+        assert!(10 * wrong.len() as u64 <= seeds, "{kind}: {}", wrong.join("\n"));
     }
 }
 

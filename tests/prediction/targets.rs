@@ -36,7 +36,7 @@ fn a_target_is_held_and_need_not_end_the_run() {
     }
     write(
         &farms.path("study.yml"),
-        "scenario: s.yml\naxes: {training.optimizer.learning_rate: [0.00001, 0.02]}\nseeds: {data: 2}",
+        "scenario: s.yml\naxes: {training.optimizer.learning_rate: [0.00001, 0.02]}\nseeds: {data: 2, init: 1, interleaving: 2}",
     );
     farms.run(
         &["study", "study.yml", "--out", "study"],
@@ -52,6 +52,7 @@ fn a_target_is_held_and_need_not_end_the_run() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_search_for_the_worst_site_shows_sites_and_what_plain_tuning_gains() {
     let farms = regression();
     let command = [
@@ -101,6 +102,7 @@ fn a_winner_uses_the_data_of_every_site_unless_that_is_waived() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_small_budget_is_not_spent_on_plain_fedavg_and_a_larger_one_adds_it() {
     let farms = super::folder(include_str!("../../bench/tune/stragglers.yml"));
     let command = ["tune", "s.yml", "--out=tuned", "--seed=1"];

@@ -39,9 +39,9 @@ pub struct Setting {
 /// Settings of a scenario besides those that its shape always writes.
 const DRAWN: usize = 5;
 
-/// The seeds in an environment variable such as `100..200`, or else the first `count`.
+/// The seeds in an environment variable such as `100..200`, or else the first `count` in a full sweep and a tenth of them otherwise.
 pub fn seeds(variable: &str, count: u64) -> std::ops::Range<u64> {
-    std::env::var(variable).map_or(0..count, |range| {
+    std::env::var(variable).map_or(0..hcddl_domain::sweep::size(count / 10, count), |range| {
         let (start, end) = range.split_once("..").expect("a range such as 0..100");
         start.parse().unwrap()..end.parse().unwrap()
     })

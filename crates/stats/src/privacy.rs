@@ -303,6 +303,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run .ci/full sweeps"]
     fn a_budget_is_kept_and_used() {
         for (accountant, budget) in
             [(Accountant::Rdp, 0.5), (Accountant::Rdp, 3.0), (Accountant::Rdp, 8.0), (Accountant::Pld, 3.0)]

@@ -260,6 +260,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: run .ci/full sweeps"]
     fn known_functions_at_32_levels() {
         let ishigami = |a: f64, b: f64, c: f64| {
             let x = |u: f64| PI * (2.0 * u - 1.0);

@@ -201,6 +201,7 @@ pub fn of_clients(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
 
 /// Resumed runs of 0.2.0 keep its splits, and it counted a zero update as any short one.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn the_faults_of_0_2_0_exceed_the_bound() {
     let audit: Audit = read("audit/private.yml");
     let case = |sets: &[&str]| {

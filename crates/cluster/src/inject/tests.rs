@@ -2,6 +2,7 @@ use super::super::{Direction, Place, Trace};
 use super::*;
 use crate::device::SlowPhase;
 use crate::net::Distribution;
+use hcddl_domain::sweep;
 use hcddl_domain::{Choice, Pick};
 use serde_json::json;
 
@@ -87,7 +88,7 @@ fn every_distribution_keeps_its_quantiles_under_correlation() {
     let table = crate::net::latency::table();
     let examples =
         table.rows().iter().map(|row| row.example).chain(["pareto(10ms, 1.5)", "pareto(10ms, 0.8)"]);
-    for text in examples {
+    for text in sweep::sample(4, examples) {
         let pick: Pick<dyn Distribution> = hcddl_yaml::flow(text).into();
         let draws = |correlation| {
             let list = [injection(Change::Add(Amount::Drawn {

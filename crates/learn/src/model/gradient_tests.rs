@@ -6,6 +6,7 @@ use super::*;
 use crate::layer::{Role, Tensor};
 use hcddl_domain::Stream;
 use hcddl_domain::digest::of_values;
+use hcddl_domain::sweep;
 use hcddl_kernels::Isa;
 use rayon::prelude::*;
 use serde_json::json;
@@ -189,7 +190,7 @@ fn ways(network: &Network, sample: &Sample) -> Vec<Way> {
 #[test]
 fn gradients_explain_the_loss_and_a_planted_error_of_one_percent_is_caught() {
     let mut wrong = Vec::new();
-    for (name, network) in networks() {
+    for (name, network) in sweep::sample(4, networks()) {
         let ways = ways(&network, &sample(&network, 8));
         assert!(!ways.is_empty());
         for way in ways {

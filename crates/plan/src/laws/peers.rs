@@ -6,6 +6,7 @@ mod world;
 
 use crate::plan::Plan;
 use crate::registry::Registry;
+use hcddl_domain::sweep;
 use hcddl_domain::work::{LossTerms, OptState, Train, Trained, UpdateKind};
 use hcddl_domain::{Choice, Message, NodeId, Params, Seeds, Stream, Time};
 use hcddl_protocol::node::peer::PeerState;
@@ -171,7 +172,7 @@ fn sums_over_all_peers_are_kept() {
 /// a memory of gradients or duals reach it, at a linear rate: each hundred rounds take away at least nine tenths.
 #[test]
 fn who_remembers_reaches_the_exact_optimum() {
-    for graph in ["ring(7)", "complete(5)", "{name: grid, rows: 2, columns: 3}"] {
+    for graph in sweep::sample(3, ["ring(7)", "complete(5)", "{name: grid, rows: 2, columns: 3}"]) {
         let error = |algorithm: &str, rounds: u64| {
             let plan = plan(graph, algorithm).unwrap();
             let choice = plan.peers.as_ref().unwrap().algorithm.clone();

@@ -4,6 +4,7 @@
 
 mod world;
 
+use hcddl_domain::sweep;
 use hcddl_domain::{
     Choice, Coded, Data, Head, JobId, Lane, Message, NodeId, Params, Pick, Progress, Row, Seeds, Stream,
     Time, Token, Version,
@@ -48,7 +49,7 @@ fn every_row_builds_from_its_example() {
 #[test]
 fn training_goes_on_and_every_update_is_accounted_for() {
     for choice in choices() {
-        for seed in 0..20 {
+        for seed in 0..sweep::size(2, 20) {
             let mut world = World::new(&choice, seed);
             for _ in 0..300 {
                 assert!(world.happen(), "nobody has anything to do: {}", world.line);
@@ -109,7 +110,7 @@ fn void_updates_move_nothing_and_hold_up_nobody() {
 /// and it is told whose updates were strange.
 #[test]
 fn a_hostile_worker_neither_stops_nor_spoils_the_run() {
-    for choice in choices() {
+    for choice in sweep::sample(5, choices()) {
         let mut noticed = BTreeSet::new();
         for seed in 0..10 {
             let mut world = World::new(&choice, seed);
@@ -133,7 +134,7 @@ fn a_hostile_worker_neither_stops_nor_spoils_the_run() {
 #[test]
 fn training_goes_on_while_workers_come_and_go() {
     for choice in choices() {
-        for seed in 0..20 {
+        for seed in 0..sweep::size(2, 20) {
             let mut world = World::new(&choice, seed);
             for step in 0..400 {
                 let worker = NodeId(1 + world.stream.below(u64::from(WORKERS)) as u32);

@@ -304,6 +304,7 @@ fn edges(plan: &Plan, shown: &BTreeSet<NodeId>) -> Vec<(NodeId, NodeId, String)>
 mod tests {
     use super::*;
     use crate::fixture;
+    use hcddl_domain::sweep;
 
     #[test]
     fn a_tree_as_text() {
@@ -407,7 +408,7 @@ mod tests {
 
     #[test]
     fn a_drawing_is_bounded_whatever_the_plan() {
-        for plan in [fixture::tree(1000, 1), fixture::tree(1, 1000), fixture::ring(1000)] {
+        for plan in [fixture::tree(1000, 1), fixture::tree(1, 1000), fixture::ring(sweep::size(250, 1000))] {
             for drawing in [text(&plan), mermaid(&plan), dot(&plan)] {
                 assert!(drawing.lines().count() <= 3 * NODES_SHOWN_MAX, "{}", drawing.lines().count());
             }

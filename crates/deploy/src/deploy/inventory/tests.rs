@@ -243,6 +243,7 @@ fn names_alone_are_an_inventory_too() {
 
 /// A few lines that mean very much are refused by what they mean, before it is written out.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn what_means_too_much_is_refused() {
     let assignments = (0..100).map(|i| format!(" v{i}=1")).collect::<String>();
     let many_variables = format!("pi[0:99998]{assignments}\n");
