@@ -3,10 +3,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export CARGO_TERM_COLOR=never PATH="$PATH:$HOME/.cargo/bin"
 
-# Everything is compiled once: what would speed up the next build, and what debuggers read, would take a fifth of the time.
-export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 RUSTC_WRAPPER="$PWD/.ci/rustc"
+# Without bytecode, every Python process of the tests would compile its libraries again.
+unset PYTHONDONTWRITEBYTECODE
 
-# Half of the tests wait for processes and timers: more of them than there are processors keep these busy.
+# What .cargo/config.toml sets for two cores, for any number.
 export RUST_TEST_THREADS="${RUST_TEST_THREADS:-$((2 * $(nproc) + 1))}"
 
 step() { printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
@@ -23,11 +23,35 @@ install() {
     DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$@"
 }
 
+# Exports HCDDL_DATA, after downloads if need be. `left_out` skips the tests whose data is still missing.
+find_data() {
+    [ -z "${has_data:-}" ] || return 0
+    has_data=yes left_out=()
+    if [ -z "${HCDDL_DATA:-}" ] && [ -d ../shared/data ]; then
+        HCDDL_DATA=../shared/data
+    fi
+    if [ -z "${HCDDL_DATA:-}" ]; then
+        echo "left out: lab::*::four_hospitals*, whose data has no download; see tests/README.md"
+        left_out=(--skip ::four_hospitals)
+        HCDDL_DATA=target/data
+        for name in mnist fashion_mnist occupancy tinyshakespeare ud_english_ewt lidar; do
+            cargo run --quiet -- data fetch "$name" --to "$HCDDL_DATA"
+        done
+    fi
+    # Each crate's tests run in their own directory.
+    HCDDL_DATA="$(cd "$HCDDL_DATA" && pwd)"
+    export HCDDL_DATA
+    echo "data directory: $HCDDL_DATA"
+}
+
 # The longest tests of the lab, which only .ci/full runs.
 slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals
     lab::logs:: ::asynchronous_runs_survive ::peers_go_on_after_a_partition ::a_server_is_found_again
-    lab::nodes::synchronous_runs_have ::a_server_on_two_networks ::one_run_at_a_time)
+    lab::nodes::synchronous_runs_have ::a_server_on_two_networks ::one_run_at_a_time lab::sites::four_hospitals
+    lab::python:: ::connections_that_a_jump_host_drops ::odd_shells_and_homes ::hosts_that_cannot_take_part_are_named)
 
-# Likewise the longest simulations.
-slow_sweeps=(device::a_machine_with_a_gigabyte servers::a_server_that_is_lost servers::slices_repeat faults::pulling_and_compression
-    determinism::looking_ahead memory::a_slow_way_up memory::a_root_that_is_away relay::runs_repeat_continue)
+# Likewise those that load large datasets many times.
+slow_data=(::fashion_mnist_is_the_same ::every_published_study_resolves ::every_ready_study_resolves)
+
+# Likewise the tests that are marked as slow, by their names.
+mapfile -t slow_tests < <(grep -rh -A1 --include='*.rs' '#\[ignore = "slow' crates src tests | sed -n 's/.*fn \(\w*\).*/::\1/p')
