@@ -47,11 +47,12 @@ find_data() {
 # The longest tests of the lab, which only .ci/full runs.
 slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_on_without_two ::a_partition_in_mid_round_heals
     lab::logs:: ::asynchronous_runs_survive ::peers_go_on_after_a_partition ::a_server_is_found_again
-    lab::nodes::synchronous_runs_have ::a_server_on_two_networks ::one_run_at_a_time lab::sites::four_hospitals
-    lab::python:: ::connections_that_a_jump_host_drops ::odd_shells_and_homes ::hosts_that_cannot_take_part_are_named)
+    lab::nodes::synchronous_runs_have lab::real_hosts:: ::one_run_at_a_time lab::sites::four_hospitals
+    lab::python:: ::a_data_directory_must_be_the_same ::a_run_ends_with_its_controller ::hosts_that_cannot_take_part_are_named)
 
-# Likewise those that load large datasets many times.
-slow_data=(::fashion_mnist_is_the_same ::every_published_study_resolves ::every_ready_study_resolves)
+# Likewise those that load large datasets.
+slow_data=(::fashion_mnist_is_the_same ::every_published_study_resolves ::every_ready_study_resolves
+    ::the_configuration_of_the_original_hcddl)
 
 # Likewise the tests that are marked as slow, by their names.
 mapfile -t slow_tests < <(grep -rh -A1 --include='*.rs' '#\[ignore = "slow' crates src tests | sed -n 's/.*fn \(\w*\).*/::\1/p')

@@ -100,6 +100,7 @@ def test_the_source_is_what_pip_installed_from(write, record, source):
     assert _devices.installation()["source"] == source
 
 
+@pytest.mark.slow
 def test_the_api_deploys_components_of_modules_and_of_the_script(write):
     write("deployed_module.py", FOLD.format("of_module"))
     importlib.import_module("deployed_module")

@@ -127,6 +127,7 @@ def test_the_way_of_saving_changes_no_bit(way):
     assert ("1970" in other["said"] and "torn" in other["said"]) == (way == "damaged")
 
 
+@pytest.mark.slow
 def test_forecasts_beat_the_naive_ones_and_report_them_truly():
     frame = room(3000)
     save(frame)
