@@ -56,7 +56,7 @@ impl Eavesdropper {
         let update = match (message.bodies.first().map(|body| &body.data), self.codec) {
             (Some(Data::Dense(update)), _) => update.clone(),
             (Some(data), Some(codec)) => {
-                match self.tools.execute(self.worker, Work::Decode { data: data.clone(), codec }) {
+                match self.tools.execute(self.worker, Work::Decode { data: data.clone(), codec }.into()) {
                     Outcome::Decoded(update) => update,
                     _ => return Err(hidden.to_owned()),
                 }

@@ -8,6 +8,8 @@ pub mod backward;
 pub mod bond;
 #[doc(hidden)]
 pub mod evaluation;
+#[doc(hidden)]
+pub mod job;
 pub mod kinds;
 pub mod lossy;
 pub mod parts;

@@ -7,6 +7,7 @@ use hcddl_learn::Learner;
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::{Outcome, Train, Work};
 use hcddl_protocol::node::{Commit, Event, NodeState, Reason};
 use hcddl_runtime::record::order::{Entry, What};
@@ -89,7 +90,7 @@ enum Job {
     /// Under way on the pool.
     Running(Handle<Outcome>),
     /// Never ended, or cut short: computed when that is known.
-    Described(Work),
+    Described(JobSpec),
 }
 
 impl<'a> Track<'a> {
@@ -154,7 +155,7 @@ impl<'a> Carrier<'a> for Player<'a> {
         tracing::debug!("{text}");
     }
 
-    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
+    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: JobSpec) {
         self.result.moments.job_begun(node, job, work.label(), now);
         let track = &mut self.tracks[node.index()];
         let begun = match track.ends.get(&(track.life, job)) {
@@ -320,8 +321,8 @@ impl Player<'_> {
     fn outcome(&mut self, node: NodeId, job: JobId, steps: Option<u64>) -> Option<Outcome> {
         Some(match (self.tracks[node.index()].jobs.remove(&job)?, steps) {
             (Job::Running(handle), _) => self.pool.wait(handle),
-            (Job::Described(Work::Train(train)), Some(steps)) => {
-                self.core.tools.execute(node, Work::Train(Train { steps, ..train }))
+            (Job::Described(JobSpec::Work(Work::Train(train))), Some(steps)) => {
+                self.core.tools.execute(node, Work::Train(Train { steps, ..train }).into())
             }
             (Job::Described(work), _) => self.core.tools.execute(node, work),
         })

@@ -11,9 +11,10 @@ use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
 use hcddl_protocol::node::evaluation::Notice;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::kinds::{ACK, UPDATE};
 use hcddl_protocol::node::server::{PAUSED_S, PAUSES};
-use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
+use hcddl_protocol::node::work::{Outcome, Train, Trained};
 use hcddl_protocol::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -240,7 +241,7 @@ pub trait Carrier<'a> {
     /// The root says how the evaluations at its sites go.
     fn note_evaluation(&mut self, _now: Time, _root: NodeId, _notice: Notice) {}
 
-    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work);
+    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: JobSpec);
     /// Gives a job up; with `keep_partial` its result still comes, with the steps that it has finished.
     fn cancel_job(&mut self, now: Time, node: NodeId, job: JobId, keep_partial: Option<Box<Train>>);
     fn send(&mut self, now: Time, from: NodeId, to: NodeId, message: Message);
@@ -285,7 +286,8 @@ pub trait Carrier<'a> {
     ) -> Option<Commit> {
         for effect in effects {
             match effect {
-                Effect::Run { job, mut work } => {
+                Effect::Run { job, work } => {
+                    let mut work = JobSpec::from(work);
                     self.core().record_job(node, &mut work);
                     self.core().account.job_started(now, node);
                     self.start_job(now, node, job, work);

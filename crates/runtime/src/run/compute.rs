@@ -22,7 +22,7 @@ use hcddl_domain::{Data, HostId, JobId, NodeId, Params, Span, Time};
 use hcddl_learn::{HalfSizes, Learner};
 use hcddl_plan::plan::{Contention, NodePlan, Plan, Role};
 use hcddl_protocol::compress::Codec;
-use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::Work;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -196,20 +196,20 @@ impl<'a> Compute<'a> {
         now: Time,
         node: NodeId,
         job: JobId,
-        work: &Work,
+        work: &JobSpec,
         chain: &mut Chain<'_>,
     ) -> Took {
         let cost = self.job_cost(node, work);
         let begun = &mut self.state.begun[node.index()];
         // Evaluations must not shift the draws of training.
-        let is_counted = Evaluate::of(work).is_none();
+        let is_counted = !matches!(work, JobSpec::Evaluate(_));
         *begun += u64::from(is_counted);
         let number = if is_counted { *begun } else { job.0 };
-        chain.job(&Beginning { now, node, job, number, work, cost: &cost, factor: 1.0 })
+        chain.job(&Beginning { now, node, job, number, work: &work.encoded(), cost: &cost, factor: 1.0 })
     }
 
     /// Floating-point operations of a job.
-    pub fn flops(&self, node: NodeId, work: &Work) -> f64 {
+    pub fn flops(&self, node: NodeId, work: &JobSpec) -> f64 {
         self.job_cost(node, work).flops
     }
 
@@ -217,16 +217,20 @@ impl<'a> Compute<'a> {
     pub fn training_cost(&self, node: NodeId, steps: u64) -> JobCost {
         let job =
             Train { cursor: u64::from(u32::MAX), ..Train::new(Params::absent(0), steps, UpdateKind::Model) };
-        self.job_cost(node, &Work::Train(job))
+        self.work_cost(node, &Work::Train(job))
     }
 
-    pub fn job_cost(&self, node: NodeId, work: &Work) -> JobCost {
-        if let Some(job) = Evaluate::of(work) {
-            return match self.sites.baselines.get(&node).filter(|_| job.model.is_none()) {
+    pub fn job_cost(&self, node: NodeId, work: &JobSpec) -> JobCost {
+        match work {
+            JobSpec::Work(work) => self.work_cost(node, work),
+            JobSpec::Evaluate(job) => match self.sites.baselines.get(&node).filter(|_| job.model.is_none()) {
                 Some(baseline) => self.training_cost(node, baseline.times(job.version.0).total_steps()),
                 None => self.sites.evaluations.get(&node).copied().unwrap_or(JobCost::fold(0, 0)),
-            };
+            },
         }
+    }
+
+    fn work_cost(&self, node: NodeId, work: &Work) -> JobCost {
         match work {
             Work::Train(job) => {
                 let batch = self.batch(node);
@@ -300,7 +304,7 @@ impl<'a> Compute<'a> {
     /// Forward a third of the slice's share of a whole step, back the rest; the step's own costs come with the loss.
     fn slice_cost(&self, node: NodeId, step: &SliceStep) -> JobCost {
         let whole =
-            self.job_cost(node, &Work::Train(Train::new(step.params.clone(), 1, UpdateKind::Gradient)));
+            self.work_cost(node, &Work::Train(Train::new(step.params.clone(), 1, UpdateKind::Gradient)));
         let part = match step.way {
             SliceWay::Forward => 1.0 / 3.0,
             SliceWay::Turn => 1.0,
@@ -333,13 +337,13 @@ impl<'a> Compute<'a> {
     }
 
     /// Whether memory decides how long a job takes.
-    pub fn waits_for_memory(&self, node: NodeId, work: &Work) -> bool {
+    pub fn waits_for_memory(&self, node: NodeId, work: &JobSpec) -> bool {
         let device = self.device(node);
-        if self.has_step_time(node) && matches!(work, Work::Train(_)) {
+        if self.has_step_time(node) && work.training().is_some() {
             return false;
         }
-        match (work, self.predicted(node)) {
-            (Work::Train(_), Some(found)) => found.memory_share >= 0.5,
+        match (work.training(), self.predicted(node)) {
+            (Some(_), Some(found)) => found.memory_share >= 0.5,
             _ => {
                 let JobCost { flops, bytes, .. } = self.job_cost(node, work);
                 bytes / device.memory_bytes_per_second > flops / device.flops_per_second

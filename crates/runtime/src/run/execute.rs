@@ -16,7 +16,7 @@ use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_plan::registry::{Host, Registry};
 use hcddl_protocol::attack::Lie;
 use hcddl_protocol::compress::Codec;
-use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::parts::Cut;
 use hcddl_protocol::node::work::{Outcome, Train, Trained, Work};
 use hcddl_protocol::policy::{LocalMethod, fold, local};
@@ -116,21 +116,21 @@ impl Tools {
     }
 
     /// Computes a job's result.
-    pub fn execute(&self, node: NodeId, work: Work) -> Outcome {
+    pub fn execute(&self, node: NodeId, work: JobSpec) -> Outcome {
         self.execute_while(node, work, &|| true)
     }
 
     /// Puts a training job into a group with others, if that saves time.
-    pub fn join(&self, groups: &mut Groups, node: NodeId, work: &Work) -> Option<Member> {
-        let Work::Train(job) = work else { return None };
+    pub fn join(&self, groups: &mut Groups, node: NodeId, work: &JobSpec) -> Option<Member> {
+        let job = work.training()?;
         let is_plain = self.method(node).is_none() && self.fits(node, job) && job.model.values().is_some();
         is_plain.then(|| self.learner.join(groups, node, job))?
     }
 
     /// As [`Tools::execute`], of a job that may have [joined](Tools::join) a group.
-    pub fn execute_in(&self, member: Option<&Member>, node: NodeId, work: Work) -> Outcome {
+    pub fn execute_in(&self, member: Option<&Member>, node: NodeId, work: JobSpec) -> Outcome {
         match (member, work) {
-            (Some(member), Work::Train(job)) => {
+            (Some(member), JobSpec::Work(Work::Train(job))) => {
                 self.trained(node, &job, self.learner.train_in(member, node, &job))
             }
             (_, work) => self.execute(node, work),
@@ -143,12 +143,15 @@ impl Tools {
 
     /// As [`Tools::execute`]; training ends after the current step when `go_on` says no, with the steps done so
     /// far, which are those of a job with fewer steps.
-    pub fn execute_while(&self, node: NodeId, work: Work, go_on: GoOn<'_>) -> Outcome {
-        if let Some(job) = Evaluate::of(&work) {
-            let mut evaluator = self.evaluator.clone();
-            evaluator.noise = self.noise.get(&node).cloned().unwrap_or_default();
-            return Outcome::Encoded { data: Data::Coded(evaluator.answer(node, &job)), residual: None };
-        }
+    pub fn execute_while(&self, node: NodeId, work: JobSpec, go_on: GoOn<'_>) -> Outcome {
+        let work = match work {
+            JobSpec::Work(work) => work,
+            JobSpec::Evaluate(job) => {
+                let mut evaluator = self.evaluator.clone();
+                evaluator.noise = self.noise.get(&node).cloned().unwrap_or_default();
+                return Outcome::Encoded { data: Data::Coded(evaluator.answer(node, &job)), residual: None };
+            }
+        };
         match work {
             Work::Train(job) if !self.fits(node, &job) => Outcome::Failed(format!(
                 "its server sent a model of {} values, expected {}",

@@ -6,7 +6,7 @@ use hcddl_domain::{NodeId, Params, digest};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::ledger::{Cohorts, Counts, Ledger, Release};
 use hcddl_plan::plan::{Plan, Role};
-use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::{Fold, Work};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -51,13 +51,13 @@ impl<R: Runner> Core<'_, R> {
 
     /// Accounts for what a job releases. An evaluation beyond the budget loses its model, and so gives no report.
     #[inline]
-    pub(super) fn record_job(&mut self, node: NodeId, work: &mut Work) {
-        if let Work::Fold(fold) = work {
+    pub(super) fn record_job(&mut self, node: NodeId, work: &mut JobSpec) {
+        if let JobSpec::Work(Work::Fold(fold)) = work {
             self.record_release(node, fold);
-        } else if let Some(job) = Evaluate::of(work)
+        } else if let JobSpec::Evaluate(job) = work
             && !charge_evaluation(self.plan, node, &mut self.account)
         {
-            *work = Evaluate { model: Some(Params::absent(0)), ..job }.into();
+            job.model = Some(Params::absent(0));
         }
     }
 

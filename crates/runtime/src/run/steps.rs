@@ -1,6 +1,6 @@
 //! How far a job has come, for whoever shows it on another thread.
 
-use hcddl_protocol::node::work::Work;
+use hcddl_protocol::node::job::JobSpec;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Debug, Default)]
@@ -11,8 +11,8 @@ pub struct Steps {
 }
 
 impl Steps {
-    pub fn of(work: &Work) -> Self {
-        Self { all: if let Work::Train(job) = work { job.steps } else { 0 }, ..Self::default() }
+    pub fn of(work: &JobSpec) -> Self {
+        Self { all: work.training().map_or(0, |job| job.steps), ..Self::default() }
     }
 
     pub fn begin_one(&self) {

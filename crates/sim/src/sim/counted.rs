@@ -6,7 +6,8 @@ use super::heap::Pending;
 use super::jobs::{Job, Promise};
 use hcddl_domain::{JobId, NodeId, Span};
 use hcddl_learn::capability::Counted;
-use hcddl_protocol::node::work::{Outcome, Work};
+use hcddl_protocol::node::job::JobSpec;
+use hcddl_protocol::node::work::Outcome;
 use hcddl_runtime::run::carrier::Runner;
 use std::sync::{Arc, OnceLock};
 
@@ -25,16 +26,16 @@ impl Open {
 }
 
 impl<R: Runner> Conductor<'_, R> {
-    pub(super) fn is_counted(&self, work: &Work) -> bool {
+    pub(super) fn is_counted(&self, work: &JobSpec) -> bool {
         !self.plan.timing_only
-            && matches!(work, Work::Train(_))
+            && work.training().is_some()
             && self.core.tools.learner.capabilities().counted_work.is_some()
             && !self.plan.extension().has_former_costs
             && self.clock.started.is_none()
             && self.gate.is_none()
     }
 
-    pub(super) fn start_counted(&mut self, node: NodeId, job: JobId, work: Work) {
+    pub(super) fn start_counted(&mut self, node: NodeId, job: JobId, work: JobSpec) {
         let duration = if self.compute.has_step_time(node) {
             let took = self.compute.duration(self.now, node, job, &work, &mut self.rules);
             self.core.account.set_clock(self.now, node, took.clock);

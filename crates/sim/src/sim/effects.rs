@@ -8,6 +8,7 @@ use super::network::{Arrival, Sent};
 use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_plan::measure::outcome::{CommitRow, SpanKind, TimelineSpan};
 use hcddl_protocol::node::evaluation::Notice;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::{Train, Work};
 use hcddl_protocol::node::{Commit, Effect, Reason};
 use hcddl_runtime::run::RunError;
@@ -43,8 +44,8 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         self.follow_sites(root, notice);
     }
 
-    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
-        if let Work::Train(train) = &work
+    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: JobSpec) {
+        if let Some(train) = work.training()
             && !self.probe.allows(node, train.steps, &self.core.account)
         {
             if self.probe.asks_sites {
@@ -98,7 +99,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         // The same job with fewer steps has the same first steps: a job is a pure function of its description.
         let partial = Train { steps: steps.min(train.steps), ..*train };
         let key = self.jobs.next_key();
-        let result = self.begin(node, Work::Train(partial), key, false);
+        let result = self.begin(node, Work::Train(partial).into(), key, false);
         let duration = now.since(entry.started);
         let label = entry.label;
         let started = entry.started;
@@ -193,7 +194,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
 
 impl<R: Runner> Conductor<'_, R> {
     /// Starts the real computation behind a job.
-    fn begin(&mut self, node: NodeId, work: Work, key: u64, real: bool) -> Promise {
+    fn begin(&mut self, node: NodeId, work: JobSpec, key: u64, real: bool) -> Promise {
         if real {
             let (tools, sender) = (self.core.tools.clone(), self.clock.sender.clone());
             return Promise::Running(self.pool.start(move || {
@@ -213,7 +214,7 @@ impl<R: Runner> Conductor<'_, R> {
         }
         let tools = Arc::clone(&self.core.tools);
         let is_small = self.compute.flops(node, &work) < SMALL_FLOPS
-            && !(matches!(work, Work::Train(_)) && tools.learner.capabilities().has_slow_jobs);
+            && !(work.training().is_some() && tools.learner.capabilities().has_slow_jobs);
         let member = tools.join(&mut self.groups, node, &work);
         let execute = move || tools.execute_in(member.as_ref(), node, work);
         Promise::Running(if is_small { self.pool.later(execute) } else { self.pool.start(execute) })

@@ -105,7 +105,7 @@ impl<R: Runner> Conductor<'_, R> {
 
     pub(super) fn follow_sites(&mut self, root: NodeId, notice: Notice) {
         let mut answered = None;
-        if let Notice::Answered(version, Some(model), _) = &notice {
+        if let Notice::Answered(version, model, _) = &notice {
             self.keep_models(*version, &BTreeMap::from([(root, model.clone())]));
             answered = Some(*version);
         }

@@ -6,6 +6,7 @@ use super::heap::Pending;
 use super::jobs::Promise;
 use hcddl_domain::{NodeId, Params, Version};
 use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::{Outcome, Train, Work};
 use hcddl_runtime::run::carrier::Runner;
 use hcddl_runtime::run::execute::Tools;
@@ -25,17 +26,18 @@ pub(super) enum LongWork {
 }
 
 impl LongWork {
-    pub fn of(work: &Work) -> Option<Self> {
+    pub fn of(work: &JobSpec) -> Option<Self> {
         match work {
-            Work::Train(job) => Some(Self::Train(Box::new(job.clone()))),
-            other => Evaluate::of(other).map(|job| Self::Evaluate(job.version, job.model)),
+            JobSpec::Work(Work::Train(job)) => Some(Self::Train(Box::new(job.clone()))),
+            JobSpec::Work(_) => None,
+            JobSpec::Evaluate(job) => Some(Self::Evaluate(job.version, job.model.clone())),
         }
     }
 
-    fn to_work(&self) -> Work {
+    fn to_work(&self) -> JobSpec {
         match self.clone() {
-            Self::Train(job) => Work::Train(*job),
-            Self::Evaluate(version, model) => Evaluate { version, model }.into(),
+            Self::Train(job) => Work::Train(*job).into(),
+            Self::Evaluate(version, model) => JobSpec::Evaluate(Evaluate { version, model }),
         }
     }
 }

@@ -6,7 +6,8 @@ use super::world::{Asked, World};
 use crate::transport::links::Stamp;
 use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token, digest};
 use hcddl_protocol::node::evaluation::Notice;
-use hcddl_protocol::node::work::{Train, Work};
+use hcddl_protocol::node::job::JobSpec;
+use hcddl_protocol::node::work::Train;
 use hcddl_protocol::node::{Commit, Metric, Reason};
 use hcddl_runtime::record::order::{Entry, What};
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
@@ -37,8 +38,8 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         }
     }
 
-    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: Work) {
-        if matches!(&work, Work::Train(train) if !self.books.allows(train.steps, &self.core.account)) {
+    fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: JobSpec) {
+        if work.training().is_some_and(|train| !self.books.allows(train.steps, &self.core.account)) {
             return self.spent();
         }
         let is_full = |error: &anyhow::Error| {

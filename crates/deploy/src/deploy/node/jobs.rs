@@ -3,7 +3,7 @@
 use super::world::Done;
 use crate::deploy::trace::size_of;
 use hcddl_domain::{JobId, NodeId, Time};
-use hcddl_protocol::node::work::Work;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_runtime::run::jobs::{self, Begun};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,17 +46,14 @@ impl Jobs {
     pub fn begin(
         &mut self,
         (node, job): (NodeId, JobId),
-        work: &Work,
+        work: &JobSpec,
         now: Time,
         not_before: Time,
     ) -> (u64, Arc<AtomicBool>) {
         let stop = Arc::new(AtomicBool::new(false));
-        let steps = match work {
-            Work::Train(train) => Some(train.steps),
-            _ => None,
-        };
+        let steps = work.training().map(|train| train.steps);
         let (started, label) = (now, work.label());
-        let size = size_of(work);
+        let size = size_of(&work.encoded());
         let running = Running { node, job, started, label, not_before, steps, size, stop: Arc::clone(&stop) };
         (self.running.insert(running), stop)
     }

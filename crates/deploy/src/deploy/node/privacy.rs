@@ -9,7 +9,7 @@ use hcddl_learn::data::table::Refusal;
 use hcddl_plan::measure::privacy::Usage;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Work;
-use hcddl_protocol::node::evaluation::Evaluate;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_runtime::record::order::{self, What};
 use hcddl_runtime::run::carrier::{Core, Runner};
 
@@ -57,9 +57,9 @@ fn reconstruct<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Resu
 }
 
 /// Makes the cost of a job durable. The job must not begin if this fails, or if the site's budget makes it return false.
-pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) -> anyhow::Result<bool> {
+pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &JobSpec) -> anyhow::Result<bool> {
     let written = match work {
-        Work::Train(train) if core.plan.learning.rule.privacy.is_some() => {
+        JobSpec::Work(Work::Train(train)) if core.plan.learning.rule.privacy.is_some() => {
             let usage = Usage::of(core.tools.learner.as_ref(), place.me, train.steps, 0);
             if let Some(why) = (Charge { run: place.run_name(), plan: core.plan, usage }).refusal(true)? {
                 let text = format!("the site's rule `budget` ends the run: {why}");
@@ -69,9 +69,10 @@ pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &Work) 
             }
             write(place, core, train.steps)
         }
-        Work::Fold(fold) if fold.rule.privacy().is_some() => write(place, core, 0),
-        _ if core.plan.privacy().site_scores.multiplier().is_some()
-            && Evaluate::of(work).and_then(|job| job.model).is_some_and(|model| !model.is_empty()) =>
+        JobSpec::Work(Work::Fold(fold)) if fold.rule.privacy().is_some() => write(place, core, 0),
+        JobSpec::Evaluate(job)
+            if core.plan.privacy().site_scores.multiplier().is_some()
+                && job.model.as_ref().is_some_and(|model| !model.is_empty()) =>
         {
             record_evaluation(place, core.plan)
         }

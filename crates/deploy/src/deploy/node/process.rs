@@ -10,8 +10,7 @@ use crate::deploy::deployment::{Deployment, NodeProgress};
 use crate::deploy::{node_file, site};
 use crate::transport::links::{Input, Links, Stamp, Traffic};
 use hcddl_domain::{Message, NodeId, Span, Time};
-use hcddl_protocol::node::evaluation::Evaluate;
-use hcddl_protocol::node::work::Work;
+use hcddl_protocol::node::job::JobSpec;
 use hcddl_runtime::record::order::{Entry, OrderLog};
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::execute::Tools;
@@ -164,9 +163,9 @@ impl World for Process {
 
     fn compute(&mut self, tools: &Tools, Asked { node, job, key, work }: Asked, stop: Arc<AtomicBool>) {
         let (tools, results) = (tools.clone(), self.results.clone());
-        let threads = if Evaluate::of(&work).is_some() { &self.evaluations } else { &self.threads };
+        let threads = if matches!(work, JobSpec::Evaluate(_)) { &self.evaluations } else { &self.threads };
         let steps = Arc::new(Steps::of(&work));
-        if matches!(work, Work::Train(_)) {
+        if work.training().is_some() {
             self.training = (Instant::now(), Arc::clone(&steps));
         }
         threads.spawn_fifo(move || {

@@ -5,7 +5,8 @@ use super::checkpoint::Saved;
 use crate::deploy::deployment::NodeProgress;
 use crate::transport::links::{Input, Stamp, Traffic};
 use hcddl_domain::{JobId, Message, NodeId, Span};
-use hcddl_protocol::node::work::{Outcome, Work};
+use hcddl_protocol::node::job::JobSpec;
+use hcddl_protocol::node::work::Outcome;
 use hcddl_runtime::record::order::Entry;
 use hcddl_runtime::run::carrier::Runner;
 use hcddl_runtime::run::execute::Tools;
@@ -69,7 +70,7 @@ pub struct Asked {
     pub job: JobId,
     /// Tells it from another one to which the node gives the same name later.
     pub key: u64,
-    pub work: Work,
+    pub work: JobSpec,
 }
 
 /// A result, on its way to the node.

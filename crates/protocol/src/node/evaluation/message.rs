@@ -112,8 +112,10 @@ impl Request {
 #[derive(Debug)]
 pub enum Notice {
     Asked(Version, Params),
-    /// The model, which is `None` for the baselines, and the report of each site that answered.
-    Answered(Version, Option<Params>, BTreeMap<NodeId, Coded>),
+    /// With the report of each site that answered.
+    Answered(Version, Params, BTreeMap<NodeId, Coded>),
+    /// The reports on the models that the sites trained alone.
+    Baselines(Version, BTreeMap<NodeId, Coded>),
     /// Only evaluations follow.
     TrainingEnded(Reason),
 }
@@ -123,10 +125,22 @@ const ANSWERED: Kind = Kind::new("eval_answered");
 const ENDED: Kind = Kind::new("training_ended");
 
 impl Notice {
+    pub(super) fn of_reports(
+        version: Version,
+        model: Option<Params>,
+        reports: BTreeMap<NodeId, Coded>,
+    ) -> Self {
+        match model {
+            Some(model) => Self::Answered(version, model, reports),
+            None => Self::Baselines(version, reports),
+        }
+    }
+
     pub(super) fn effect(self, cx: &Cx) -> Effect {
         let (kind, version, model, reports) = match self {
             Self::Asked(version, model) => (ASKED, version, Some(model), BTreeMap::new()),
-            Self::Answered(version, model, reports) => (ANSWERED, version, model, reports),
+            Self::Answered(version, model, reports) => (ANSWERED, version, Some(model), reports),
+            Self::Baselines(version, reports) => (ANSWERED, version, None, reports),
             Self::TrainingEnded(reason) => (ENDED, Version(reason.code()), None, BTreeMap::new()),
         };
         let mut message = Message::control(kind, Head { version, ..Head::default() }).and(model);
@@ -152,7 +166,7 @@ impl Notice {
             Reason::from_code(version.0).map(Self::TrainingEnded)
         } else {
             let reports = message.bodies.into_iter().filter_map(|body| coded(body.data));
-            Some(Self::Answered(
+            Some(Self::of_reports(
                 version,
                 model,
                 reports.map(|report| (NodeId(report.len as u32), report)).collect(),

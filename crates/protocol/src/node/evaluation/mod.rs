@@ -3,14 +3,13 @@
 //!
 //! Reports are opaque here. The root hands them to its carrier, which answers with `Event::Stop` if the target is reached.
 
-mod job;
 mod message;
 mod relay;
 mod root;
 mod server;
 mod site;
 
-pub use job::Evaluate;
+pub use super::job::Evaluate;
 pub use message::{Notice, REQUEST, RESULT, report};
 pub use root::{RootConfig, Schedule};
 pub use server::{ENABLE, EvaluatingServer, Routes};

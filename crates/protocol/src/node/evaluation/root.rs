@@ -149,7 +149,7 @@ impl Root {
         {
             if let Some(Open { request, reports, .. }) = relay.state.open.pop_front() {
                 self.state.reported = request.id.version;
-                out.push(Notice::Answered(request.id.version, request.model, reports).effect(cx));
+                out.push(Notice::of_reports(request.id.version, request.model, reports).effect(cx));
                 self.state.is_being_judged = self.config.has_target;
                 out.0.extend(
                     self.config.has_target.then_some(Effect::SetTimer { after: Span(1), token: JUDGED }),

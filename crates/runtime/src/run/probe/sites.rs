@@ -44,7 +44,7 @@ impl Probe<'_> {
                     );
                 }
             }
-            Notice::Answered(version, Some(model), reports) => {
+            Notice::Answered(version, model, reports) => {
                 let count = self.state.awaited.partition_point(|row| row.version <= version);
                 let row = self.state.awaited.drain(..count).next_back();
                 if let Some(mut row) = row.filter(|row| row.version == version) {
@@ -54,7 +54,7 @@ impl Probe<'_> {
                     self.conclude(row, Some(model), observer);
                 }
             }
-            Notice::Answered(_, None, reports) => {
+            Notice::Baselines(_, reports) => {
                 let reports = self.decode(reports);
                 if let Some(summary) = &mut self.state.summary {
                     Scorer::new(self.plan, self.tools.learner.as_ref())

@@ -1,0 +1,78 @@
+//! A job as a carrier runs it. Nodes ask for jobs with the closed [`Work`], in which newer kinds are encoded as reserved
+//! codecs. Only this file knows that encoding.
+
+use super::{Train, Work};
+use hcddl_domain::{Params, Version};
+use std::borrow::Cow;
+
+const MODEL: u16 = u16::MAX;
+const BASELINE: u16 = u16::MAX - 1;
+pub(super) const FIRST_RESERVED_CODEC: u16 = BASELINE;
+
+#[derive(Clone, Debug)]
+pub enum JobSpec {
+    Work(Work),
+    Evaluate(Evaluate),
+}
+
+/// A site's evaluation. Its outcome is `Outcome::Encoded` with the report, which is empty if the site does not answer.
+#[derive(Clone, Debug)]
+pub struct Evaluate {
+    pub version: Version,
+    /// `None` for the model that the site trains alone, for as long as that version took.
+    pub model: Option<Params>,
+}
+
+impl Evaluate {
+    pub const LABEL: &'static str = "evaluate";
+}
+
+impl JobSpec {
+    #[inline]
+    #[must_use]
+    pub fn training(&self) -> Option<&Train> {
+        if let Self::Work(Work::Train(job)) = self { Some(job) } else { None }
+    }
+
+    /// Its name on a timeline.
+    #[inline]
+    #[must_use]
+    pub fn label(&self) -> &'static str {
+        match self {
+            Self::Work(work) => work.label(),
+            Self::Evaluate(_) => Evaluate::LABEL,
+        }
+    }
+
+    /// For released interfaces that take a [`Work`].
+    #[inline]
+    #[must_use]
+    pub fn encoded(&self) -> Cow<'_, Work> {
+        match self {
+            Self::Work(work) => Cow::Borrowed(work),
+            Self::Evaluate(job) => Cow::Owned(job.clone().into()),
+        }
+    }
+}
+
+impl From<Work> for JobSpec {
+    #[inline]
+    fn from(work: Work) -> Self {
+        match work {
+            Work::Encode { tensor, codec: codec @ FIRST_RESERVED_CODEC.., counter, .. } => {
+                Self::Evaluate(Evaluate {
+                    version: Version(counter),
+                    model: (codec == MODEL).then_some(tensor),
+                })
+            }
+            work => Self::Work(work),
+        }
+    }
+}
+
+impl From<Evaluate> for Work {
+    fn from(Evaluate { version, model }: Evaluate) -> Self {
+        let codec = if model.is_some() { MODEL } else { BASELINE };
+        Self::Encode { tensor: model.unwrap_or(Params::absent(0)), residual: None, codec, counter: version.0 }
+    }
+}
