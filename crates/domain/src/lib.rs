@@ -4,6 +4,8 @@
 
 #[doc(hidden)]
 pub mod addition;
+#[doc(hidden)]
+pub mod behaviour;
 pub mod by_node;
 mod by_update;
 pub mod choice;

@@ -2,6 +2,7 @@
 
 use super::files::Source;
 use super::model::misfit;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::documents;
 use hcddl_learn::data::table::ModelNeeds;
@@ -45,7 +46,7 @@ pub(super) fn with_defaults(config: &Config, data: &Choice) -> Choice {
             // A classifier truncates new text as it did in training, so its length is recorded.
             let is_labelled =
                 config.family() == Family::Bert || data.options.get("label").is_some_and(Value::is_string);
-            let length = match ModelNeeds::take(&mut data.clone()).is_former {
+            let length = match ModelNeeds::take(&mut data.clone()).behaviour.has(Legacy::ChatsCutIntoRows) {
                 true => Some(documents::LENGTH),
                 false => is_labelled.then_some(documents::RECORD_LENGTH),
             };

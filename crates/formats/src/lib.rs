@@ -16,7 +16,7 @@ mod workbook;
 use hcddl_data::dataset::readers::Readers;
 
 const READERS: Readers = Readers {
-    parquet: |path, is_former| Ok(Box::new(parquet::Parquet::open(path, is_former)?)),
+    parquet: |path, has_inexact_cells| Ok(Box::new(parquet::Parquet::open(path, has_inexact_cells)?)),
     workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
     image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
     floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),

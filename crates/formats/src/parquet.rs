@@ -159,10 +159,10 @@ fn reader(path: &Path) -> Result<SerializedFileReader<File>> {
 }
 
 impl Parquet {
-    pub fn open(path: &Path, is_former: bool) -> Result<Self> {
+    pub fn open(path: &Path, has_inexact_cells: bool) -> Result<Self> {
         let (mut columns, mut repeated, file) = (Vec::new(), Vec::new(), reader(path)?);
         let metadata = file.metadata().file_metadata();
-        let durations = crate::durations::ticks(metadata).filter(|_| !is_former).unwrap_or_default();
+        let durations = crate::durations::ticks(metadata).filter(|_| !has_inexact_cells).unwrap_or_default();
         for (at, column) in metadata.schema_descr().columns().iter().enumerate() {
             let name = column.path().string();
             match column.max_rep_level() {
@@ -172,7 +172,7 @@ impl Parquet {
                     meaning: durations.get(&name).map_or(Meaning::of(column), |ticks| Meaning::Scaled(ticks * DAY_SECONDS)),
                     name,
                     is_utc: matches!(column.logical_type_ref(), Some(LogicalType::Timestamp(time)) if time.is_adjusted_to_u_t_c),
-                    keeps_digits: !is_former,
+                    keeps_digits: !has_inexact_cells,
                     present: column.max_def_level(),
                 }),
                 _ => repeated.push(name),

@@ -3,6 +3,7 @@
 use super::TuneOptions;
 use super::state::{BASELINE, Phase};
 use super::task::Task;
+use hcddl_domain::behaviour::{Behaviour, Legacy, Revision};
 use hcddl_plan::measure::evaluation::DETAILED;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -14,8 +15,8 @@ pub struct Rules {
     /// Consecutive evaluations that must meet the target during selection.
     pub hold: u32,
     pub needs_all_sites: bool,
-    /// A search of 0.2.0 goes on with the stages that it would have had.
-    pub is_former: bool,
+    #[serde(rename = "is_former")]
+    pub behaviour: Behaviour,
 }
 
 impl Rules {
@@ -23,17 +24,18 @@ impl Rules {
         Self {
             hold: options.hold.unwrap_or(HOLD),
             needs_all_sites: !options.allow_unused_sites,
-            is_former: false,
+            behaviour: Behaviour::default(),
         }
     }
 
     pub fn former() -> Self {
-        Self { hold: 1, needs_all_sites: false, is_former: true }
+        Self { hold: 1, needs_all_sites: false, behaviour: Behaviour::of(Revision::THIRD) }
     }
 
     /// Whether a search with these rules can go on with these options.
     pub fn fit(self, options: &TuneOptions) -> bool {
-        self == Self::of(options) || self.is_former && options.hold.is_none_or(|hold| hold == 1)
+        self == Self::of(options)
+            || self.behaviour.has(Legacy::UncheckedSearch) && options.hold.is_none_or(|hold| hold == 1)
     }
 }
 
@@ -58,7 +60,7 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
         return;
     }
     let written = scenario["evaluation"].take();
-    let is_as_written = phase == Phase::Test && !rules.is_former;
+    let is_as_written = phase == Phase::Test && !rules.behaviour.has(Legacy::UncheckedSearch);
     let every = if is_as_written && candidate == BASELINE && own.every > 0 {
         own.every.into()
     } else {
@@ -66,7 +68,7 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
     };
     // Other metrics cost time, and some read test data. Those of sites decide the size of their reports.
     let mut metrics = vec!["accuracy", "loss"];
-    let is_at_sites = task.plan.extension().asks_sites && !rules.is_former;
+    let is_at_sites = task.plan.extension().asks_sites && !rules.behaviour.has(Legacy::FreeSiteEvaluation);
     if !metrics.contains(&target.base()) && !DETAILED.contains(&target.base()) {
         metrics = own.metrics.iter().map(String::as_str).collect();
     } else if is_at_sites {

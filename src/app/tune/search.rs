@@ -9,6 +9,7 @@ use super::state::{BASELINE, Candidate, Phase, Run, Stage, State};
 use super::task::Task;
 use super::{Budget, Objective, TuneOptions, verdict};
 use crate::app::Usage;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Stream, math};
 use hcddl_sim::study::trial::Trial;
 use serde_json::json;
@@ -75,13 +76,13 @@ impl Search<'_> {
     }
 
     pub fn is_plain(&self, candidate: &Candidate) -> bool {
-        !self.task.rules.is_former
+        !self.task.rules.behaviour.has(Legacy::UncheckedSearch)
             && candidate.point.as_ref().is_some_and(|point| self.space.plain(point).as_ref() == Some(point))
     }
 
     /// Whether plain FedAvg is a part of the space.
     pub fn has_plain(&self) -> bool {
-        !self.task.rules.is_former
+        !self.task.rules.behaviour.has(Legacy::UncheckedSearch)
             && self.space.origin().is_some_and(|origin| self.space.plain(&origin).is_some())
     }
 

@@ -5,6 +5,7 @@ use super::state::{BASELINE, Phase, Run, SiteRun, Stage, State, Store};
 use super::task::Task;
 use super::{Budget, rules};
 use crate::app::{self, CancelToken, Context, Ending, ErrorKind, Event, StudyOptions, Usage};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_runtime::record::provenance::{Provenance, code_fingerprint};
 use hcddl_runtime::run::probe::FINAL_EVALUATION;
@@ -202,7 +203,7 @@ fn condense(finished: &Finished, stage: &Stage, task: &Task<'_>) -> Run {
     // A lucky initial model costs nothing, and says nothing about a setting.
     let reached = reached.filter(|point| point.version > 0 || stage.phase == Phase::Baseline);
     let candidate = stage.candidates[number / stage.seeds.len()];
-    let is_judged = stage.phase != Phase::Test && !task.rules.is_former;
+    let is_judged = stage.phase != Phase::Test && !task.rules.behaviour.has(Legacy::UncheckedSearch);
     let needs_all_sites = is_judged
         && candidate != BASELINE
         && task.rules.needs_all_sites

@@ -4,6 +4,7 @@ use super::TuneOptions;
 use super::rules::Rules;
 use crate::app::diagnosis::CentralEvaluation;
 use crate::app::{Context, Overrides, session};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, OptionError};
@@ -164,8 +165,11 @@ impl<'a> Task<'a> {
         let epochs = self.local_steps(plan) as f64 / self.epoch as f64 * updates as f64 / children as f64;
         let own = Some(self.plan.evaluation.every).filter(|every| *every > 0);
         // Sites that are not given a version to train on must be sent it, so they are asked about once for each of their jobs.
-        let least =
-            if plan.extension().asks_sites && !self.rules.is_former { children / updates.max(1) } else { 1 };
+        let least = if plan.extension().asks_sites && !self.rules.behaviour.has(Legacy::FreeSiteEvaluation) {
+            children / updates.max(1)
+        } else {
+            1
+        };
         ((0.1 / epochs) as u64).clamp(1, own.unwrap_or(u64::MAX)).max(least as u64)
     }
 

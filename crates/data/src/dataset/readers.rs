@@ -18,7 +18,7 @@ type OpenWorkbook = fn(&Path, sheet: Option<&str>, columns: &[&str]) -> Opened<d
 /// A reader for each format that needs a large library.
 pub struct Readers {
     /// Runs and models of 0.2.0 read durations as ticks, and round long integers.
-    pub parquet: fn(&Path, is_former: bool) -> Opened<dyn Source, TableError>,
+    pub parquet: fn(&Path, has_inexact_cells: bool) -> Opened<dyn Source, TableError>,
     pub workbook: OpenWorkbook,
     pub image: fn(&Path, background: u8) -> Opened<dyn Image>,
     /// An image as it is stored, without orientation or background.

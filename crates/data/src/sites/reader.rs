@@ -6,6 +6,7 @@ use crate::dataset::documents::{self, Corpus, Encoder};
 use crate::dataset::table::{self, Agreement, SITE_MIN_COUNT, Summary, TableData, TableError, TableOptions};
 use crate::dataset::{BuildData, DataContext, DataOptions, DataSet, folders};
 use crate::options::common;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Choice, OptionError, Tables};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -170,7 +171,8 @@ impl<'a> SiteReader<'a> {
         options.test = options.test.map(|test| folder.join(test));
         if options.train.as_os_str().is_empty() {
             let (train, test) = table::files_in(folder).map_err(|error| self.error(error))?;
-            let former = table::former_table(folder).filter(|_| options.needs.is_former && train == folder);
+            let former = table::former_table(folder)
+                .filter(|_| options.needs.behaviour.has(Legacy::PlainFolders) && train == folder);
             (options.train, options.test) = (former.unwrap_or(train), options.test.or(test));
         } else {
             options.train = folder.join(&options.train);

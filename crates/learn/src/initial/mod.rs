@@ -10,6 +10,7 @@ use crate::description::{Description, FORMAT, KEY};
 use crate::model::{mlp, pretrained};
 use crate::plan::LearningPlan;
 use crate::safetensors::{PRIVACY, THRESHOLD};
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::{Choice, OptionError};
 use serde_json::{Map, Value};
 
@@ -49,7 +50,9 @@ fn trains_head(model: &Choice) -> bool {
 impl Record {
     /// Reads the header alone. `None` for plain weights, and for a file that loading them will refuse.
     pub fn of(plan: &LearningPlan) -> Option<Self> {
-        let path = plan.init_from.as_ref().filter(|_| !ModelNeeds::take(&mut plan.data.clone()).is_former)?;
+        let path = plan.init_from.as_ref().filter(|_| {
+            !ModelNeeds::take(&mut plan.data.clone()).behaviour.has(Legacy::InitialWeightsOnly)
+        })?;
         let header = crate::safetensors::header(path)?;
         let entry = |key: &str| header["__metadata__"][key].as_str();
         let description: Description = serde_json::from_str(entry(KEY)?).ok()?;
@@ -195,7 +198,7 @@ impl LearningPlan {
         needs.has_embeddings = mlp::embedding(&model).is_some();
         needs.is_dense = crate::data::table::log::has_windows(&data)
             && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
-        if data.name == "table" || data.name == "documents" && needs.is_former {
+        if data.name == "table" || data.name == "documents" && needs.behaviour != Behaviour::default() {
             needs.put(&mut data);
         }
         (model, data)

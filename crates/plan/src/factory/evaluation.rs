@@ -3,6 +3,7 @@
 use super::{Begin, Factory};
 use crate::plan::Role;
 use hcddl_domain::NodeId;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_protocol::node::Node;
 use hcddl_protocol::node::evaluation::{
     EvaluatingServer, EvaluatingSite, EvaluationState, RootConfig, Routes,
@@ -52,7 +53,7 @@ impl Factory<'_> {
                     has_baselines: plan.evaluation.baselines,
                     incarnation,
                     init: self.init.clone(),
-                    is_dormant: plan.extension().has_former_costs,
+                    is_dormant: plan.behaviour().has(Legacy::FreeSiteEvaluation),
                 });
                 let routes =
                     Routes { parent, sites: self.sites_below(id), all_sites: plan.learning.shards as u64 };

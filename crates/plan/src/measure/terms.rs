@@ -3,6 +3,7 @@
 use super::ledger::Spent;
 use super::outcome::Summary;
 use crate::plan::Plan;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::text::in_cell;
 use hcddl_learn::protection::Protection;
 use hcddl_learn::safetensors::{PRIVACY, THRESHOLD, with_metadata};
@@ -105,7 +106,7 @@ impl PrivacyTerms {
                 .map(|(what, _)| what.to_owned())
                 .collect(),
             charged_in_full: Vec::new(),
-            may_be_too_low: plan.privacy().is_former,
+            may_be_too_low: plan.behaviour().has(Legacy::SplitsByPosition),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::{Plan, Target};
 use hcddl_cluster::device::Limits;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{HostId, NodeId};
 use hcddl_protocol::node::evaluation::Schedule;
 use std::collections::BTreeSet;
@@ -15,8 +16,7 @@ pub struct Extension {
     pub target: Option<Target>,
     /// Whether the root asks its sites to evaluate.
     pub asks_sites: bool,
-    /// Whether the run began under 0.2.0 or earlier, whose simulations charged nothing for evaluations and privacy noise.
-    pub has_former_costs: bool,
+    pub behaviour: Behaviour,
     /// Whether every server waits for the same updates, however fast they come.
     pub is_synchronous: bool,
     /// Each holds from its host up to the next entry's.
@@ -70,6 +70,12 @@ impl Plan {
     #[must_use]
     pub fn extension(&self) -> &Extension {
         &self.evaluation.extension
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn behaviour(&self) -> Behaviour {
+        self.extension().behaviour
     }
 
     #[doc(hidden)]

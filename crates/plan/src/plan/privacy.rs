@@ -9,8 +9,6 @@ pub struct PrivacyPlan {
     pub site_scores: SiteScores,
     /// Whether the scenario writes `deploy.noise: secret` for a learner of the user's.
     pub has_secret_generators: bool,
-    /// Whether the run began under 0.2.0 or earlier. It keeps its splits and its noise, and its epsilon may be too low.
-    pub is_former: bool,
 }
 
 /// How the sites report their evaluations.

@@ -16,6 +16,7 @@ use first_epoch::FirstEpoch;
 use hcddl_cluster::device::efficiency::LARGE_STEP;
 use hcddl_cluster::device::{JobCost, Predicted, Profile, SlowPhases, Temperature};
 use hcddl_cluster::net::{FabricState, FlowId, FlowSpec, PortId, Ports, Way};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::work::{Around, Cost, HalfStep, SliceStep, SliceWay, Train, UpdateKind};
 use hcddl_domain::{Data, HostId, JobId, NodeId, Params, Span, Time};
@@ -114,7 +115,7 @@ impl<'a> Compute<'a> {
         coding.for_each(|node| several[node.host.index()] = true);
         // A site evaluates on a thread of its own, which slows its training only if the device has no other.
         let sites = SiteJobs::of(plan, learner);
-        for site in sites.evaluations.keys().filter(|_| !plan.extension().has_former_costs) {
+        for site in sites.evaluations.keys().filter(|_| !plan.behaviour().has(Legacy::FreeSiteEvaluation)) {
             let host = plan.nodes[site.index()].host.index();
             several[host] |=
                 plan.hosts[host].device.threads == 1 && plan.hosts[host].device.flops_per_second.is_finite();

@@ -2,6 +2,7 @@
 //! codecs, so it may run on any thread at any time.
 
 use super::scoring::Evaluator;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::work::{
@@ -375,8 +376,7 @@ fn methods(
     tensors: &[(String, Vec<usize>)],
     statistics: &[Range<usize>],
 ) -> Result<Methods, OptionError> {
-    // A run of 0.2.0 goes on with the personal layers that it began with.
-    let statistics = if plan.extension().has_former_costs { &[] } else { statistics };
+    let statistics = if plan.behaviour().has(Legacy::PersonalLayersByName) { &[] } else { statistics };
     let fitted = |tier: &TierPlan| {
         let Some(method) = registry.method_of_tier(tier)? else { return Ok(None) };
         let fitted = method.fitted_to_roles(tensors, statistics);

@@ -1,6 +1,7 @@
 //! Gives jobs their privacy noise and keeps the servers' ledgers, alike in simulations, deployments and replays.
 
 use super::carrier::{Core, Runner};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::rng::derived;
 use hcddl_domain::{NodeId, Params, digest};
 use hcddl_plan::measure::account::Account;
@@ -68,7 +69,7 @@ impl<R: Runner> Core<'_, R> {
         let ledger = self.account.ledgers.entry(server).or_default();
         let model = digest::of_values(fold.base.values().unwrap_or_default()).0 as u64;
         // The model alone would name the same noise for all seeds that start from one file.
-        let salt = if self.plan.privacy().is_former {
+        let salt = if self.plan.behaviour().has(Legacy::UnsaltedNoise) {
             0
         } else {
             derived(self.plan.seeds.data, self.plan.seeds.init)

@@ -11,6 +11,7 @@ pub use results::{FINAL_EVALUATION, OF_EACH_NODE, Reached, spread};
 use super::execute::Tools;
 use super::pool::{Handle, Pool};
 use super::scoring::Evaluator;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Params, Table, Time, Version};
 use hcddl_learn::Split;
 use hcddl_learn::local::NotFinite;
@@ -184,7 +185,7 @@ impl<'a> Probe<'a> {
 
     /// A probe that is shown the books of all nodes, as only the simulator can.
     pub fn of_all(self) -> Self {
-        let asks_sites = self.asks_sites && !self.plan.extension().has_former_costs;
+        let asks_sites = self.asks_sites && !self.plan.behaviour().has(Legacy::FreeSiteEvaluation);
         Self { sees_all: true, asks_sites, may_overshoot: asks_sites, ..self }
     }
 
@@ -310,8 +311,7 @@ impl<'a> Probe<'a> {
 
     /// Starts the evaluation of a model on the test split, and on the validation split if there is one.
     fn measure(&self, pool: &mut Pool, model: &Params, suffix: &str, to: &mut Vec<Measured>) {
-        // Up to 0.2.0, the validation samples of all sites were pushed to the root.
-        if self.asks_sites && !self.plan.extension().has_former_costs
+        if self.asks_sites && !self.plan.behaviour().has(Legacy::FreeSiteEvaluation)
             || self.plan.evaluation.on_validation && self.is_at_sites()
         {
             return;

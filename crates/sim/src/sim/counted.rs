@@ -4,6 +4,7 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{JobId, NodeId, Span};
 use hcddl_learn::capability::Counted;
 use hcddl_protocol::node::job::JobSpec;
@@ -30,7 +31,7 @@ impl<R: Runner> Conductor<'_, R> {
         !self.plan.timing_only
             && work.training().is_some()
             && self.core.tools.learner.capabilities().counted_work.is_some()
-            && !self.plan.extension().has_former_costs
+            && !self.plan.behaviour().has(Legacy::DeclaredCosts)
             && self.clock.started.is_none()
             && self.gate.is_none()
     }

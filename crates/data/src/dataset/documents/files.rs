@@ -5,6 +5,7 @@ use super::read::Format;
 use crate::dataset::files::wrong;
 use crate::dataset::images::{name, select};
 use hcddl_domain::OptionError;
+use hcddl_domain::behaviour::Legacy;
 use std::path::{Path, PathBuf};
 
 pub(super) const EXTENSIONS: &str = ".txt, .md, .json, .jsonl, .csv, .tsv, .parquet or .xlsx";
@@ -35,7 +36,7 @@ impl Files {
             return Ok(all);
         }
         all.train.retain(|file| !all.test.contains(file));
-        let held_out: &[&[&str]] = match options.is_former {
+        let held_out: &[&[&str]] = match options.behaviour.has(Legacy::PlainFolders) {
             true if options.train.is_some() || test.is_some() => &[],
             true => &[&["test"]],
             // Among notes, such words are ordinary ones.
@@ -44,7 +45,8 @@ impl Files {
         };
         for words in held_out {
             let is_held = |file: &mut PathBuf| {
-                has_word(file, words) && (options.is_former || !has_word(file, &["train"]))
+                has_word(file, words)
+                    && (options.behaviour.has(Legacy::PlainFolders) || !has_word(file, &["train"]))
             };
             let named: Vec<_> = all.train.extract_if(.., is_held).collect();
             match all.test.is_empty() && (options.test_fraction.is_none() || options.train.is_none()) {
@@ -60,12 +62,14 @@ impl Files {
         if !path.is_dir() {
             return Ok(vec![path.to_owned()]);
         }
-        let is_read = |format| format != Format::Binary || !options.is_former;
+        let is_read = |format| format != Format::Binary || !options.behaviour.has(Legacy::PlainFolders);
         let mut found =
             select(path, |file| !file.is_dir() && Format::of(file).is_some_and(is_read), &mut self.unread)?;
         let describes =
             |file: &Path| ABOUT.contains(&name(file).to_lowercase().split('.').next().unwrap_or_default());
-        self.left_out += found.extract_if(.., |file| describes(file) && !options.is_former).count();
+        self.left_out += found
+            .extract_if(.., |file| describes(file) && !options.behaviour.has(Legacy::PlainFolders))
+            .count();
         if found.is_empty() { Err(wrong(path, "holds no text files", EXTENSIONS)) } else { Ok(found) }
     }
 }

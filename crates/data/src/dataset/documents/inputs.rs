@@ -4,6 +4,7 @@ use super::read::{self, Content, Document, Place};
 use super::rows::Rows;
 use super::{Chat, Encoder, Options};
 use crate::dataset::raw::Inputs;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -20,7 +21,7 @@ pub struct Fields {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) assistant_only: bool,
     #[serde(skip)]
-    pub(super) is_former: bool,
+    pub(super) behaviour: Behaviour,
     /// A question needs no answer.
     #[serde(skip)]
     pub(super) is_input: bool,

@@ -28,6 +28,7 @@ use super::BuildData;
 use super::files::given;
 use super::table::ModelNeeds;
 use crate::protection::Protection;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError, Row, options};
 use read::Content;
 use serde::Deserialize;
@@ -71,9 +72,8 @@ pub(crate) struct Options {
     group: Option<String>,
     #[serde(skip)]
     isolates_records: bool,
-    /// The run began under 0.2.0, and keeps the rows that it had.
     #[serde(skip)]
-    is_former: bool,
+    behaviour: Behaviour,
 }
 
 impl Default for Options {
@@ -89,7 +89,7 @@ impl Default for Options {
             assistant_only: false,
             group: None,
             isolates_records: false,
-            is_former: false,
+            behaviour: Behaviour::default(),
         }
     }
 }
@@ -100,8 +100,8 @@ impl Options {
         let options = own.map(|(key, value)| (key.clone(), value.clone())).collect();
         let mut own = Choice { options, ..Choice::named(NAME) };
         let isolates_records = Protection::take(&mut own).is_some_and(Protection::isolates_units);
-        let is_former = ModelNeeds::take(&mut own).is_former;
-        let options = Self { isolates_records, is_former, ..own.options()? };
+        let behaviour = ModelNeeds::take(&mut own).behaviour;
+        let options = Self { isolates_records, behaviour, ..own.options()? };
         OptionError::check(options.length() >= 2, "length", options.length(), "2 or more tokens")?;
         if let Some(fraction) = options.test_fraction {
             OptionError::check((0.0..1.0).contains(&fraction), "test_fraction", fraction, "0 to below 1")?;
@@ -140,7 +140,7 @@ impl Options {
             group: self.group.clone(),
             length: self.length(),
             assistant_only: self.assistant_only,
-            is_former: self.is_former,
+            behaviour: self.behaviour,
             is_input: false,
         }
     }

@@ -7,6 +7,7 @@ use crate::dataset::images::name;
 use crate::dataset::table::format::{Damage, Sought, objects};
 use crate::dataset::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
+use hcddl_domain::behaviour::Legacy;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::sync::Arc;
@@ -96,10 +97,12 @@ pub(super) fn file(
         Format::Plain => documents.extend(plain(path, fields)?),
         _ => {
             let own = [Some(&*fields.text), fields.label.as_deref(), fields.group.as_deref()];
-            let skipped =
-                records(path, own.into_iter().flatten(), fields.is_former, &mut |object, place| {
-                    document(object, place, fields).map(|one| documents.push(one))
-                })?;
+            let skipped = records(
+                path,
+                own.into_iter().flatten(),
+                fields.behaviour.has(Legacy::VerbatimRecords),
+                &mut |object, place| document(object, place, fields).map(|one| documents.push(one)),
+            )?;
             notes.extend(skipped.into_iter().map(|note| format!("`{}`: {note}", name(path))));
         }
     }
@@ -124,24 +127,25 @@ type Visit<'a> = &'a mut dyn FnMut(Map<String, Value>, Place) -> Result<(), Opti
 pub(super) fn records<'a>(
     path: &Path,
     own: impl IntoIterator<Item = &'a str>,
-    is_former: bool,
+    keeps_padding: bool,
     visit: Visit<'_>,
 ) -> Result<Vec<String>, OptionError> {
     let quoting = "put text that holds separators or quotes in double quotes, and double the quotes in it";
     let (file, is_json) =
         (Arc::<Path>::from(path), matches!(Format::of(path), Some(Format::JsonLines | Format::Json)));
-    let read = objects(path, Sought { names: &known_names(own), is_json, is_former }, &mut |line, object| {
-        let place = Place { file: Arc::clone(&file), line };
-        let object = object.map_err(|damage| match damage {
-            Damage::Json => place.error(
-                "is not a valid JSON object",
-                "write one object per line in UTF-8, or one array of them",
-            ),
-            Damage::OpenQuote => place.error("opens a quote that is not closed", quoting),
-            Damage::Width => place.error("has another number of fields than the header", quoting),
-        })?;
-        Ok(visit(object, place)?)
-    });
+    let read =
+        objects(path, Sought { names: &known_names(own), is_json, keeps_padding }, &mut |line, object| {
+            let place = Place { file: Arc::clone(&file), line };
+            let object = object.map_err(|damage| match damage {
+                Damage::Json => place.error(
+                    "is not a valid JSON object",
+                    "write one object per line in UTF-8, or one array of them",
+                ),
+                Damage::OpenQuote => place.error("opens a quote that is not closed", quoting),
+                Damage::Width => place.error("has another number of fields than the header", quoting),
+            })?;
+            Ok(visit(object, place)?)
+        });
     // The parser of JSON names a line and a column, and quotes nothing.
     read.map_err(|error| if is_json { error } else { error.redacted() }.into_option_error())
 }

@@ -3,6 +3,7 @@
 use super::read::{Content, Document, Place};
 use super::{Chat, Fields};
 use hcddl_domain::OptionError;
+use hcddl_domain::behaviour::Legacy;
 use serde_json::{Map, Value, json};
 
 /// The fields of a question and its answer: Alpaca's, Dolly's, TRL's and the plain ones.
@@ -102,7 +103,9 @@ impl Record<'_> {
         let question =
             || PAIRS.into_iter().find(|[question, _]| fields.is_input && has(&self.fields, question));
         let mut chat = match (own, pair(&self.fields).or_else(question)) {
-            (Some(Value::String(text)), _) if fields.is_former => return Ok(Content::Text(text)),
+            (Some(Value::String(text)), _) if fields.behaviour.has(Legacy::VerbatimRecords) => {
+                return Ok(Content::Text(text));
+            }
             (Some(value), _) => match self.unquoted(value)? {
                 Value::String(text) => return Ok(Content::Text(text)),
                 list => Chat::new(self.messages(list)?),
@@ -114,7 +117,7 @@ impl Record<'_> {
                 return Err(self.place.error(&problem, hint));
             }
         };
-        if fields.is_former {
+        if fields.behaviour.has(Legacy::VerbatimRecords) {
             chat.variables.clear();
         } else {
             self.add_context(&mut chat)?;

@@ -5,6 +5,7 @@ use super::{Encoder, Options};
 use crate::dataset::{DataSet, Features, Labels, Samples};
 use crate::shape::{DataShape, Output};
 use hcddl_domain::OptionError;
+use hcddl_domain::behaviour::Legacy;
 
 /// Rows in the order of their documents.
 #[derive(Default)]
@@ -73,7 +74,9 @@ impl Rows {
         if tokens.len() > length && !is_plain {
             self.longest = self.longest.max(tokens.len());
             // The rest of a chat would be an answer without its question.
-            if matches!(document.content, Content::Chat(_)) && !options.is_former {
+            if matches!(document.content, Content::Chat(_))
+                && !options.behaviour.has(Legacy::ChatsCutIntoRows)
+            {
                 tokens.truncate(length);
                 self.truncated += 1;
             } else {

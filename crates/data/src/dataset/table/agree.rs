@@ -10,6 +10,7 @@ use super::schema::{Feature, Kind, TableSchema, Target};
 use super::summary::{Content, Summary};
 use super::vocabulary::Lookup;
 use crate::dataset::DataSet;
+use hcddl_domain::behaviour::Legacy;
 use serde::{Deserialize, Serialize};
 
 /// A schema, and how it was reached.
@@ -50,12 +51,12 @@ pub fn agree(sites: &[(&str, &Summary)], options: &TableOptions) -> Result<Agree
     };
     let mut agreement =
         Agreement { schema, decisions: sites.iter().map(file).collect(), warnings: Vec::new() };
-    let columns = Merged::all(&sites, !options.needs.is_former);
+    let columns = Merged::all(&sites, !options.needs.behaviour.has(Legacy::InexactCells));
     match options.schema {
         Some(_) => agreement.complete(options)?,
         None => agreement.derive(&sites, &columns, options)?,
     }
-    if !options.needs.is_former && !options.isolates_rows {
+    if !options.needs.behaviour.has(Legacy::InexactCells) && !options.isolates_rows {
         agreement.schema.record_notations(&columns);
         let mut layouts = sites.iter().map(|site| match &site.summary.log {
             Some(log) => log.columns.clone(),
@@ -366,7 +367,7 @@ impl Agreement {
                 ),
             );
         }
-        if content == Content::Identifier && !is_text && !options.needs.is_former {
+        if content == Content::Identifier && !is_text && !options.needs.behaviour.has(Legacy::InexactCells) {
             self.schema.reading.identifiers.push(column.name.to_owned());
         }
         let reason = match content {

@@ -152,7 +152,7 @@ impl TableSchema {
             header,
             is_input: true,
             is_log: self.windowing.is_some(),
-            is_former: !self.reading.is_exact,
+            has_inexact_cells: !self.reading.is_exact,
             ..format.clone()
         };
         let mut file = TableFile::open(path, &format, &wanted)?;

@@ -7,6 +7,7 @@ use super::quantiles;
 use super::schema::{Feature, Kind};
 use super::summary::{ColumnSummary, Content, Moments, Summary};
 use super::vocabulary::{Level, Lookup, is_digits, levels};
+use hcddl_domain::behaviour::Legacy;
 
 /// The most frequent categories that get an input, unless the scenario names the column.
 const CATEGORIES_MAX: usize = 100;
@@ -183,7 +184,7 @@ impl<'a> Merged<'a> {
         }
         let (mut encoding, mut centre) =
             (Encoding { trend: chosen.trend, ..Encoding::default() }, moments.mean);
-        if kind == Kind::Numeric && !options.needs.is_former {
+        if kind == Kind::Numeric && !options.needs.behaviour.has(Legacy::InexactCells) {
             let is_measured = self.parts.iter().any(|(_, column)| column.is_measured);
             encoding.is_binary = Some(!is_measured);
             if let Some(bins) = options.bins {
@@ -192,7 +193,8 @@ impl<'a> Merged<'a> {
             }
         }
         if kind == Kind::Date {
-            let is_scaled = chosen.mean.or(chosen.std).is_some() || options.needs.is_former;
+            let is_scaled =
+                chosen.mean.or(chosen.std).is_some() || options.needs.behaviour.has(Legacy::DatesWithTrend);
             encoding.trend = chosen.trend.or((!is_scaled).then_some(false));
             let has_times = self.parts.iter().any(|(_, column)| column.has_fractions);
             // Evenly spread dates cover about 3.5 standard deviations; a cycle helps once they span it.

@@ -7,6 +7,7 @@ use super::schema::{Feature, Kind, TableSchema, is_default};
 use super::snapshot::Snapshot;
 use super::vocabulary::Lookup;
 use hcddl_domain::Choice;
+use hcddl_domain::behaviour::Behaviour;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -15,8 +16,8 @@ const OPTION: &str = "needs of the model";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ModelNeeds {
-    /// The run began under 0.2.0 or earlier, and reads its cells and its initial model as it did.
-    pub is_former: bool,
+    #[serde(rename = "is_former")]
+    pub behaviour: Behaviour,
     pub has_embeddings: bool,
     /// The schema of `training.init_from`.
     pub inherited: Option<TableSchema>,

@@ -8,6 +8,7 @@ use super::number::Decimal;
 use super::schema::{Kind, TableSchema};
 use crate::dataset::DataSet;
 use crate::protection::Protection;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
@@ -254,7 +255,7 @@ pub(super) struct Format {
     #[serde(skip)]
     pub is_log: bool,
     #[serde(skip)]
-    pub is_former: bool,
+    pub has_inexact_cells: bool,
 }
 
 impl TableOptions {
@@ -368,7 +369,7 @@ impl TableOptions {
     pub(super) fn reading(&self) -> Reading {
         let Self { header, skip_rows, separator, decimal, .. } = *self;
         let (encoding, sheet) = (self.encoding.clone(), self.sheet.as_ref().map(Scalar::text));
-        let is_former = self.needs.is_former;
+        let has_inexact_cells = self.needs.behaviour.has(Legacy::InexactCells);
         let mut reading =
             self.needs.inherited.as_ref().map(|schema| schema.reading.clone()).unwrap_or_default();
         let missing = texts(self.missing.as_ref());
@@ -386,9 +387,9 @@ impl TableOptions {
                 bad_lines: self.bad_lines,
                 is_input: false,
                 is_log: false,
-                is_former,
+                has_inexact_cells,
             },
-            is_exact: !is_former,
+            is_exact: !has_inexact_cells,
             identifiers: self
                 .group
                 .iter()

@@ -9,6 +9,7 @@ use super::summary::{ColumnSummary, Content, Moments};
 use super::values::Values;
 use super::vocabulary::{Counter, is_digits};
 use super::{date, quantiles};
+use hcddl_domain::behaviour::Legacy;
 
 /// A column with more different texts is an identifier or free text.
 const TEXTS_COUNTED: usize = 10_000;
@@ -41,7 +42,8 @@ pub(super) struct Profile {
 
 impl Profile {
     pub fn new(notation: Notation, kind: Option<Kind>, is_kept: bool, options: &TableOptions) -> Self {
-        let (is_exact, all) = (!options.needs.is_former, options.bins.map(|_| Vec::new()));
+        let (is_exact, all) =
+            (!options.needs.behaviour.has(Legacy::InexactCells), options.bins.map(|_| Vec::new()));
         Self { notation, kind, is_kept, is_exact, all, ..Self::default() }
     }
 

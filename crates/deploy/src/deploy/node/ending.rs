@@ -6,6 +6,7 @@ use super::world::World;
 use crate::deploy::agent::restart::UNWRITTEN;
 use crate::deploy::trace::Row;
 use crate::transport::links::Input;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Span, Time};
 use hcddl_protocol::node::evaluation::ENABLE;
 use hcddl_protocol::node::{Event, Reason};
@@ -92,7 +93,7 @@ impl<W: World> Stage<'_, W> {
     /// A root that was stopped after its last checkpoint resumes with all its commits. It must evaluate, not train on.
     pub(super) fn queue_first_events(&mut self) {
         let (is_root, probe) = (self.plan.peers.is_none() && self.is_top(), &self.books.probe);
-        if is_root && probe.asks_sites && self.plan.extension().has_former_costs {
+        if is_root && probe.asks_sites && self.plan.behaviour().has(Legacy::FreeSiteEvaluation) {
             self.next.push_back((What::Timer(ENABLE), Event::Timer(ENABLE)));
         }
         if probe.state.reached.is_some() {

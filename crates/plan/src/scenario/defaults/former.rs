@@ -9,6 +9,7 @@ use crate::registry::Registry;
 use crate::scenario::file::{LinkFile, NetworkFile, ScenarioFile, TierFile};
 use crate::scenario::{Written, resolve};
 use hcddl_domain::Pick;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::error::UserError;
 use hcddl_domain::work::UpdateKind;
 use hcddl_learn::data::table::ModelNeeds;
@@ -38,7 +39,6 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::THIRD, privacy_of_samples),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.max_pause = None),
     (Revision::THIRD, cells_and_initial_models),
-    (Revision::THIRD, |_, plan| plan.evaluation.extension.has_former_costs = true),
 ];
 
 pub(super) fn restore_settings(
@@ -55,6 +55,7 @@ pub(super) fn restore_settings(
 }
 
 pub(super) fn restore_plan(revision: Revision, written: &Written, plan: &mut Plan) {
+    plan.evaluation.extension.behaviour = Behaviour::of(revision);
     PLANS.iter().filter(|(last, _)| revision <= *last).for_each(|(_, restore)| restore(written, plan));
 }
 
@@ -153,13 +154,14 @@ fn whole_modules(_: &Written, plan: &mut Plan) {
             || ["forecaster", "mahalanobis", "resnet18"].contains(&name));
 }
 
-/// Dates had a trend, some cells another meaning, chats were cut into rows, and `init_from` gave only weights.
+/// Readers at the sites see no plan, so the run's behaviour travels with the dataset.
 fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
     let learning = &mut plan.learning;
     if ["table", "documents"].contains(&learning.data.name.as_str())
         || learning.init_from.is_some() && learning.data.name != "lidar"
     {
-        ModelNeeds { is_former: true, ..ModelNeeds::default() }.put(&mut learning.data);
+        ModelNeeds { behaviour: plan.evaluation.extension.behaviour, ..ModelNeeds::default() }
+            .put(&mut learning.data);
     }
     plan.evaluation.extension.scores_owners = false;
 }
@@ -174,7 +176,7 @@ fn privacy_of_samples(written: &Written, plan: &mut Plan) {
             evaluation.detailed = DETAILED.to_vec();
         }
     }
-    evaluation.privacy = PrivacyPlan { is_former: true, ..PrivacyPlan::default() };
+    evaluation.privacy = PrivacyPlan::default();
 }
 
 fn local_servers(plan: &Plan) -> impl DoubleEndedIterator<Item = (usize, &NodePlan, &TierPlan)> {

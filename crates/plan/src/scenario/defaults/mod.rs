@@ -11,6 +11,7 @@ mod derived;
 mod former;
 
 pub use corrections::corrections;
+pub use hcddl_domain::behaviour::Revision;
 
 use super::{Written, resolve};
 use crate::plan::Plan;
@@ -19,21 +20,6 @@ use collect::Setting;
 use hcddl_domain::error::UserError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-/// Counts the releases whose defaults or results differ from those of the release before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Revision(u32);
-
-impl Revision {
-    /// Version 0.1.0 at commit ee39709.
-    pub const FIRST: Self = Self(1);
-    /// Version 0.1.0 at commit 8a7e745.
-    pub const SECOND: Self = Self(2);
-    /// Version 0.2.0.
-    pub const THIRD: Self = Self(3);
-    /// This release. Raise it with the first former default or correction that a release adds.
-    pub const CURRENT: Self = Self(4);
-}
 
 /// Default values by key path. A component has its name and the options that were not written.
 pub type Values = Map<String, Value>;

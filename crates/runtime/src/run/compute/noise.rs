@@ -2,6 +2,7 @@
 
 use hcddl_cluster::device::JobCost;
 use hcddl_domain::NodeId;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_plan::plan::{NoiseMode, Plan};
 
 /// A secret value is a sum of four draws from a cipher, and a seeded one a single cheaper draw.
@@ -15,7 +16,7 @@ pub fn noise_seconds(plan: &Plan, node: NodeId, values: f64) -> f64 {
 }
 
 pub(super) fn add(plan: &Plan, node: NodeId, values: f64, cost: &mut JobCost) {
-    if !plan.extension().has_former_costs {
+    if !plan.behaviour().has(Legacy::FreeNoise) {
         let device = &plan.hosts[plan.nodes[node.index()].host.index()].device;
         cost.predicted = Some(device.work_seconds(cost) + noise_seconds(plan, node, values));
     }

@@ -3,6 +3,7 @@
 use super::Probe;
 use crate::run::pool::{Handle, Pool};
 use crate::run::privacy::charge_evaluation;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Coded, NodeId, Params, Time, Version};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::evaluation::{Scorer, SiteReport, SiteReports, clients};
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 impl Probe<'_> {
     pub(super) fn is_at_sites(&self) -> bool {
         self.plan.learning.sites.is_some()
-            && !(self.plan.evaluation.on_validation && self.plan.extension().has_former_costs)
+            && !(self.plan.evaluation.on_validation && self.plan.behaviour().has(Legacy::FreeSiteEvaluation))
     }
 
     /// Follows the root's evaluations. Returns whether this one reached the target.

@@ -10,14 +10,14 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 pub(super) struct Json {
     file: TextFile,
     columns: Counter,
-    is_former: bool,
+    has_inexact_cells: bool,
     /// Each line is an object, so a damaged one can be skipped.
     has_lines: bool,
 }
 
 impl Json {
     /// Reads the whole file, because any row may bring a new key.
-    pub fn open(file: TextFile, start: &[u8], is_former: bool) -> Result<Self> {
+    pub fn open(file: TextFile, start: &[u8], has_inexact_cells: bool) -> Result<Self> {
         let has_lines = has_lines(start);
         let (mut columns, mut rows) = (Counter::default(), 0);
         let mut is_columnar = false;
@@ -36,7 +36,7 @@ impl Json {
         if is_columnar {
             return Err(not_records(&file));
         }
-        Ok(Self { file, columns, is_former, has_lines })
+        Ok(Self { file, columns, has_inexact_cells, has_lines })
     }
 }
 
@@ -168,7 +168,7 @@ pub(super) fn leaves<'a>(value: &'a Value, name: &mut String, visit: &mut dyn Fn
 }
 
 /// Appends the values of an object to a row.
-pub(super) fn fill(record: &mut Record, object: &Value, columns: &Counter, is_former: bool) {
+pub(super) fn fill(record: &mut Record, object: &Value, columns: &Counter, has_inexact_cells: bool) {
     let mut cells = vec![&Value::Null; columns.len()];
     leaves(object, &mut String::new(), &mut |name, cell| {
         if let Some(at) = columns.position(name) {
@@ -178,7 +178,7 @@ pub(super) fn fill(record: &mut Record, object: &Value, columns: &Counter, is_fo
     for value in cells {
         match value {
             Value::Bool(value) => record.push(Cell::of_bool(*value)),
-            Value::Number(value) => match value.as_i128().filter(|_| !is_former) {
+            Value::Number(value) => match value.as_i128().filter(|_| !has_inexact_cells) {
                 Some(whole) => record.push_integer(whole),
                 None => record.push(value.as_f64().map_or(Cell::Empty, Cell::Number)),
             },
@@ -194,7 +194,7 @@ impl Source for Json {
         objects(&self.file, self.has_lines, &mut |_, object| {
             record.start(record.row + 1);
             let Some(object) = object else { return visit(&Record::torn(record.row)) };
-            fill(&mut record, object, &self.columns, self.is_former);
+            fill(&mut record, object, &self.columns, self.has_inexact_cells);
             visit(&record)
         })
     }

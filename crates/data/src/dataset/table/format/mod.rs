@@ -90,7 +90,7 @@ pub(super) fn open(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result
     Ok(match recognise(file, format, wanted)? {
         Recognised::Binary(source) => source,
         Recognised::Text { file, start, has_objects: true } => {
-            Box::new(json::Json::open(file, &start, format.is_former)?)
+            Box::new(json::Json::open(file, &start, format.has_inexact_cells)?)
         }
         Recognised::Text { file, start, .. } => Box::new(delimited::Delimited::new(file, &start, format)),
     })
@@ -103,7 +103,8 @@ fn recognise(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result<Recog
         return Err(TableError::file(path, format!("is {what}"), SAVE_AS));
     }
     if start.starts_with(b"PAR1\x15") {
-        return (Readers::of("Parquet files", path)?.parquet)(path, format.is_former).map(Recognised::Binary);
+        return (Readers::of("Parquet files", path)?.parquet)(path, format.has_inexact_cells)
+            .map(Recognised::Binary);
     }
     if start.starts_with(b"PK\x03\x04") || start.starts_with(b"\xd0\xcf\x11\xe0") {
         return (Readers::of("workbooks", path)?.workbook)(path, format.sheet.as_deref(), wanted)

@@ -16,8 +16,8 @@ pub(in crate::dataset) struct Sought<'a> {
     pub names: &'a [&'a str],
     /// Otherwise the format is recognised.
     pub is_json: bool,
-    /// Runs of 0.2.0 keep the space that follows a separator.
-    pub is_former: bool,
+    /// Whether the space that follows a separator belongs to the text.
+    pub keeps_padding: bool,
 }
 
 /// Visits the records of a file, and returns what was skipped in it.
@@ -120,7 +120,7 @@ fn from_text(path: &Path, sought: Sought<'_>, visit: VisitObject<'_>) -> Result<
     let (separator, titles) = layout(path, &text, sought.names);
     // A text may begin with a space on purpose, as a completion does, but a name does not.
     let is_padded = |header: &Record| header.text.iter().skip(1).any(|name| name.starts_with(' '));
-    if !sought.is_former && head(&text, separator).get(titles).is_some_and(is_padded) {
+    if !sought.keeps_padding && head(&text, separator).get(titles).is_some_and(is_padded) {
         text = without_padding(&text, separator);
     }
     let mut reader = reader(text.as_bytes(), separator);
@@ -153,11 +153,11 @@ fn from_text(path: &Path, sought: Sought<'_>, visit: VisitObject<'_>) -> Result<
 mod tests {
     use super::*;
 
-    fn texts(content: &str, is_former: bool) -> Vec<Value> {
+    fn texts(content: &str, keeps_padding: bool) -> Vec<Value> {
         let folder = tempfile::tempdir().unwrap();
         let (path, mut texts) = (folder.path().join("t.csv"), Vec::new());
         std::fs::write(&path, content).unwrap();
-        let sought = Sought { names: &["text"], is_json: false, is_former };
+        let sought = Sought { names: &["text"], is_json: false, keeps_padding };
         let visit: VisitObject<'_> = &mut |_, fields| {
             texts.push(fields.unwrap().get("text").cloned().unwrap_or_default());
             Ok(())

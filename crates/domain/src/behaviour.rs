@@ -1,0 +1,121 @@
+//! What a stored run does as its own release did, where no setting can express that.
+
+use serde::{Deserialize, Serialize};
+
+/// Counts the releases whose defaults or results differ from those of the release before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Revision(u32);
+
+impl Revision {
+    /// Version 0.1.0 at commit ee39709.
+    pub const FIRST: Self = Self(1);
+    /// Version 0.1.0 at commit 8a7e745.
+    pub const SECOND: Self = Self(2);
+    /// Version 0.2.0.
+    pub const THIRD: Self = Self(3);
+    /// This release. Raise it with the first former default or correction that a release adds.
+    pub const CURRENT: Self = Self(4);
+}
+
+/// A behaviour that a release has replaced. Code asks for these by name, and never for a release.
+#[derive(Clone, Copy, Debug)]
+pub enum Legacy {
+    /// A long chat continues in further rows, of the length of plain text.
+    ChatsCutIntoRows,
+    /// A record's text is never read as a chat, gets no context, and keeps the space after a separator.
+    VerbatimRecords,
+    /// A folder's files are chosen without regard to rotations, descriptions and validation files.
+    PlainFolders,
+    /// Long integers are rounded, durations are ticks, and a schema records neither notations nor identifiers.
+    InexactCells,
+    /// Every date is also encoded as a number.
+    DatesWithTrend,
+    /// `training.init_from` gives weights, but no schema.
+    InitialWeightsOnly,
+    /// The root holds all validation samples, and a simulation computes the sites' scores in no time.
+    FreeSiteEvaluation,
+    /// Drawing privacy noise takes no time.
+    FreeNoise,
+    /// A user's training code is charged its declared cost, not its counted one.
+    DeclaredCosts,
+    /// A policy chooses personal layers without knowing which tensors are running statistics.
+    PersonalLayersByName,
+    /// Private records are split by position, so that the epsilon may be too low.
+    SplitsByPosition,
+    /// Seeded noise depends on the model alone, not on the seeds.
+    UnsaltedNoise,
+    /// A search has no stage for plain FedAvg, and counts every run that touches the target.
+    UncheckedSearch,
+}
+
+impl Legacy {
+    fn last_revision(self) -> Revision {
+        match self {
+            Self::ChatsCutIntoRows
+            | Self::VerbatimRecords
+            | Self::PlainFolders
+            | Self::InexactCells
+            | Self::DatesWithTrend
+            | Self::InitialWeightsOnly
+            | Self::FreeSiteEvaluation
+            | Self::FreeNoise
+            | Self::DeclaredCosts
+            | Self::PersonalLayersByName
+            | Self::SplitsByPosition
+            | Self::UnsaltedNoise
+            | Self::UncheckedSearch => Revision::THIRD,
+        }
+    }
+}
+
+/// The legacy behaviours of a run. By default it has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
+pub struct Behaviour(Revision);
+
+impl Behaviour {
+    #[must_use]
+    pub fn of(revision: Revision) -> Self {
+        Self(revision)
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn has(self, legacy: Legacy) -> bool {
+        self.0 <= legacy.last_revision()
+    }
+}
+
+impl Default for Behaviour {
+    fn default() -> Self {
+        Self(Revision::CURRENT)
+    }
+}
+
+/// Files of 0.3.0 say only whether a run began before that release.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Stored {
+    Flag(bool),
+    Revision(Revision),
+}
+
+impl From<Stored> for Behaviour {
+    fn from(stored: Stored) -> Self {
+        Self(match stored {
+            Stored::Flag(true) => Revision::THIRD,
+            Stored::Flag(false) => Revision::CURRENT,
+            Stored::Revision(revision) => revision,
+        })
+    }
+}
+
+impl From<Behaviour> for Stored {
+    fn from(Behaviour(revision): Behaviour) -> Self {
+        match revision {
+            Revision::CURRENT => Self::Flag(false),
+            _ if revision <= Revision::THIRD => Self::Flag(true),
+            _ => Self::Revision(revision),
+        }
+    }
+}
