@@ -125,9 +125,8 @@ impl Session<'_> {
         file.name = Some(self.plan.name.clone());
         let bare = json!({ "topology": file.topology, "model": file.model });
         let defaults: ScenarioFile = serde_json::from_value(bare)?;
-        let mut value = serde_json::to_value(&file)?;
+        let mut value = self.written.whole(&file);
         leave_out_defaults(&mut value, &serde_json::to_value(&defaults)?, &|path| self.has(path));
-        self.written.source.put_added_keys(&mut value);
         Ok(hcddl_yaml::block::block(&value))
     }
 

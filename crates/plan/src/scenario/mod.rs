@@ -35,6 +35,7 @@ mod table;
 mod target;
 mod timing_only;
 mod traces;
+mod whole;
 
 pub use load::parse;
 pub use resolve::resolve;
@@ -80,8 +81,7 @@ impl Written {
         let init_from = &mut file.training.init_from;
         *init_from = init_from.as_ref().and_then(|path| path.file_name()).map(Into::into);
         let mut text = serde_json::to_string(&file).expect("what was read can be written");
-        let mut added = Value::Null;
-        self.source.put_added_keys(&mut added);
+        let added = self.source.written_added_keys();
         text.extend(added.is_object().then(|| added.to_string()));
         let mut hasher = embedded::Hasher::default();
         hasher.scenario(&text);

@@ -8,7 +8,7 @@ mod choices;
 #[doc(hidden)]
 pub mod keys;
 
-use super::added;
+use super::whole;
 use crate::registry::Registry;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
@@ -20,7 +20,7 @@ use std::fmt::Write;
 pub fn schema(registry: &Registry) -> Value {
     let mut generator = SchemaGenerator::default();
     let choices = choices::definitions(registry, &mut generator);
-    let mut schema = added::schema(generator);
+    let mut schema = whole::schema(generator);
     aliases::add_to_sections(&mut schema);
     schema["title"] = "hcddl scenario".into();
     if let Some(definitions) = schema["$defs"].as_object_mut() {
@@ -31,7 +31,7 @@ pub fn schema(registry: &Registry) -> Value {
 
 /// The same without what can be chosen by name.
 fn of_keys() -> Value {
-    let mut schema = added::schema(SchemaGenerator::default());
+    let mut schema = whole::schema(SchemaGenerator::default());
     aliases::add_to_sections(&mut schema);
     schema
 }

@@ -29,8 +29,9 @@ pub struct Source {
     set_as: BTreeMap<String, String>,
     /// The aliases that were translated. Callers name stored paths; the maps above hold written ones.
     pub(super) spellings: Spellings,
-    #[serde(default)]
-    pub(super) added: super::added::AddedKeys,
+    /// See [`super::whole`].
+    #[serde(default, rename = "added")]
+    pub(super) added_keys: Value,
 }
 
 impl Source {

@@ -85,7 +85,7 @@ pub(super) fn identity_in_first_release(written: &Written) -> Value {
     serialised(&file, written, Revision::FIRST)
 }
 
-/// Keys that were added after a revision, with their defaults in JSON; `*` is any name. A stored digest must survive new keys,
+/// Fields that the closed structs gained after a revision, with their defaults in JSON; `*` is any name. A stored digest must survive new keys,
 /// so they count only where they have another value.
 const ADDED: &[(Revision, &str, &[&str])] = &[
     (Revision::FIRST, "null", &["environment", "training.privacy", "training.split", "peers.compression"]),
@@ -106,8 +106,7 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
 
 /// A scenario and its topology as a revision serialised them.
 fn serialised(file: &ScenarioFile, written: &Written, revision: Revision) -> Value {
-    let mut file = json!(file);
-    written.source.put_added_keys(&mut file);
+    let mut file = written.whole(file);
     for (_, default, paths) in ADDED.iter().filter(|(after, ..)| revision <= *after) {
         let default: Value = default.parse().expect("the table holds JSON");
         paths.iter().for_each(|path| remove(&mut file, path, &default));

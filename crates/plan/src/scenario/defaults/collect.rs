@@ -3,8 +3,7 @@
 use super::{Values, child, derived};
 use crate::plan::Plan;
 use crate::registry::Registry;
-use crate::scenario::file::ScenarioFile;
-use crate::scenario::{Source, Written};
+use crate::scenario::{Source, Written, whole};
 use hcddl_cluster::device::Profile;
 use hcddl_cluster::net::profile::LinkProfile;
 use hcddl_domain::schema::{add, definition};
@@ -16,8 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::LazyLock;
 
-static SCHEMA: LazyLock<Value> =
-    LazyLock::new(|| SchemaGenerator::default().into_root_schema_for::<ScenarioFile>().to_value());
+static SCHEMA: LazyLock<Value> = LazyLock::new(|| whole::schema(SchemaGenerator::default()));
 
 /// A key that was left to its default, or a component.
 pub(super) struct Setting {
@@ -36,18 +34,9 @@ impl Setting {
     }
 }
 
-/// The scenario with its topology file inlined.
-pub(super) fn scenario(written: &Written) -> Value {
-    let mut file = serde_json::to_value(&written.file).unwrap_or_default();
-    if let Some((topology, _)) = &written.topology {
-        file["topology"] = topology.clone();
-    }
-    file
-}
-
 /// The settings that have defaults, in the order of the scenario's keys.
 pub(super) fn settings(written: &Written, plan: &Plan, registry: &Registry) -> Vec<Setting> {
-    let mut file = scenario(written);
+    let mut file = written.with_defaults();
     let mut walk = Walk {
         source: &written.source,
         tables: registry.outlines().into_iter().map(|table| (definition(table.list), table)).collect(),

@@ -41,6 +41,7 @@ fn of_run(written: &Written, plan: &Plan, registry: &Registry) -> Entries {
             LocalWork::Epochs(epochs) => ("training.local.epochs", json!(epochs)),
         },
         ("evaluation.metrics", json!(plan.evaluation.metrics)),
+        ("evaluation.noise_multiplier", json!(plan.privacy().site_scores.multiplier())),
         ("network.reliable", json!(plan.network.reliable)),
     ];
     let (own, used) = (&written.file.seeds, plan.seeds);

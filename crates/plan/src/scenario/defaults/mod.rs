@@ -3,7 +3,7 @@
 //! A run records [`resolved`]. [`Defaults::resolve`] compares that record with today's defaults and restores those that have
 //! changed. `former` covers what no record holds, and `corrections` names the results that no setting brings back.
 //!
-//! A restored value goes into [`Written::file`] and never into [`Written::source`], so it does not count as written by the user.
+//! A restored value gets no place in [`Written::source`], so it does not count as written by the user.
 
 mod collect;
 mod corrections;
@@ -68,7 +68,9 @@ impl Defaults {
                 ));
             }
             merge(&mut setting.complete, change);
-            put(written, &setting.path, setting.complete)?;
+            written.edit(|scenario| {
+                *setting.path.iter().fold(scenario, |parent, key| child(parent, key)) = setting.complete;
+            })?;
             plan = resolve(written, registry)?;
         }
         former::restore_plan(self.revision, written, &mut plan);
@@ -126,12 +128,4 @@ fn child<'v>(parent: &'v mut Value, key: &str) -> &'v mut Value {
         *parent = Map::new().into();
     }
     &mut parent[key]
-}
-
-fn put(written: &mut Written, path: &[String], value: Value) -> Result<(), UserError> {
-    let mut file = collect::scenario(written);
-    *path.iter().fold(&mut file, |parent, key| child(parent, key)) = value;
-    written.file = written.source.typed(file)?;
-    written.topology = None;
-    Ok(())
 }

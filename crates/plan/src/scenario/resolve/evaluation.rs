@@ -10,7 +10,8 @@ use hcddl_domain::error::UserError;
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
     let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";
     let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
-    let target = cx.source.added.training.target.as_ref().map(Target::base);
+    let added = cx.source.added();
+    let target = added.training.target.as_ref().map(Target::base);
     let is_wanted = |name: &&str| {
         wants_all || target == Some(*name) || plan.evaluation.metrics.iter().any(|metric| metric == name)
     };

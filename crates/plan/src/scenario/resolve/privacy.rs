@@ -40,7 +40,7 @@ fn protection(plan: &Plan) -> Option<Protection> {
 }
 
 fn site_scores(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<SiteScores, UserError> {
-    let written = cx.source.added.evaluation.noise_multiplier;
+    let written = cx.source.added().evaluation.noise_multiplier;
     let is_valid = |noise: f64| noise == 0.0 || (1e-6..=1e9).contains(&noise);
     cx.check(written.is_none_or(is_valid), KEY, written.unwrap_or_default(), "0, or 0.000001 to 1000000000")?;
     let dp_sgd = plan.learning.rule.privacy.filter(|privacy| privacy.noise > 0.0);

@@ -9,7 +9,7 @@ use crate::scenario::added::Keep;
 use hcddl_domain::error::UserError;
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
-    let written = cx.source.added.evaluation.clone();
+    let written = cx.source.added().evaluation;
     cx.check(written.patience != Some(0), "evaluation.patience", 0, "1 or more evaluations")?;
     let obstacles = [
         (plan.peers.is_some(), "no peer evaluates the mean of all models"),
@@ -22,7 +22,7 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
             .for_each(|key| cx.without_effect(&format!("evaluation.{key}"), why)),
         None => {
             let (keeps_best, patience, threshold) =
-                (written.keep == Some(Keep::Best), written.patience, written.threshold);
+                (written.keep == Keep::Best, written.patience, written.threshold);
             plan.evaluation.extension.selection = Selection { keeps_best, patience, threshold };
         }
     }
@@ -30,7 +30,7 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
         cx.registry.method_of_tier(tier).is_ok_and(|method| method.is_some_and(|method| method.personal()))
     };
     if plan.peers.is_some() || plan.tiers.iter().any(is_personal) {
-        plan.evaluation.extension.saves_own_models = written.own_models == Some(true);
+        plan.evaluation.extension.saves_own_models = written.own_models;
     } else {
         cx.without_effect(
             "evaluation.own_models",

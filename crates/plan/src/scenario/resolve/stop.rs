@@ -22,7 +22,8 @@ pub(super) fn stop(cx: &mut Resolver<'_>) -> Result<StopPlan, UserError> {
     if time.is_some_and(|span| span.0 == 0) {
         return Err(cx.source.error("training.max_time", "the duration is 0", "above 0, as in `10min`", ""));
     }
-    let general = cx.source.added.training.target.as_ref();
+    let added = cx.source.added();
+    let general = added.training.target.as_ref();
     let key = if general.is_some() { "training.target" } else { "training.target_accuracy" };
     if let Some(general) = general {
         general.check(cx.source, key)?;
@@ -126,7 +127,7 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         best: file.best,
         on_validation: false,
         extension: Extension {
-            target: cx.source.added.training.target.clone().filter(|_| !cx.file.timing_only),
+            target: cx.source.added().training.target.filter(|_| !cx.file.timing_only),
             ..Extension::default()
         },
         privacy: Default::default(),
@@ -148,7 +149,7 @@ pub(super) fn expect(cx: &mut Resolver<'_>) -> Result<Expect, UserError> {
     }
     if expect.time_to_target_s_max.is_some()
         && cx.file.training.target_accuracy.is_none()
-        && cx.source.added.training.target.is_none()
+        && cx.source.added().training.target.is_none()
     {
         return Err(cx.source.error(
             "expect.time_to_target_s_max",
