@@ -13,8 +13,10 @@ impl Revision {
     pub const SECOND: Self = Self(2);
     /// Version 0.2.0.
     pub const THIRD: Self = Self(3);
+    /// Version 0.3.0.
+    pub const FOURTH: Self = Self(4);
     /// This release. Raise it with the first former default or correction that a release adds.
-    pub const CURRENT: Self = Self(4);
+    pub const CURRENT: Self = Self(5);
 }
 
 /// A behaviour that a release has replaced. Code asks for these by name, and never for a release.

@@ -5,7 +5,7 @@ use hcddl_domain::Pick;
 use hcddl_domain::digest::of_bytes;
 use hcddl_plan::plan::Expect;
 use hcddl_plan::scenario::defaults::Revision;
-use hcddl_plan::scenario::file::{DeployFile, NetworkFile, ScenarioFile, SeedsFile};
+use hcddl_plan::scenario::file::{NetworkFile, ScenarioFile, SeedsFile};
 use hcddl_plan::scenario::{Written, data_files};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 /// Files that were read, each once.
 #[derive(Default)]
-pub(super) struct Contents(BTreeMap<PathBuf, Option<String>>);
+pub struct Contents(BTreeMap<PathBuf, Option<String>>);
 
 impl Contents {
     /// A file's or a folder's name and a digest of what is in it; nothing if there is none.
@@ -54,10 +54,11 @@ fn listed(folder: &Path) -> Option<String> {
     Some(lines.join("\n"))
 }
 
-pub(super) fn identity(written: &Written, files: &mut Contents) -> Value {
+pub fn identity(written: &Written, files: &mut Contents) -> Value {
     let mut file = written.file.clone();
     (file.name, file.description, file.data_dir) = (None, String::new(), None);
-    (file.expect, file.deploy, file.seeds) = (Expect::default(), DeployFile::default(), SeedsFile::default());
+    (file.expect, file.deploy, file.seeds) =
+        (Expect::default(), file.deploy.simulated(), SeedsFile::default());
     file.training.init_from = files.path(file.training.init_from);
     file.schedule = files.path(file.schedule);
     file.sites = files.path(file.sites);

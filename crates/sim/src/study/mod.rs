@@ -13,7 +13,8 @@ pub mod design;
 pub mod dir;
 mod duplicates;
 pub mod file;
-mod identity;
+#[doc(hidden)]
+pub mod identity;
 mod learners;
 mod live;
 #[doc(hidden)]

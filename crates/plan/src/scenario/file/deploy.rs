@@ -15,7 +15,7 @@ use std::path::PathBuf;
 const LEASE_MIN: Span = Span::from_millis(1000);
 const THREADS_MAX: u16 = 1024;
 
-/// Settings for deployment on real devices. The simulator ignores them.
+/// Settings for deployment on real devices. A simulation obeys only `min_workers`, `max_pause` and the cost of `noise`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeployFile {
@@ -90,6 +90,13 @@ impl Default for DeployFile {
 }
 
 impl DeployFile {
+    /// The section with only the keys that can change a simulation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn simulated(&self) -> Self {
+        Self { min_workers: self.min_workers, noise: self.noise, ..Self::default() }
+    }
+
     /// A written number of commits is followed exactly, unless an interval is written too.
     fn checkpoint_interval(&self, source: &Source) -> Option<Span> {
         let written = self.checkpoint_interval.map(|interval| interval.0);

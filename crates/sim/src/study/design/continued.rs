@@ -3,13 +3,14 @@
 use super::{Cell, Hasher, Pins, Registry, Study, StudyOptions, StudyWritten};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
-use crate::study::identity::identity_in_first_release;
+use crate::study::identity::{Contents, identity, identity_in_first_release};
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
+use hcddl_plan::scenario::file::DeployFile;
 use hcddl_runtime::record::provenance::{self, Provenance};
 use hcddl_yaml as yaml;
 use serde_json::Value;
@@ -76,7 +77,11 @@ impl<'a> Study<'a> {
 
     fn adopt(&mut self, dir: &Path) -> Result<(), StudyError> {
         let Some(json) = dir.is_dir().then(|| read_json(dir)).transpose()?.flatten() else { return Ok(()) };
-        let revision = if json.digest == self.digest {
+        let digest = match provenance(dir)?.revision() <= Revision::FOURTH {
+            true => self.digest_without_deploy_keys(dir)?,
+            false => self.digest.clone(),
+        };
+        let revision = if json.digest == digest || json.digest == self.digest {
             Revision::SECOND
         } else if json.digest == self.digest_in_first_release()? {
             Revision::FIRST
@@ -148,6 +153,29 @@ impl<'a> Study<'a> {
             format!("hcddl {origin} began this study; runs by hcddl {own} can differ by a correction: {correction}")
         }));
         Ok(())
+    }
+
+    /// Up to 0.3.0 a digest left out the section `deploy`, so the stored scenario must show whether that has changed.
+    fn digest_without_deploy_keys(&self, dir: &Path) -> Result<String, StudyError> {
+        let text = std::fs::read_to_string(dir.join(file::SCENARIO)).unwrap_or_default();
+        let then = hcddl_plan::scenario::parse(file::SCENARIO, &text, &[]);
+        let today = self.written.base.with(|source, value| source.apply_sets(value, &self.written.sets));
+        // A scenario that is incomplete without its levels was stored without the `--set` options.
+        if text != self.written.base_text
+            && let (Ok(then), Ok(today)) = (then, today)
+            && today.file.deploy.simulated() != then.file.deploy.simulated()
+        {
+            let problem = "holds runs from before `deploy.min_workers` or `deploy.noise` was changed; name another directory with --out";
+            return Err(StudyError::dir(dir, problem));
+        }
+        let mut hasher = Hasher::default();
+        let mut contents = Contents::default();
+        for index in 0..self.inputs.len() as u64 {
+            let mut written = self.unpinned(&self.cell(index * self.runs_of_combination()))?;
+            written.file.deploy = DeployFile::default();
+            self.hash(&mut hasher, index, &identity(&written, &mut contents));
+        }
+        Ok(self.digest_of(hasher))
     }
 
     fn digest_in_first_release(&self) -> Result<String, UserError> {
