@@ -6,6 +6,7 @@ use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_domain::{NodeId, Params, Version};
 use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::evaluation::{OWN, is_score};
+use hcddl_plan::measure::metrics::is_counter;
 use hcddl_runtime::record::rundir::{file, file_name};
 use hcddl_runtime::run::probe::mean;
 use hcddl_runtime::run::scoring::Evaluator;
@@ -72,7 +73,7 @@ pub(super) fn settle(
         _ => None,
     };
     if let Some((scores, mut details)) = scored {
-        summary.metrics.extend(scores.into_iter().filter(|(name, _)| is_headline(name)));
+        summary.metrics.extend(scores.into_iter().filter(|(name, _)| !is_counter(name)));
         if let Some(own) = summary.evaluation.take() {
             details.get_or_insert_default().keep_from(own);
         }

@@ -35,7 +35,7 @@ pub const OWN: &str = "own_";
 /// With more sites, per-site values are in the summary but not in metrics.csv.
 const SITE_COLUMNS_MAX: usize = 100;
 
-/// Whether a metric describes the evaluated model, rather than the run so far.
+/// Whether a metric is a built-in score of one model.
 #[doc(hidden)]
 #[must_use]
 pub fn is_score(name: &str) -> bool {
@@ -62,6 +62,14 @@ pub struct SiteReport {
 /// The answers to one evaluation.
 #[doc(hidden)]
 pub type SiteReports = BTreeMap<NodeId, SiteReport>;
+
+/// A model's tallies on the test samples.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub enum Tested<'a> {
+    Centrally(&'a Tally),
+    AtSites(&'a SiteReports),
+}
 
 /// Why one of the [`DETAILED`] metrics does not apply to a learner.
 pub(crate) fn misfit(metric: &str, learner: &dyn Learner) -> Option<String> {
@@ -109,10 +117,36 @@ impl<'a> Scorer<'a> {
         Self { plan, learner, task, metrics: fitting.collect(), threshold: None }
     }
 
+    /// Adds a version's scores to `values`, and returns their details. Every way to evaluate ends here.
+    ///
+    /// `validation` decides the threshold. If it is empty, that of `values` or of this scorer stays in force.
+    pub fn score(
+        &self,
+        version: Version,
+        tested: Option<Tested<'_>>,
+        validation: &Tally,
+        values: &mut Values,
+    ) -> Option<EvaluationSummary> {
+        self.choose_threshold(version, validation, values);
+        let scorer = self.clone().deciding(values);
+        match tested? {
+            Tested::Centrally(tally) => {
+                values.extend(scorer.values(tally));
+                // Without further statistics, the details would say nothing beyond the values.
+                (self.statistics() != Statistics::default()).then(|| scorer.summary(version, tally))
+            }
+            Tested::AtSites(reports) => {
+                let (combined, summary) = scorer.combine(version, reports);
+                values.extend(combined);
+                Some(summary)
+            }
+        }
+    }
+
     /// A scorer of a model with the decision threshold among these values, if there is one.
     #[must_use]
     pub fn deciding(self, values: &Values) -> Self {
-        Self { threshold: threshold_in(values), ..self }
+        Self { threshold: threshold_in(values).or(self.threshold), ..self }
     }
 
     fn threshold_metric(&self) -> Option<ThresholdMetric> {
@@ -124,7 +158,7 @@ impl<'a> Scorer<'a> {
     }
 
     /// Adds the decision threshold of a version to its values. The initial model keeps that of its file.
-    pub fn choose_threshold(&self, version: Version, validation: &Tally, values: &mut Values) {
+    fn choose_threshold(&self, version: Version, validation: &Tally, values: &mut Values) {
         values.extend(self.calibrate(validation));
         let Some(metric) = self.threshold_metric().filter(|_| validation.sums().count > 0) else { return };
         let inherited = self
@@ -264,11 +298,6 @@ impl<'a> Scorer<'a> {
         }
     }
 
-    /// The same, unless it would say nothing beyond the values.
-    pub fn details(&self, version: Version, tally: &Tally) -> Option<EvaluationSummary> {
-        (self.statistics() != Statistics::default()).then(|| self.summary(version, tally))
-    }
-
     fn name(&self, node: NodeId) -> String {
         let site = self.learner.capabilities().scoring.and_then(|scoring| scoring.site_name(node));
         site.unwrap_or(self.plan.nodes[node.index()].name.as_str()).to_owned()
@@ -287,7 +316,7 @@ impl<'a> Scorer<'a> {
     }
 
     /// Adds up the sites' reports, in the order of the nodes.
-    pub fn combine(&self, version: Version, reports: &SiteReports) -> (Values, EvaluationSummary) {
+    fn combine(&self, version: Version, reports: &SiteReports) -> (Values, EvaluationSummary) {
         let test: Tally = reports.values().map(|report| &report.test).sum();
         let validation: Tally = reports.values().map(|report| &report.validation).sum();
         let summary = EvaluationSummary {

@@ -5,7 +5,9 @@ use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::{Coded, NodeId, Params, Stream, Version};
 use hcddl_learn::tally::{Statistics, Tally};
 use hcddl_learn::{Learner, Split};
-use hcddl_plan::measure::evaluation::{DETAILED_SAMPLES_MIN, EvaluationSummary, Scorer, SiteReport, clients};
+use hcddl_plan::measure::evaluation::{
+    DETAILED_SAMPLES_MIN, EvaluationSummary, Scorer, SiteReport, Tested, clients,
+};
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::evaluation::{self, Evaluate};
@@ -81,18 +83,20 @@ impl Evaluator {
         model: &Params,
     ) -> (Values, Option<EvaluationSummary>) {
         let scorer = Scorer::new(plan, self.learner.as_ref());
-        let threshold: Values = scorer.calibrate(&self.calibration(None, model)).into_iter().collect();
-        let scorer = scorer.deciding(&threshold);
-        if plan.learning.sites.is_none() {
-            let tally = self.split(model, Split::Test);
-            return (
-                scorer.values(&tally).into_iter().chain(threshold).collect(),
-                scorer.details(version, &tally),
-            );
-        }
-        let (values, summary) =
-            scorer.combine(version, &clients(plan).map(|node| (node, self.site(node, model))).collect());
-        (values.into_iter().chain(threshold).collect(), Some(summary))
+        let validation = self.calibration(None, model);
+        let tested = match plan.learning.sites {
+            None => Tested::Centrally(&self.split(model, Split::Test)),
+            Some(_) => Tested::AtSites(&clients(plan).map(|node| (node, self.site(node, model))).collect()),
+        };
+        let mut values = self.custom_metrics(model);
+        let details = scorer.score(version, Some(tested), &validation, &mut values);
+        (values, details)
+    }
+
+    /// What a user's learner measured when it evaluated this model.
+    pub(super) fn custom_metrics(&self, model: &Params) -> Values {
+        let custom = self.learner.capabilities().custom_metrics.zip(model.values());
+        custom.into_iter().flat_map(|(custom, model)| custom.of_evaluated(model)).collect()
     }
 
     /// The validation tally of a site, or of all, if the model of a log needs one for its threshold.

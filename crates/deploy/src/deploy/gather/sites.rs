@@ -4,7 +4,8 @@ use super::read_bounded;
 use crate::deploy::result::{PEER_REPORTS, PeerReport};
 use hcddl_domain::{NodeId, Version};
 use hcddl_learn::Learner;
-use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReports};
+use hcddl_learn::tally::Tally;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReports, Tested};
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Plan;
@@ -55,14 +56,20 @@ impl PeerEvaluations {
                 }
             }
         }
+        let score = |version, reports: &SiteReports| {
+            let mut values = Values::new();
+            let details =
+                scorer.score(version, Some(Tested::AtSites(reports)), &Tally::default(), &mut values);
+            (values, details.unwrap_or_default())
+        };
         let last = latest.values().min().map(|oldest| {
             let reports =
                 latest.iter().map(|(node, version)| (*node, rounds[version][node].clone())).collect();
-            let (values, mut summary) = scorer.combine(*oldest, &reports);
+            let (values, mut summary) = score(*oldest, &reports);
             scorer.add_baselines(&mut summary, &baselines);
             (values, summary)
         });
-        let rounds = rounds.iter().map(|(version, reports)| (version.0, scorer.combine(*version, reports).0));
+        let rounds = rounds.iter().map(|(version, reports)| (version.0, score(*version, reports).0));
         Self { rounds: rounds.collect(), last }
     }
 

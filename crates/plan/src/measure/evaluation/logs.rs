@@ -21,7 +21,7 @@ impl Scorer<'_> {
     }
 
     /// The name and the value of a log's threshold.
-    pub fn calibrate(&self, validation: &Tally) -> Option<(String, f64)> {
+    pub(super) fn calibrate(&self, validation: &Tally) -> Option<(String, f64)> {
         let name = if matches!(self.task, Some(Task::Forecast(_))) { INTERVAL } else { THRESHOLD };
         Some((name.to_owned(), validation.deviation_quantile(self.quantile()?)?))
     }

@@ -4,7 +4,7 @@ use super::{Measured, Probe, Row};
 use crate::run::pool::Pool;
 use hcddl_domain::{Params, Time, Version};
 use hcddl_learn::tally::Tally;
-use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports};
+use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports, Tested};
 use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::{EvaluationRow, Observer};
@@ -37,38 +37,43 @@ impl Probe<'_> {
         };
         let tallies: Vec<(&str, String, Tally)> = parts.into_iter().map(wait).collect();
         tallies.iter().for_each(|(.., tally)| self.check_finite(row, tally));
-        let (scorer, validation) = (
-            Scorer::new(self.plan, self.tools.learner.as_ref()),
-            if self.plan.evaluation.on_validation { "" } else { "val_" },
-        );
-        if let Some((.., tally)) =
-            tallies.iter().find(|(prefix, suffix, _)| *prefix == validation && suffix.is_empty())
-        {
-            scorer.choose_threshold(row.version, tally, &mut row.values);
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let whole = |wanted: &str| {
+            tallies
+                .iter()
+                .find(|(prefix, suffix, _)| *prefix == wanted && suffix.is_empty())
+                .map(|(.., tally)| tally)
+        };
+        let validation = whole(if self.plan.evaluation.on_validation { "" } else { "val_" });
+        let tested = whole("").map(Tested::Centrally);
+        let details =
+            scorer.score(row.version, tested, validation.unwrap_or(&Tally::default()), &mut row.values);
+        if tested.is_some() {
+            self.state.summary = details;
         }
         let scorer = scorer.deciding(&row.values);
         for (prefix, suffix, tally) in tallies {
-            if tally.sums().count > 0 || !self.is_at_sites() {
+            let is_headline = prefix.is_empty() && suffix.is_empty();
+            if !is_headline && (tally.sums().count > 0 || !self.is_at_sites()) {
                 let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
                 row.values.extend(scorer.values(&tally).into_iter().map(named));
-            }
-            if prefix.is_empty() && suffix.is_empty() {
-                self.state.summary = scorer.details(row.version, &tally);
             }
         }
     }
 
     /// Adds what [`Probe::start_further`] measured.
     pub(super) fn add_further(&mut self, row: &mut Row, reports: &SiteReports) {
-        let (values, of_sites) = Scorer::new(self.plan, self.tools.learner.as_ref())
-            .deciding(&row.values)
-            .combine(row.version, reports);
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref()).deciding(&row.values);
+        let mut values = Values::new();
+        let details =
+            scorer.score(row.version, Some(Tested::AtSites(reports)), &Tally::default(), &mut values);
         if self.is_at_sites() {
             row.values.extend(values.into_iter().map(|(name, value)| (format!("{OWN}{name}"), value)));
         } else {
             row.values.extend(values.into_iter().filter(|(name, _)| name.contains("site_")));
             let summary = self.state.summary.get_or_insert_default();
-            (summary.version, summary.sites) = (row.version, of_sites.sites);
+            summary.version = row.version;
+            summary.sites = details.unwrap_or_default().sites;
         }
     }
 
@@ -81,10 +86,8 @@ impl Probe<'_> {
         let validation = reports
             .values()
             .map(|report| if self.plan.evaluation.on_validation { &report.test } else { &report.validation });
-        scorer.choose_threshold(row.version, &validation.sum(), &mut row.values);
-        let (combined, summary) = scorer.deciding(&row.values).combine(row.version, &reports);
-        row.values.extend(combined);
-        self.state.summary = Some(summary);
+        self.state.summary =
+            scorer.score(row.version, Some(Tested::AtSites(&reports)), &validation.sum(), &mut row.values);
         if self.plan.peers.is_some() && !self.sees_all {
             self.own_reports.extend(reports.into_values().map(|report| (row.version, report)));
         }
@@ -101,11 +104,7 @@ impl Probe<'_> {
         }
         spread(&mut values);
         if let Some(model) = model {
-            if let Some((custom, model)) =
-                self.tools.learner.capabilities().custom_metrics.zip(model.values())
-            {
-                values.extend(custom.of_evaluated(model));
-            }
+            values.extend(self.evaluator.custom_metrics(&model));
             let evaluated = Reached { version, at, model };
             if values.contains_key("val_loss") {
                 self.judge(evaluated.clone(), &values);
