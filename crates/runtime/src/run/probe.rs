@@ -33,6 +33,9 @@ use std::time::Instant;
 use thin_vec::ThinVec;
 use unfinished::Unfinished;
 
+/// What makes each client's model personal.
+type Kept = BTreeMap<NodeId, ThinVec<Params>>;
+
 /// What the probe remembers from one evaluation to the next.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ProbeState {
@@ -59,7 +62,7 @@ pub struct ProbeState {
     /// Sum of the training losses of all jobs, and their number.
     lost: (f64, u64),
     /// What clients keep who have models of their own, if somebody asks for these.
-    kept: BTreeMap<NodeId, ThinVec<Params>>,
+    kept: Kept,
     /// The best model so far by the validation split, where there is one.
     pub best: Option<(Best, Params)>,
     #[serde(default)]
@@ -121,6 +124,9 @@ struct Row {
     /// Training jobs, bytes and joules so far, where they are known.
     spent: Option<(u64, u64, f64)>,
     values: Values,
+    /// Only if the run may save the personal models of this version.
+    #[serde(default, skip_serializing_if = "Kept::is_empty")]
+    kept: Kept,
 }
 
 /// An evaluation that this process is computing.
@@ -275,7 +281,13 @@ impl<'a> Probe<'a> {
         let account = view.account;
         let joules = || account.joules(view.now);
         let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
-        let row = Row { version, at: view.now, spent, values };
+        let extension = self.plan.extension();
+        let kept = if extension.saves_own_models && extension.selection.keeps_best {
+            self.state.kept.clone()
+        } else {
+            Kept::new()
+        };
+        let row = Row { version, at: view.now, spent, values, kept };
         self.compute(pool, Unfinished { row, models: models.clone(), charged: charged.to_vec() });
     }
 

@@ -359,10 +359,10 @@ impl<'a, R: Runner> Conductor<'a, R> {
                 of_values(&all)
             }
         };
-        self.models.extend(self.probe.personal_models(&model));
         if let Some(best) = self.finished.as_mut().and_then(|reason| self.probe.settle(reason)) {
             (models, model) = (BTreeMap::from([(NodeId(0), best.clone())]), best);
         }
+        self.models.extend(self.probe.personal_models(&model));
         let lost_updates = self.lost_updates().await?;
         let (bytes_up, bytes_down, bytes_by_tier) = self.core.account.bytes();
         let time_split = self.core.account.time_split(self.plan, self.now);

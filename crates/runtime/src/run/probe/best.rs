@@ -1,9 +1,9 @@
 //! The best version by the validation set: early stopping, and keeping that version as the run's result.
 
-use super::{Probe, Reached};
+use super::{Kept, Probe, Reached};
 use hcddl_domain::Params;
-use hcddl_plan::measure::evaluation::{EvaluationSummary, is_score, threshold_in};
-use hcddl_plan::measure::metrics::Values;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, threshold_in};
+use hcddl_plan::measure::metrics::{Values, is_counter};
 use hcddl_plan::measure::outcome::Best;
 use hcddl_plan::plan::BestBy;
 use hcddl_protocol::node::Reason;
@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 pub(super) struct BestState {
     scores: Values,
     summary: Option<EvaluationSummary>,
+    #[serde(default, skip_serializing_if = "Kept::is_empty")]
+    kept: Kept,
     /// Evaluations since the best.
     waited: u32,
     /// A resumed node evaluates the version of its checkpoint again.
@@ -21,7 +23,7 @@ pub(super) struct BestState {
 
 impl Probe<'_> {
     /// Keeps a model if it is the best so far; the first one of equals.
-    pub(super) fn judge(&mut self, Reached { version, at, model }: Reached, values: &Values) {
+    pub(super) fn judge(&mut self, Reached { version, at, model }: Reached, values: &Values, kept: Kept) {
         let value = |name: &str| values.get(name).copied().unwrap_or(f64::NAN);
         let best = Best {
             version,
@@ -51,6 +53,7 @@ impl Probe<'_> {
             state.of_best = BestState {
                 scores: values.clone(),
                 summary: state.summary.clone(),
+                kept,
                 waited: 0,
                 judged: version.0,
             };
@@ -79,11 +82,15 @@ impl Probe<'_> {
         let (has_met_target, should_stop, state) =
             (self.has_met_target(), self.should_stop(), &mut self.state);
         let (best, model) = state.best.as_ref()?;
-        let BestState { scores, summary, .. } = state.of_best.clone();
+        let BestState { scores, summary, kept, .. } = state.of_best.clone();
         let is_kept = self.plan.extension().selection.keeps_best && reason.is_complete() && !has_met_target;
         if is_kept {
-            state.last.retain(|name, _| !is_score(name));
-            state.last.extend(scores.clone().into_iter().filter(|(name, _)| is_score(name)));
+            // A checkpoint of 0.3.0 has none.
+            if !kept.is_empty() {
+                state.kept = kept;
+            }
+            state.last.retain(|name, _| is_counter(name));
+            state.last.extend(scores.clone().into_iter().filter(|(name, _)| !is_counter(name)));
             let mut summary = summary.unwrap_or_default();
             summary.keep_from(state.summary.take().unwrap_or_default());
             (summary.version, summary.is_best) = (best.version, true);

@@ -11,7 +11,7 @@ use hcddl_protocol::node::work::{Train, UpdateKind};
 use std::collections::BTreeMap;
 
 impl Probe<'_> {
-    /// The personal models that go with the server's last, if the run saves them.
+    /// The personal models that go with the saved one, if the run saves them.
     pub fn personal_models(&self, common: &Params) -> BTreeMap<NodeId, Params> {
         let kept = self.state.kept.iter().filter(|_| self.plan.extension().saves_own_models);
         kept.filter_map(|(node, kept)| Some((*node, self.tools.own_model(*node, common, kept)?))).collect()

@@ -94,7 +94,7 @@ impl Probe<'_> {
     }
 
     pub(super) fn conclude(&mut self, row: Row, model: Option<Params>, observer: &mut dyn Observer) {
-        let Row { version, at, spent, mut values } = row;
+        let Row { version, at, spent, mut values, kept } = row;
         fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
         if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
             && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
@@ -107,7 +107,7 @@ impl Probe<'_> {
             values.extend(self.evaluator.custom_metrics(&model));
             let evaluated = Reached { version, at, model };
             if values.contains_key("val_loss") {
-                self.judge(evaluated.clone(), &values);
+                self.judge(evaluated.clone(), &values, kept);
             }
             self.follow_target(&evaluated, &values);
             self.end_at(evaluated);
