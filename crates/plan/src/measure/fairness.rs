@@ -1,6 +1,7 @@
 //! How alike clients fare: what a model is worth to each, and how much each took part.
 
 use super::metrics::Values;
+use crate::plan::Target;
 use hcddl_domain::Time;
 
 /// In front of what is measured on a client's own samples.
@@ -36,16 +37,22 @@ pub fn summarise(values: &mut Values, before: &Values, at: Time, target: Option<
             more.insert(format!("{CLIENT}{metric}_{name}"), value);
         }
     }
-    if let Some(target) = target {
-        for (client, accuracy) in of_clients(values, "accuracy") {
-            let name = format!("{CLIENT}time_to_target_s[{client}]");
-            let known = before.get(&name).copied();
-            if let Some(time) = known.or((accuracy >= target).then_some(at.seconds())) {
-                more.insert(name, time);
-            }
-        }
-    }
     values.extend(more);
+    if let Some(accuracy) = target {
+        add_times_to_target(values, before, at, &Target::accuracy(accuracy));
+    }
+}
+
+/// Adds when each client's own score first met the target's bound. `before` is the last evaluation.
+#[doc(hidden)]
+pub fn add_times_to_target(values: &mut Values, before: &Values, at: Time, target: &Target) {
+    let time = |(client, score)| {
+        let name = format!("{CLIENT}time_to_target_s[{client}]");
+        let time = before.get(&name).copied().or((target.margin(score) >= 0.0).then_some(at.seconds()))?;
+        Some((name, time))
+    };
+    let times: Values = of_clients(values, target.base()).into_iter().filter_map(time).collect();
+    values.extend(times);
 }
 
 /// Jain's index of fairness, (sum x)^2 / (n sum x^2): 1 where all have the same, 1/n where one has everything (Jain, Chiu

@@ -95,7 +95,10 @@ impl Probe<'_> {
 
     pub(super) fn conclude(&mut self, row: Row, model: Option<Params>, observer: &mut dyn Observer) {
         let Row { version, at, spent, mut values, kept } = row;
-        fairness::summarise(&mut values, &self.state.last, at, self.plan.stop.target_accuracy);
+        fairness::summarise(&mut values, &self.state.last, at, None);
+        if let Some(target) = &self.target {
+            fairness::add_times_to_target(&mut values, &self.state.last, at, target);
+        }
         if let Some(accuracy) = values.get("accuracy").filter(|accuracy| **accuracy > 0.0)
             && let Some((_, bytes, _)) = spent.filter(|_| values.contains_key("bytes"))
         {
