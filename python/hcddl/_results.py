@@ -23,7 +23,7 @@ import pyarrow.parquet
 from . import _unfinished
 from ._cells import has_labels, read_csv
 from ._errors import HcddlError, HcddlWarning
-from ._hcddl import format_problem, predict, report, run_state, trained_by
+from ._hcddl import format_problem, predict, report, run_record, run_state, trained_by
 from ._predict import as_file, as_table, reads_documents
 from ._unfinished import cached_once_ended
 
@@ -47,7 +47,10 @@ class Summary(SimpleNamespace):
 
     Attributes:
         name: The scenario's name.
-        reason: Why it ended, such as `"Rounds"`; after a failure, a dictionary with the message.
+        result: The run's record: its `end`, the saved `model` with its `version` and `scores`, its `target`, `counters`
+            and `warnings`, and a sentence as `text`. `None` before the end.
+        reason: A coarser form of the end, such as `"Rounds"`, also for early stopping;
+            after a failure, a dictionary with the message.
         accuracy: The final test accuracy; `None` without classes, and in a timing-only run.
         loss: The final mean test loss.
         metrics: All final metrics, with any epsilon.
@@ -106,6 +109,7 @@ class Summary(SimpleNamespace):
     seeds: list[int]
     kernels: str
     evaluation: dict[str, Any] | None = None
+    result: dict[str, Any] | None = None
 
 
 def _table(path: Path, text: Iterable[str] = ()) -> pa.Table:
@@ -185,7 +189,10 @@ class Run(_Directory):
         path = self.dir / "summary.json"
         if not path.is_file():
             raise HcddlError(f"`{self.dir}` has no summary.json: the run has not ended")
-        return Summary(**json.loads(path.read_text(encoding="utf-8")))
+        summary = Summary(**json.loads(path.read_text(encoding="utf-8")))
+        # Runs of 0.3.0 and before stored none.
+        summary.result = summary.result or json.loads(run_record(self.dir))
+        return summary
 
     @property
     def accuracy(self) -> float | None:

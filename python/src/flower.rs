@@ -5,6 +5,7 @@ use crate::rows::told;
 use hcddl::domain::NodeId;
 use hcddl::learn::capability::{App, AppRun, Capabilities};
 use hcddl::learn::{Cost, EvalPart, Learner, Split, Train, Trained};
+use hcddl::measure::record::RunRecord;
 use hcddl::plan::Plan;
 use numpy::PyReadonlyArray1;
 use pyo3::exceptions::PyValueError;
@@ -46,8 +47,14 @@ pub fn counted(work: &Bound<'_, PyAny>, working_set: f64) -> PyResult<String> {
 /// The text of `summary.json` as a table for a terminal.
 #[pyfunction]
 pub fn summary_table(summary: &str) -> PyResult<String> {
-    let summary = serde_json::from_str(summary).map_err(|error| PyValueError::new_err(error.to_string()))?;
-    Ok(hcddl::report::terminal::table(&summary))
+    let table = || -> serde_json::Result<String> {
+        let stored = summary.parse()?;
+        Ok(hcddl::report::terminal::of_record(
+            &RunRecord::read(&stored, false)?,
+            &serde_json::from_value(stored)?,
+        ))
+    };
+    table().map_err(|error| PyValueError::new_err(error.to_string()))
 }
 
 fn doing() -> String {

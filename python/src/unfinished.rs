@@ -1,4 +1,4 @@
-//! Runs that are in progress or were killed.
+//! A run's state and results, also while it is in progress or after it was killed.
 
 use hcddl::app::UserError;
 use hcddl::report::read::unfinished::{self, Unfinished};
@@ -21,4 +21,10 @@ pub fn run_state(directory: PathBuf) -> PyResult<&'static str> {
 #[pyfunction]
 pub fn summary_so_far(directory: PathBuf) -> PyResult<String> {
     Ok(hcddl::files::json(&unfinished::summary(&directory, Unfinished::Incomplete).map_err(raised)?))
+}
+
+/// The record of a run that has ended, as JSON.
+#[pyfunction]
+pub fn run_record(directory: PathBuf) -> PyResult<String> {
+    Ok(hcddl::report::read::run::record(&directory).map_err(raised)?.to_json().to_string())
 }

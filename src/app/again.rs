@@ -52,14 +52,17 @@ pub(super) fn execute(
             let mut repeat = Repeat::new(command, dir.path(), &text, seeds);
             repeat.repeat = again.join(" ");
             let done = run(&mut recorder)?;
-            for warning in simulate::finish(&dir, recorder, &mut repeat, learner.as_ref(), &done.result)? {
+            for warning in
+                simulate::finish(&dir, &variant.plan, recorder, &mut repeat, learner.as_ref(), &done.result)?
+                    .warnings
+            {
                 cx.warn(&warning);
             }
             cx.note("run directory", &dir.path().display().to_string());
             done
         }
     };
-    let mut result = Replay::new(Ending::of(&done.result.summary.reason));
+    let mut result = Replay::new(Ending::of(&done.result.summary.end()));
     describe(&mut result, plan, &keep, &done, logs.end().seconds());
     result.summary = Some(done.result.summary);
     Ok(result)

@@ -32,17 +32,19 @@ pub(super) fn of_deployment(cx: &Context<'_>, dir: &Path) {
     read(dir).into_iter().for_each(|diagnosis| cx.step("bottleneck", &diagnosis.to_string()));
 }
 
+/// Returns notes with their topics, to follow the results.
 pub(super) fn of_simulation(
     cx: &Context<'_>,
     dir: &RunDir,
     plan: &Plan,
     learner: &Arc<dyn Learner>,
     summary: &Summary,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<(&'static str, String)>> {
+    let mut notes = Vec::new();
     if let Some(mut diagnosis) = read(dir.path()) {
         diagnosis.gain = gain(cx, plan, learner, summary, &diagnosis);
         dir.write(diagnosis::FILE, &hcddl_files::json(&diagnosis))?;
-        cx.step("bottleneck", &diagnosis.to_string());
+        notes.push(("bottleneck", diagnosis.to_string()));
     }
     let central = CentralEvaluation::of(plan, learner.as_ref(), cx.registry);
     if central.each_s > 0.0 {
@@ -51,15 +53,16 @@ pub(super) fn of_simulation(
                 + 1
                 + usize::from(plan.evaluation.at_start);
         let (pause, after) = central.delays(count, summary.virtual_time_s);
-        let pause = if pause > 0.0 {
-            format!(", pauses it for {} (raise `evaluation.every`)", seconds(pause))
-        } else {
-            String::new()
-        };
-        let (name, each, after) = (&plan.nodes[0].name, seconds(central.each_s), seconds(after));
-        cx.step("not in the time", &format!("deployed, {name} evaluates beside training ({count} x {each}){pause} and ends {after} after it"));
+        let pause = (pause > 0.0)
+            .then(|| format!(" and pause training for {} (raise `evaluation.every`)", seconds(pause)));
+        let text = format!(
+            "takes no virtual time; on devices it would go on for {} after training{}",
+            seconds(after),
+            pause.unwrap_or_default()
+        );
+        notes.push(("evaluation", text));
     }
-    Ok(())
+    Ok(notes)
 }
 
 /// Ends a simulation in which free clients of an asynchronous local server commit without end while the root waits.

@@ -100,7 +100,7 @@ pub use check::{Checked, check};
 pub use explore::{Search, SearchOptions, explore};
 
 use hcddl_learn::kernels::Isa;
-use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,11 +115,17 @@ pub enum Ending {
 
 impl Ending {
     /// Of a command whose run ended for this reason.
-    fn of(reason: &Reason) -> Self {
-        match reason.problem() {
-            Some(_) => Self::Failed,
-            None if reason.is_complete() => Self::Done,
-            None => Self::Interrupted,
+    fn of(end: &End) -> Self {
+        match end {
+            End::Rounds | End::Target | End::EarlyStopping | End::TimeLimit | End::PrivacyBudget => {
+                Self::Done
+            }
+            End::Interrupted => Self::Interrupted,
+            End::PauseExpired { .. }
+            | End::ParentLost { .. }
+            | End::ResultsUnwritten { .. }
+            | End::Stalled { .. }
+            | End::Failed { .. } => Self::Failed,
         }
     }
 }

@@ -6,8 +6,10 @@ use crate::app::{Context, Ending, Error, Overrides, Usage};
 use anyhow::Context as _;
 use hcddl_deploy::deploy::result::NodeResult;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions, Summary};
+use hcddl_plan::measure::record::decode_end;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 use hcddl_replay::replay::{Difference, Divergence, Logs, Replayed, Until, replay_cancellable, state_text};
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
@@ -204,7 +206,9 @@ pub(super) fn parse_event(option: &str, text: &str, plan: &Plan) -> Result<Until
 /// A run that reached its target keeps that version's model, whatever it committed while it waited for the score.
 fn digest_at_target(dir: &Path, plan: &Plan, logs: &Logs) -> Option<hcddl_domain::Digest> {
     let root = hcddl_deploy::deploy::gather::results(dir, plan).ok()?.into_iter().next()?;
-    if root.time_to_target_s.is_none() && !root.evaluation?.stopped_early {
+    if root.time_to_target_s.is_none()
+        && decode_end(&root.reason?, root.evaluation.as_ref()) != End::EarlyStopping
+    {
         return None;
     }
     logs.0.first()?.iter().rev().find_map(|entry| match entry.what {

@@ -9,6 +9,7 @@ use hcddl_domain::error::UserError;
 use hcddl_domain::{Params, Span};
 use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::outcome::{Clock, Observer, RunnerKind, SimOptions, Summary};
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::scenario::load::Base;
 use hcddl_protocol::node::Reason;
@@ -123,6 +124,7 @@ pub struct SimulatedRun {
     pub dir: PathBuf,
     /// Its final results.
     pub summary: Summary,
+    pub(crate) record: RunRecord,
 }
 
 /// Simulates a scenario and writes a run directory, like `hcddl sim`.
@@ -261,25 +263,26 @@ fn run(
     };
     cx.emit(Event::ProgressEnded);
     let result = ran?;
-    for warning in finish(&dir, recorder, &mut repeat, learner.as_ref(), &result)? {
-        cx.warn(&warning);
-    }
+    let record = finish(&dir, &session.plan, recorder, &mut repeat, learner.as_ref(), &result)?;
     if session.plan.extension().saves_own_models {
         save_own_models(&dir, &session.plan, learner.as_ref(), &result)?;
     }
     if session.plan.evaluation.per_node {
         save_peers(&dir, &session.plan.name)?;
     }
-    if result.summary.reason.is_complete() {
-        super::diagnosis::of_simulation(cx, &dir, &session.plan, &learner, &result.summary)?;
-    }
+    let notes = match result.summary.reason.is_complete() {
+        true => super::diagnosis::of_simulation(cx, &dir, &session.plan, &learner, &result.summary)?,
+        false => Vec::new(),
+    };
     if is_resumed || result.summary.wall_time_s >= WORTH_SYNCING_S {
         dir.sync()?;
     }
-    cx.step("run directory", &dir.path().display().to_string());
-    let run = SimulatedRun { dir: dir.path().to_owned(), summary: result.summary };
+    let run = SimulatedRun { dir: dir.path().to_owned(), summary: result.summary, record };
     cx.emit(Event::SimulationEnded(&run));
-    Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.summary.reason), runs: vec![run] })
+    run.record.warnings.iter().for_each(|warning| cx.warn(warning));
+    notes.iter().for_each(|(topic, text)| cx.step(topic, text));
+    cx.step("run directory", &dir.path().display().to_string());
+    Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.summary.end()), runs: vec![run] })
 }
 
 fn has_failed(dir: &RunDir) -> bool {
@@ -380,16 +383,19 @@ fn save_own_models(
 /// Writes what only the end knows.
 pub(super) fn finish(
     dir: &RunDir,
+    plan: &Plan,
     mut recorder: Recorder,
     repeat: &mut Repeat,
     learner: &dyn Learner,
     result: &RunResult,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<RunRecord> {
     let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.summary);
     let _running = recorder.take_monitor();
-    let mut warnings = recorder.finish(&result.summary)?;
+    let mut warnings = Vec::from_iter(recorder.close_files()?);
     warnings.extend_from_slice(result.summary.warnings());
     warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));
+    let record = RunRecord::new(plan, &result.summary, false, warnings);
+    dir.write(file::SUMMARY, &hcddl_files::json(&record.beside(&result.summary)))?;
     repeat.finish(&result.summary);
     dir.write(file::REPEAT, &repeat.to_json())?;
     if let Some(values) = result.model.values() {
@@ -410,7 +416,7 @@ pub(super) fn finish(
     if let Some(values) = result.best.as_ref().and_then(Params::values) {
         save(file::BEST, values)?;
     }
-    Ok(warnings)
+    Ok(record)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, WORST_SITE};
 use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
-use hcddl_protocol::node::Reason;
+use hcddl_plan::measure::record::{Figure, RunRecord};
 use std::collections::BTreeMap;
 
 /// `1 host`, `2 hosts`.
@@ -18,26 +18,18 @@ pub fn counted(count: usize, noun: &str) -> String {
 /// The results of a run as tables for people; ends in a line break.
 #[must_use]
 pub fn table(summary: &Summary) -> String {
-    with_time(summary, "virtual time")
+    of_record(&RunRecord::of(summary, false), summary)
 }
 
-/// The same for a deployment, whose time is real.
+const UNKNOWN: &str = "unknown";
+
+/// The same with all that the run's record knows.
 #[doc(hidden)]
 #[must_use]
-pub fn deployed_table(summary: &Summary) -> String {
-    with_time(summary, "time")
-}
-
-fn with_time(summary: &Summary, time_label: &str) -> String {
+pub fn of_record(record: &RunRecord, summary: &Summary) -> String {
     let target = summary.evaluation.as_ref().and_then(|details| details.target.as_ref());
-    let ended = match target.filter(|_| summary.reason == Reason::Target) {
-        Some(target) => format!("at the target, {target}"),
-        None if summary.evaluation.as_ref().is_some_and(|details| details.stopped_early) => {
-            "early, without a new best on the validation set".to_owned()
-        }
-        None => summary.reason.to_string(),
-    };
-    let mut text = format!("{}: ended {ended}\n{}\n", summary.name, results(summary, time_label));
+    let mut text =
+        format!("{record}\n{}: ended {}\n{}\n", summary.name, record.ended(), results(record, summary));
     if let Some(target) = target.filter(|target| !summary.metrics.contains_key(&target.metric)) {
         text += &format!(
             "note: the last evaluation has no `{}`, which `training.target` names\n",
@@ -45,7 +37,7 @@ fn with_time(summary: &Summary, time_label: &str) -> String {
         );
     }
     if !summary.time_split.is_empty() {
-        text.push_str(&format!("{}\n", split(&summary.time_split)));
+        text.push_str(&format!("{}\n", split(record, &summary.time_split)));
     }
     text.extend(summary.evaluation.iter().map(|details| evaluation(summary, details)));
     text
@@ -85,7 +77,7 @@ fn grid(Grid { caption, header, rows }: &Grid) -> String {
     format!("{caption}\n{table}\n")
 }
 
-fn results(summary: &Summary, time_label: &str) -> Table {
+fn results(record: &RunRecord, summary: &Summary) -> Table {
     let mut rows: Vec<(String, String)> = Vec::new();
     let mut row = |name: &str, value: String| rows.push((name.to_owned(), value));
     if let Some(accuracy) = summary.accuracy {
@@ -124,9 +116,7 @@ fn results(summary: &Summary, time_label: &str) -> Table {
             terms.phrases().into_iter().for_each(|phrase| row("", phrase));
         }
     }
-    if let Some(best) =
-        summary.best.as_ref().filter(|_| summary.evaluation.as_ref().is_none_or(|details| !details.is_best))
-    {
+    if let Some(best) = summary.best.as_ref().filter(|_| !record.model.is_best) {
         row("best model", format!("version {} of {}", best.version.0, seconds(best.virtual_time_s)));
         let both = |accuracy: f64, loss: f64| match accuracy.is_finite() {
             true => format!("accuracy {accuracy:.4}, loss {loss:.4}"),
@@ -138,13 +128,19 @@ fn results(summary: &Summary, time_label: &str) -> Table {
     if let Some(time) = summary.time_to_target_s {
         row("time to target", seconds(time));
     }
-    row(time_label, seconds(summary.virtual_time_s));
+    row(
+        if record.is_deployed { "time" } else { "virtual time" },
+        record.time_s.map_or(UNKNOWN.into(), seconds),
+    );
     for (metric, label) in OVERHEADS {
         summary.metrics.get(metric).into_iter().for_each(|time| row(label, seconds(*time)));
     }
     row("commits", summary.commits.to_string());
     row("client fits", summary.client_fits.to_string());
-    row("staleness", staleness(&summary.staleness));
+    row(
+        "staleness",
+        record.measured(Figure::Staleness, &summary.staleness).map_or(UNKNOWN.into(), staleness),
+    );
     row("bytes up", bytes(summary.bytes_up));
     row("bytes down", bytes(summary.bytes_down));
     for (tier, sent) in &summary.bytes_by_tier {
@@ -157,7 +153,7 @@ fn results(summary: &Summary, time_label: &str) -> Table {
         row("lost updates", summary.lost_updates.to_string());
     }
     // Of a deployed run it is told apart, with its source.
-    if summary.energy_j > 0.0 || !summary.energy_by_host_j.is_empty() {
+    if !record.is_deployed && (summary.energy_j > 0.0 || !summary.energy_by_host_j.is_empty()) {
         row(
             "energy",
             format!("{} ({} above idle)", joules(summary.energy_j), joules(summary.energy_marginal_j)),
@@ -165,9 +161,10 @@ fn results(summary: &Summary, time_label: &str) -> Table {
     }
     row("events", summary.events.to_string());
     row("trace digest", summary.trace_digest.clone());
-    row("weight digest", summary.weight_digest.clone());
-    row("kernels", summary.kernels.clone());
-    row("wall time", seconds(summary.wall_time_s));
+    for (name, text) in [("weight digest", &summary.weight_digest), ("kernels", &summary.kernels)] {
+        row(name, if text.is_empty() { UNKNOWN.into() } else { text.clone() });
+    }
+    row("wall time", record.time_s.map_or(UNKNOWN.into(), |_| seconds(summary.wall_time_s)));
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     for (name, value) in rows {
@@ -176,7 +173,7 @@ fn results(summary: &Summary, time_label: &str) -> Table {
     table
 }
 
-fn split(split: &BTreeMap<String, TimeSplit>) -> Table {
+fn split(record: &RunRecord, split: &BTreeMap<String, TimeSplit>) -> Table {
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     table.set_header(["time of", "nodes", "compute", "send", "wait", "idle"]);
@@ -188,7 +185,7 @@ fn split(split: &BTreeMap<String, TimeSplit>) -> Table {
             share(time.compute),
             share(time.send),
             share(time.wait),
-            share(time.idle),
+            record.measured(Figure::IdleTime, time.idle).map_or(UNKNOWN.into(), share),
         ]);
     }
     for column in table.column_iter_mut().skip(1) {
@@ -254,6 +251,7 @@ mod tests {
     #[test]
     fn the_whole_table() {
         insta::assert_snapshot!(table(&summary()), @r#"
+        The model has accuracy 0.9432 after 90 s of virtual time. The target was reached after 1.25 s.
         quickstart: ended after the configured rounds
         ┌────────────────────────────────────────────────────────┐
         │ accuracy         0.9432                                │

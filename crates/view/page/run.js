@@ -41,6 +41,7 @@ function figures(run) {
 class RunPage {
   curves = new Curves(216);
   topology = new Topology();
+  result = h("p", { class: "result" });
   hosts = new Hosts();
   player = new Player((time, states) => this.#showMoment(time, states));
 
@@ -60,6 +61,7 @@ class RunPage {
       "div",
       { class: "stack" },
       this.title,
+      this.result,
       this.advice,
       this.problem,
       this.figures,
@@ -83,10 +85,12 @@ class RunPage {
   }
 
   async refresh() {
-    const { run, study, now, stamps } = await get("run", this.id);
+    const { run, result, study, now, stamps } = await get("run", this.id);
     if (!this.element.isConnected) return false;
     this.run = run;
     this.#showTitle(study);
+    this.result.hidden = !result || run.state === "detached";
+    setText(this.result, result);
     update(this.figures, figures(run));
     await Promise.all(this.parts.map(([name, part]) => part.refresh(stamps[name])));
     if (!stamps.curves) this.curves.show();
@@ -126,6 +130,7 @@ class RunPage {
     document.title = `${name} · ${state} · hcddl`;
     update(
       this.title,
+      this.result,
       h("h1", {}, name),
       badge(state),
       h("span", { class: "muted" }, facts.filter(Boolean).join(" · ")),

@@ -83,5 +83,5 @@ pub(super) fn settle(
     }
     (summary.accuracy, summary.loss) =
         (summary.metrics.get("accuracy").copied(), summary.metrics.get("loss").copied());
-    write(&dir.join(file::SUMMARY), hcddl_files::json(summary).as_bytes())
+    Ok(())
 }

@@ -6,6 +6,7 @@ use hcddl_deploy::deploy::gather::{self, Gathered};
 use hcddl_deploy::deploy::result::NodeResult;
 use hcddl_deploy::deploy::{block, interim, node_file};
 use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_runtime::record::rundir::file;
 use std::path::Path;
 
@@ -43,9 +44,13 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
     crate::app::model::write_names(dir).context("cannot write names.json")?;
-    let path = dir.join("results.txt");
-    hcddl_files::atomic::replace(&path, block::results_text(&gathered).as_bytes())
-        .with_context(|| format!("cannot write `{}`", path.display()))?;
+    let record = RunRecord::new(plan, &gathered.summary, true, gathered.warnings.clone());
+    let summary = hcddl_files::json(&record.beside(&gathered.summary));
+    for (name, text) in [(file::SUMMARY, summary), ("results.txt", block::results_text(&gathered))] {
+        let path = dir.join(name);
+        hcddl_files::atomic::replace(&path, text.as_bytes())
+            .with_context(|| format!("cannot write `{}`", path.display()))?;
+    }
     Ok(gathered)
 }
 

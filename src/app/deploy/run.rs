@@ -175,7 +175,7 @@ async fn deploy(
     if let Some(gathered) = &deployed.results {
         let rest = (began.elapsed().as_secs_f64() - pushed - gathered.summary.wall_time_s).max(0.0);
         cx.step(
-            "not in the time",
+            "besides training",
             &format!(
                 "{} to connect and push, and {} to start the nodes and fetch the results",
                 seconds(pushed),

@@ -88,7 +88,7 @@ pub fn fetch(args: &KnownArgs, registry: &Registry) -> anyhow::Result<Ending> {
             output::result(&format!("model of version {}: {}\n", results.summary.commits, model.display()))?;
         }
     } else {
-        fetched.results.iter().try_for_each(results::show)?;
+        fetched.results.iter().try_for_each(|results| results::show(&fetched.dir, results))?;
     }
     Ok(confirm(fetched.ending, &format!("fetched the available results into `{}`", fetched.dir.display())))
 }

@@ -3,22 +3,20 @@
 use crate::app::deploy::Status;
 use crate::cli::output;
 use hcddl_deploy::deploy::gather::Gathered;
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_report::read::run::record;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::path::Path;
 
 /// Says what came out; results of a run that ended early are what there is.
-pub fn show(gathered: &Gathered) -> anyhow::Result<()> {
+pub fn show(dir: &Path, gathered: &Gathered) -> anyhow::Result<()> {
+    output::result(&hcddl_report::terminal::of_record(&record(dir)?, &gathered.summary))?;
     for warning in &gathered.warnings {
         output::note("warning", warning);
     }
     if !gathered.energy.is_empty() {
         output::note("energy", &gathered.energy);
     }
-    // The table does not say what was measured and what is an estimate; the note above does.
-    let energy_by_host_j = BTreeMap::new();
-    let summary = Summary { energy_j: 0.0, energy_by_host_j, ..gathered.summary.clone() };
-    output::result(&hcddl_report::terminal::deployed_table(&summary))
+    Ok(())
 }
 
 /// The state of each host, for `--json`.

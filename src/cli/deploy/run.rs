@@ -88,15 +88,21 @@ fn show(args: &RunArgs, deployed: &deploy::Deployed) -> anyhow::Result<()> {
         output::note("started", &format!("`{}`; next: hcddl deploy watch {dir}", deployed.run));
         return output::result(&format!("{dir}\n"));
     }
-    if let Some(status) = &deployed.status {
-        if args.target.json {
-            let all = serde_json::json!({
-                "run": deployed.run, "directory": deployed.dir, "hosts": results::hosts_json(status),
-                "summary": deployed.results.as_ref().map(|results| &results.summary),
-            });
-            return output::result(&format!("{all:#}\n"));
-        }
-        output::result(&progress::table(&status.record, &status.hosts))?;
+    if let Some(status) = deployed.status.as_ref().filter(|_| args.target.json) {
+        let summary = match &deployed.results {
+            Some(results) => Some(hcddl_report::read::run::record(&deployed.dir)?.beside(&results.summary)),
+            None => None,
+        };
+        let all = serde_json::json!({
+            "run": deployed.run, "directory": deployed.dir, "hosts": results::hosts_json(status), "summary": summary,
+        });
+        return output::result(&format!("{all:#}\n"));
     }
-    deployed.results.iter().try_for_each(results::show)
+    if let Some(results) = &deployed.results {
+        results::show(&deployed.dir, results)?;
+    }
+    deployed
+        .status
+        .iter()
+        .try_for_each(|status| output::result(&progress::table(&status.record, &status.hosts)))
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 /// Completes what was gathered with the root's snapshot or checkpoint, whichever is newer.
 ///
 /// # Errors
-/// The model or the summary cannot be written.
+/// The model cannot be written.
 pub fn complete(
     run: &Path,
     plan: &Plan,
@@ -54,5 +54,5 @@ pub fn complete(
         summary.reason = Reason::Interrupted;
         gathered.warnings.retain(|warning| !warning.contains(" left no result"));
     }
-    write(file::SUMMARY, hcddl_files::json(summary).as_bytes())
+    Ok(())
 }

@@ -12,5 +12,7 @@ pub mod outcome;
 pub mod presence;
 pub mod privacy;
 #[doc(hidden)]
+pub mod record;
+#[doc(hidden)]
 pub mod snapshot;
 mod terms;

@@ -7,6 +7,8 @@
 pub mod backward;
 pub mod bond;
 #[doc(hidden)]
+pub mod end;
+#[doc(hidden)]
 pub mod evaluation;
 #[doc(hidden)]
 pub mod job;

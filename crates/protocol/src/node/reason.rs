@@ -1,6 +1,6 @@
-//! Why a run ends, and all that is said of each reason: in logs, tables and sentences. Other files ask here and list no
-//! reasons themselves, so a new one changes this file and the place that finds it.
+//! The released form of a run's end. A new way to end goes into [`End`].
 
+use super::end::End;
 use serde::{Deserialize, Serialize};
 
 /// Why a run ends.
@@ -25,21 +25,7 @@ pub enum Reason {
 /// What a stop that was read from a log says: its text is not kept there.
 const TOLD: &str = "told to stop";
 
-/// The enum is closed, so this text marks the end of a pause.
-const PAUSED_TOO_LONG: &str = "the pause exceeded `deploy.max_pause`";
-
 impl Reason {
-    pub(super) fn paused_too_long(cause: &str) -> Self {
-        Self::Stalled(format!("{PAUSED_TOO_LONG}: {cause}"))
-    }
-
-    /// Whether a deployment that ended so can be continued.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_resumable(&self) -> bool {
-        *self == Self::Interrupted || self.problem().is_some_and(|why| why.starts_with(PAUSED_TOO_LONG))
-    }
-
     /// Whether the run has come to an end that its scenario sets, so that nothing is left to resume.
     #[must_use]
     pub fn is_complete(&self) -> bool {
@@ -130,14 +116,7 @@ impl Reason {
 /// As the end of a sentence that starts with "ended".
 impl std::fmt::Display for Reason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Reason::Rounds => write!(f, "after the configured rounds"),
-            Reason::Target => write!(f, "at the target accuracy"),
-            Reason::TimeLimit => write!(f, "at the limit of virtual time"),
-            Reason::Privacy => write!(f, "at the privacy budget"),
-            Reason::Interrupted => write!(f, "early: interrupted"),
-            Reason::Stalled(why) | Reason::Failed(why) => write!(f, "early: {why}"),
-        }
+        End::from(self).fmt(f)
     }
 }
 

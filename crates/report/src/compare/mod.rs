@@ -9,6 +9,7 @@ use super::read::{Run, Study};
 use super::study::{Versus, beats_across};
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::error::UserError;
+use hcddl_plan::measure::record::Figure;
 use hcddl_plan::scenario::source::Source;
 use hcddl_stats::paired::mean_over_pairs;
 use hcddl_stats::quantile::mean;
@@ -96,9 +97,12 @@ fn estimated(run: &Run) -> bool {
 fn results(a: &Run, b: &Run) -> Vec<Vec<String>> {
     use Quantity::{Bytes, Count, Joules, Plain, Seconds, Share};
     let energy = if estimated(a) || estimated(b) { "energy (without sensors: estimated)" } else { "energy" };
-    // What idling would have taken is not known of a deployed run.
-    let above = |run: &Run| if run.deployed { f64::NAN } else { run.summary.energy_marginal_j };
-    let (above_a, above_b) = (above(a), above(b));
+    let time = if a.deployed || b.deployed { "time" } else { "virtual time" };
+    let records = [a.record(), b.record()];
+    let measured = |name, quantity, figure, a: f64, b: f64| {
+        let of = |index: usize, value| records[index].measured(figure, value).unwrap_or(f64::NAN);
+        (name, quantity, of(0, a), of(1, b))
+    };
     let (a, b) = (&a.summary, &b.summary);
     let known = |value: Option<f64>| value.unwrap_or(f64::NAN);
     let of = |whole: u64| whole as f64;
@@ -106,19 +110,25 @@ fn results(a: &Run, b: &Run) -> Vec<Vec<String>> {
         ("accuracy", Share, known(a.accuracy), known(b.accuracy)),
         ("loss", Plain, known(a.loss), known(b.loss)),
         ("time to target", Seconds, known(a.time_to_target_s), known(b.time_to_target_s)),
-        ("virtual time", Seconds, a.virtual_time_s, b.virtual_time_s),
+        (time, Seconds, known(records[0].time_s), known(records[1].time_s)),
         ("commits", Count, of(a.commits), of(b.commits)),
         ("client fits", Count, of(a.client_fits), of(b.client_fits)),
-        ("mean staleness", Plain, a.staleness.mean, b.staleness.mean),
-        ("largest staleness", Count, of(a.staleness.max), of(b.staleness.max)),
+        measured("mean staleness", Plain, Figure::Staleness, a.staleness.mean, b.staleness.mean),
+        measured("largest staleness", Count, Figure::Staleness, of(a.staleness.max), of(b.staleness.max)),
         ("bytes up", Bytes, of(a.bytes_up), of(b.bytes_up)),
         ("bytes down", Bytes, of(a.bytes_down), of(b.bytes_down)),
-        ("lost updates", Count, of(a.lost_updates), of(b.lost_updates)),
+        measured("lost updates", Count, Figure::LostUpdates, of(a.lost_updates), of(b.lost_updates)),
         (energy, Joules, a.energy_j, b.energy_j),
-        ("energy above idle", Joules, above_a, above_b),
+        measured(
+            "energy above idle",
+            Joules,
+            Figure::EnergyAboveIdle,
+            a.energy_marginal_j,
+            b.energy_marginal_j,
+        ),
     ]
     .into_iter()
-    .filter(|(_, _, a, b)| !(a.is_nan() && b.is_nan()) && (*a != 0.0 || *b != 0.0))
+    .filter(|(_, _, a, b)| a.abs() > 0.0 || b.abs() > 0.0)
     .map(|(name, quantity, a, b)| {
         let ratio = b / a;
         let ratio = if ratio.is_finite() { format!("{ratio:.3}") } else { "–".to_owned() };

@@ -8,6 +8,8 @@ use super::timeline::Timeline;
 use hcddl_domain::error::UserError;
 use hcddl_learn::invert::Inversion;
 use hcddl_plan::measure::outcome::Summary;
+#[doc(hidden)]
+pub use hcddl_plan::measure::record::RunRecord;
 use hcddl_runtime::record::rundir::file;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -89,7 +91,26 @@ fn inversions(dir: &Path) -> Result<Vec<(String, Inversion)>, UserError> {
     names.into_iter().map(read).collect()
 }
 
+/// The record of a run's directory of any release.
+#[doc(hidden)]
+pub fn record(dir: &Path) -> Result<RunRecord, UserError> {
+    let path = dir.join(file::SUMMARY);
+    RunRecord::read(&super::json(&path, NEXT_STEP)?, dir.join("deployment.json").is_file()).map_err(|error| {
+        UserError::in_file(
+            &path.display().to_string(),
+            format!("is damaged: {error}"),
+            "restore it from a copy",
+        )
+    })
+}
+
 impl Run {
+    /// A run that has not ended, or that a program built by hand, has only its summary.
+    pub(crate) fn record(&self) -> RunRecord {
+        let stored = record(&self.dir).ok().filter(|_| self.unfinished().is_none());
+        stored.unwrap_or_else(|| RunRecord::of(&self.summary, self.deployed))
+    }
+
     /// Reads the directory of a run that has ended.
     ///
     /// # Errors

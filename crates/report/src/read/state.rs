@@ -1,7 +1,7 @@
 //! The state of a run, as every reader derives it.
 
 use hcddl_domain::error::UserError;
-use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 pub use hcddl_runtime::record::live::State as Writer;
 use hcddl_runtime::record::live::Status;
 use serde::{Deserialize, Serialize};
@@ -36,18 +36,31 @@ pub fn writer(live: &Path) -> Result<(Value, Option<Writer>), UserError> {
 }
 
 impl State {
-    /// From a run's writer, and the reason in its summary.
+    /// From a run's writer, and the end in its summary.
     #[must_use]
-    pub fn of(writer: Option<Writer>, reason: Option<&Reason>) -> Self {
-        match (writer, reason) {
+    pub fn of(writer: Option<Writer>, end: Option<&End>) -> Self {
+        match (writer, end) {
             // Any summary of these is from before a resume.
             (Some(Writer::Running), _) => Self::Running,
             (Some(Writer::Killed), _) => Self::Killed,
-            (_, Some(reason)) if reason.is_complete() => Self::Finished,
+            (
+                _,
+                Some(End::Rounds | End::Target | End::EarlyStopping | End::TimeLimit | End::PrivacyBudget),
+            ) => Self::Finished,
             // Its summary may be that of a `deploy fetch` in mid-run.
             (Some(Writer::Detached), _) => Self::Detached,
-            (_, Some(Reason::Interrupted)) => Self::Interrupted,
-            (_, Some(_)) | (Some(Writer::Ended), None) => Self::Failed,
+            (_, Some(End::Interrupted)) => Self::Interrupted,
+            (
+                _,
+                Some(
+                    End::PauseExpired { .. }
+                    | End::ParentLost { .. }
+                    | End::ResultsUnwritten { .. }
+                    | End::Stalled { .. }
+                    | End::Failed { .. },
+                ),
+            )
+            | (Some(Writer::Ended), None) => Self::Failed,
             (None, None) => Self::Unfinished,
         }
     }

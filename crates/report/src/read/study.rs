@@ -325,8 +325,16 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
     let status = csv.column("status")?;
     let digest = csv.find("weight_digest");
     let seed_columns = ["data_seed", "init_seed", "interleaving_seed"];
-    let words =
-        ["run", "status", "reason", "trace_digest", "weight_digest", "epsilon_unit", "epsilon_clients_unit"];
+    let words = [
+        "run",
+        "status",
+        "reason",
+        "end",
+        "trace_digest",
+        "weight_digest",
+        "epsilon_unit",
+        "epsilon_clients_unit",
+    ];
     let is_number = |name: &String| {
         !words.contains(&name.as_str())
             && !seed_columns.contains(&name.as_str())

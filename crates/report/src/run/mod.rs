@@ -39,10 +39,12 @@ use super::page::{Block, Part, Section};
 use super::read::Run;
 use super::sheet::Sheet;
 use hcddl_domain::error::UserError;
+use hcddl_plan::measure::record::RunRecord;
 
 /// A run and what its sections share.
 pub(super) struct Cx<'a> {
     run: &'a Run,
+    record: RunRecord,
     carbon: &'a Carbon,
     prefix: &'a str,
     sheets: Vec<Sheet>,
@@ -58,7 +60,7 @@ pub fn part(
     validity: &[(String, String)],
     prefix: &str,
 ) -> Result<(Part, Vec<Sheet>), UserError> {
-    let mut cx = Cx { run, carbon, prefix, sheets: Vec::new() };
+    let mut cx = Cx { run, record: run.record(), carbon, prefix, sheets: Vec::new() };
     let mut sections = vec![results::section(&mut cx)?];
     sections.extend(episode::section(&mut cx)?);
     sections.extend(series::section(&mut cx)?);
@@ -80,7 +82,7 @@ pub fn part(
     sections.push(card);
     let about = match run.unfinished() {
         Some(state) => format!("Not finished ({state}): these are the results so far."),
-        None => format!("Ended {}.", run.summary.reason),
+        None => format!("{} Ended {}.", cx.record, cx.record.ended()),
     };
     Ok((Part { title: run.summary.name.clone(), about, sections }, cx.sheets))
 }

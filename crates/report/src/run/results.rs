@@ -6,9 +6,13 @@ use super::super::sheet::Sheet;
 use super::Cx;
 use crate::scores::context;
 use hcddl_domain::error::UserError;
+use hcddl_plan::measure::record::Figure;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Result<Section, UserError> {
     let mut section = Section::new("Results");
+    for warning in &cx.record.warnings {
+        section.text(format!("Warning: {warning}."));
+    }
     section.blocks.push(Block::Facts(facts(cx)));
     let mut panels = Vec::new();
     for (x, label, quantity) in
@@ -101,32 +105,30 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     if let Some(time) = summary.time_to_target_s {
         say("time to target", Quantity::Seconds.text(time));
     }
+    let known = |text: Option<String>| text.unwrap_or_else(|| "unknown".to_owned());
+    let clock = if cx.run.deployed { "real" } else { "virtual" };
     say(
         "time",
-        format!(
-            "{} of {} time",
-            Quantity::Seconds.text(summary.virtual_time_s),
-            if cx.run.deployed { "real" } else { "virtual" }
-        ),
+        known(cx.record.time_s.map(|time| format!("{} of {clock} time", Quantity::Seconds.text(time)))),
     );
     let count = |count: u64| Quantity::Count.text(count as f64);
     say("commits", format!("{} from {} client fits", count(summary.commits), count(summary.client_fits)));
     if cx.run.unfinished().is_some() {
         say("traffic", Quantity::Bytes.text(summary.bytes_up as f64));
-        say("energy", Quantity::Joules.text(summary.energy_j));
+        say("energy", known((summary.energy_j > 0.0).then(|| Quantity::Joules.text(summary.energy_j))));
         return facts;
     }
     let stale = &summary.staleness;
-    say(
-        "staleness",
-        format!("{:.2} on average, 99 % at most {}, largest {}", stale.mean, stale.p99, stale.max),
-    );
+    let staleness =
+        format!("{:.2} on average, 99 % at most {}, largest {}", stale.mean, stale.p99, stale.max);
+    say("staleness", known(cx.record.measured(Figure::Staleness, staleness)));
     let dropped: u64 = summary.dropped_updates.values().sum();
     if dropped + summary.lost_updates > 0 {
-        say(
-            "updates not used",
-            format!("{} dropped by a policy, {} lost", count(dropped), count(summary.lost_updates)),
-        );
+        let lost = cx
+            .record
+            .measured(Figure::LostUpdates, summary.lost_updates)
+            .map_or("an unknown number".into(), count);
+        say("updates not used", format!("{} dropped by a policy, {lost} lost", count(dropped)));
     }
     let bytes = |bytes: u64| Quantity::Bytes.text(bytes as f64);
     say("traffic", format!("{} up, {} down", bytes(summary.bytes_up), bytes(summary.bytes_down)));

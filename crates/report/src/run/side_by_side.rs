@@ -17,6 +17,7 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
         return Ok(None);
     }
     let names = names(runs);
+    let time = if runs.iter().any(|run| run.deployed) { "time" } else { "virtual time" };
     let mut section = Section::new("Curves and results");
     let mut panels = Vec::new();
     for (y, quantity) in [("accuracy", Quantity::Share), ("loss", Quantity::Plain)] {
@@ -25,7 +26,7 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
             marks.push(Mark::Line(series, run.curve("virtual_time_s", y)?));
         }
         if marks.iter().any(|mark| matches!(mark, Mark::Line(_, points) if !points.is_empty())) {
-            let x = Axis::from_zero("virtual time", Quantity::Seconds);
+            let x = Axis::from_zero(time, Quantity::Seconds);
             let y = Axis { log: y == "loss", ..Axis::fitted(y, quantity) };
             panels.push(Panel { title: String::new(), x, y, marks });
         }
@@ -43,7 +44,7 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
         section.figure(
             "side-by-side",
             drawing,
-            format!("Test accuracy and loss of the runs against virtual time.{more}"),
+            format!("Test accuracy and loss of the runs against {time}.{more}"),
         );
     }
     let rows = runs.iter().zip(&names).map(|(run, name)| {
@@ -59,7 +60,7 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
             Quantity::Joules.text(summary.energy_j),
         ]
     });
-    let header = ["run", "accuracy", "loss", "virtual time", "commits", "traffic", "energy"];
+    let header = ["run", "accuracy", "loss", time, "commits", "traffic", "energy"];
     section.table(
         "Final results. Differences between single runs may be due to chance; use a study to compare across seeds.",
         &header,

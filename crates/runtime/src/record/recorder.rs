@@ -185,7 +185,8 @@ impl Recorder {
     }
 
     /// Returns what the user should know of the timeline.
-    fn close_files(&mut self) -> Result<Option<String>, RecordError> {
+    #[doc(hidden)]
+    pub fn close_files(&mut self) -> Result<Option<String>, RecordError> {
         self.take_error()?;
         self.flush()?;
         Ok(self.timeline.as_mut().map(Timeline::finish).transpose()?.flatten())

@@ -38,7 +38,7 @@ impl Csv {
 }
 
 /// Columns of runs.csv behind those of the axes; behind them comes what else was measured.
-pub(super) const RUNS: [&str; 35] = [
+pub(super) const RUNS: [&str; 36] = [
     "data_seed",
     "init_seed",
     "interleaving_seed",
@@ -74,6 +74,7 @@ pub(super) const RUNS: [&str; 35] = [
     "worker_idle",
     "trace_digest",
     "weight_digest",
+    "end",
 ];
 
 /// Columns of curves.csv.
@@ -204,6 +205,7 @@ fn run_row(json: &StudyJson, finished: &Finished) -> Vec<String> {
         idle.to_string(),
         summary.trace_digest.clone(),
         summary.weight_digest.clone(),
+        serde_json::json!(summary.end())["kind"].as_str().unwrap_or_default().to_owned(),
     ]);
     cells
 }

@@ -3,6 +3,8 @@
 use super::curves;
 use crate::folder::{Folder, ReadError, Result};
 use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
+use hcddl_report::read::run::RunRecord;
 use hcddl_report::read::state::{self, Writer};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -16,6 +18,9 @@ pub struct Entry {
     pub kind: &'static str,
     pub state: State,
     pub problem: Option<String>,
+    /// The result in words. Only the page of a run shows it, so lists leave it out.
+    #[serde(skip)]
+    pub result: Option<String>,
     /// The main keys of a scenario, or the levels of a study's run.
     pub settings: Map<String, Value>,
     /// Changes when the curves do.
@@ -76,7 +81,7 @@ impl Entry {
             self.writer = writer.filter(|writer| *writer != Writer::Ended);
             self.started_unix_s = status["started_unix_s"].as_f64().or(self.started_unix_s);
         }
-        self.state = State::of(self.writer, (head["complete"] == true).then_some(&Reason::Rounds));
+        self.state = State::of(self.writer, (head["complete"] == true).then_some(&End::Rounds));
         Ok(())
     }
 
@@ -91,8 +96,7 @@ impl Entry {
         // Its own lock is left alone: a search that found it taken would refuse to start.
         let live = folder.child(&format!("studies/{:03}/live", stages.len().saturating_sub(1)));
         self.writer = live.map(|live| status(&live)).transpose()?.and_then(|(_, writer)| writer);
-        self.state =
-            State::of(self.writer, Some(if is_over { &Reason::Rounds } else { &Reason::Interrupted }));
+        self.state = State::of(self.writer, Some(if is_over { &End::Rounds } else { &End::Interrupted }));
         let tried = search["candidates"].as_array().map_or(0, Vec::len);
         self.settings.insert("settings".to_owned(), format!("{tried} settings").into());
         if is_over {
@@ -150,9 +154,15 @@ impl Entry {
         let reason =
             reason.map_err(|_| ReadError::file("summary.json", "it does not say how the run ended"))?;
         self.problem = reason.problem().map(str::to_owned);
-        self.state = State::of(self.writer, Some(&reason));
+        let record = RunRecord::read(summary, self.kind == "deployment").ok();
+        self.result = record.as_ref().map(|record| format!("{record} Ended {}.", record.ended()));
+        self.state = State::of(
+            self.writer,
+            Some(&record.as_ref().map_or((&reason).into(), |record| record.end.clone())),
+        );
         self.time_to_target_s = summary["time_to_target_s"].as_f64();
         self.take_figures(summary, "commits", "virtual_time_s");
+        self.time_s = record.map_or(self.time_s, |record| record.time_s);
         self.bytes =
             summary["bytes_up"].as_f64().zip(summary["bytes_down"].as_f64()).map(|(up, down)| up + down);
         Ok(())

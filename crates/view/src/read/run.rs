@@ -47,7 +47,8 @@ impl Run {
             "timeline": self.live.is_none().then(|| own_stamps(["timeline.json", "commits.csv"])),
         });
         let now = self.live.as_ref().and_then(|live| live.json("now.json").ok());
-        json!({"run": self.entry, "study": self.study.as_ref().map(|study| &study.id), "now": now, "stamps": stamps})
+        let study = self.study.as_ref().map(|study| &study.id);
+        json!({"run": self.entry, "result": self.entry.result, "study": study, "now": now, "stamps": stamps})
     }
 
     /// Reading a timeline takes long, so that of a running simulation is read every few seconds.

@@ -151,7 +151,7 @@ impl Run<'_> {
         self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.summary));
         if let Some(Gathered { summary, .. }) = &gathered {
             delivery::to_sites(cx, &self.fleet, &self.record, &self.dir, summary).await;
-            if summary.reason.is_resumable() && summary.reason.problem().is_some() {
+            if summary.end().is_resumable() && summary.reason.problem().is_some() {
                 cx.note("to continue", &format!("hcddl deploy run --resume {}", self.dir.display()));
             }
         }

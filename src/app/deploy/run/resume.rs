@@ -156,7 +156,7 @@ impl Run<'_> {
         }
         let gathered = results::gather(&self.dir, self.cx)?;
         let has_crashed = matches!(gathered.nodes.first(), Some(None));
-        if !is_discarded && (has_crashed || gathered.summary.reason.is_resumable()) {
+        if !is_discarded && (has_crashed || gathered.summary.end().is_resumable()) {
             return Ok(None);
         }
         self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");

@@ -2,12 +2,7 @@
 
 use super::{AgentStatus, Ended, NodeStatus};
 use hcddl_domain::{Span, Time};
-use hcddl_protocol::node::Reason;
-
-/// Part of the reason of a node that gave up waiting for its parent.
-pub(crate) const ORPHANED: &str = "has been lost for an hour";
-/// Part of the reason of a node whose server will have to repeat the end of the run.
-pub(crate) const UNWRITTEN: &str = "cannot write its results";
+use hcddl_protocol::node::end::End;
 
 const DELAY_FIRST: Span = Span::from_millis(250);
 const DELAY_MAX: Span = Span::from_millis(30_000);
@@ -67,8 +62,7 @@ pub enum Exit {
 impl Exit {
     pub(super) fn of(node: &NodeStatus) -> Self {
         match (node.ended.as_deref().unwrap_or_default(), reason(node)) {
-            ("code 0", Some(Reason::Interrupted)) => Self::Interrupted,
-            ("code 0", Some(Reason::Failed(why))) if why.contains(UNWRITTEN) => Self::Interrupted,
+            ("code 0", Some(End::Interrupted | End::ResultsUnwritten { .. })) => Self::Interrupted,
             ("code 0" | "code 1" | "code 2", _) => Self::Final,
             (how, _) if how.ends_with(super::FULL) => Self::DiskFull,
             (how, _) if how.starts_with("signal") || how.starts_with("code") => Self::Crashed,
@@ -77,13 +71,13 @@ impl Exit {
     }
 }
 
-fn reason(node: &NodeStatus) -> Option<&Reason> {
-    node.progress.as_ref()?.reason.as_ref()
+fn reason(node: &NodeStatus) -> Option<End> {
+    node.progress.as_ref()?.reason.as_ref().map(End::from)
 }
 
 /// Whether a supervisor has ended only because its controller or its nodes' server was away for too long.
 pub fn has_timed_out(status: &AgentStatus) -> bool {
-    let is_orphan = |node| reason(node).and_then(Reason::problem).is_some_and(|why| why.ends_with(ORPHANED));
+    let is_orphan = |node| matches!(reason(node), Some(End::ParentLost { .. }));
     match status.ended {
         Some(Ended::LeaseExpired) => true,
         Some(Ended::Finished) => status.nodes.iter().any(is_orphan),

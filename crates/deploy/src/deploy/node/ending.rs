@@ -3,11 +3,11 @@
 
 use super::stage::Stage;
 use super::world::World;
-use crate::deploy::agent::restart::UNWRITTEN;
 use crate::deploy::trace::Row;
 use crate::transport::links::Input;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Span, Time};
+use hcddl_protocol::node::end;
 use hcddl_protocol::node::evaluation::ENABLE;
 use hcddl_protocol::node::{Event, Reason};
 use hcddl_runtime::record::order::What;
@@ -235,7 +235,11 @@ impl<W: World> Stage<'_, W> {
         let waiting: BTreeSet<NodeId> = &self.below() - &self.understood;
         // Without its results the run is not over: resumed, it goes on, and needs everybody.
         let reason = match saved.as_ref().err().or(ended.as_ref().err()) {
-            Some(error) => Reason::Failed(format!("{} {UNWRITTEN}: {error:#}", self.name(self.me))),
+            Some(error) => end::End::ResultsUnwritten {
+                node: self.name(self.me).to_owned(),
+                cause: format!("{error:#}"),
+            }
+            .into(),
             None => over.reason.clone(),
         };
         let notice = Notice::Over(reason).encode();

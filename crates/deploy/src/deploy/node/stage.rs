@@ -10,7 +10,6 @@ use super::late::Late;
 use super::timers::Timers;
 use super::world::{Done, Happening, World};
 use super::{Place, limits};
-use crate::deploy::agent::restart::ORPHANED;
 use crate::deploy::deployment::NodeState;
 use crate::transport::wire::Limits;
 use hcddl_domain::noise::NoiseSource;
@@ -20,6 +19,7 @@ use hcddl_learn::Learner;
 use hcddl_plan::factory::{Begin, Factory};
 use hcddl_plan::plan::{NoiseMode, Plan, Settings};
 use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::end;
 use hcddl_protocol::node::work::Outcome;
 use hcddl_protocol::node::{Event, Reason};
 use hcddl_runtime::record::order::{Entry, What};
@@ -220,7 +220,7 @@ impl<'a, W: World> Stage<'a, W> {
             return Ok(());
         }
         self.settle_evaluations();
-        let is_stopped = self.over.as_ref().is_some_and(|over| over.reason.is_resumable());
+        let is_stopped = self.over.as_ref().is_some_and(|over| end::End::from(&over.reason).is_resumable());
         if is_stopped && self.settings.checkpoint_every > 0 && self.plan.keeps_checkpoints(self.me) {
             // Resumed, it goes on from here.
             self.world.saved(true)?;
@@ -341,8 +341,8 @@ impl<'a, W: World> Stage<'a, W> {
         } else if self.is_top() && self.plan.stop.time.is_some_and(|limit| self.now().0 >= limit.0) {
             self.end_training(Reason::TimeLimit);
         } else if self.orphan_since.is_some_and(|since| self.now().since(since) > ORPHAN) {
-            let why = format!("{} {ORPHANED}", self.parent().map_or("", |p| self.name(p)));
-            self.over = Some(End::of(Reason::Failed(why)));
+            let parent = self.parent().map_or("", |p| self.name(p)).to_owned();
+            self.over = Some(End::of(end::End::ParentLost { parent }.into()));
         }
         Ok(())
     }

@@ -4,7 +4,8 @@
 
 use super::Server;
 use super::state::Input;
-use crate::node::{Cx, Effect, Effects, Metric, Reason};
+use crate::node::end::End;
+use crate::node::{Cx, Effect, Effects, Metric};
 use crate::policy::{PolicyEvent, TimerRequest, Why};
 use hcddl_domain::{Head, Kind, Message, NodeId, Span, Time, Token, UpdateId};
 use serde::{Deserialize, Serialize};
@@ -132,7 +133,7 @@ impl Server {
 
     pub(super) fn stop_waiting(&mut self, out: &mut Effects) {
         if let Some((quorum, Attendance { paused_since: Some(_), .. })) = self.attendance() {
-            let reason = Reason::paused_too_long(&quorum.cause);
+            let reason = End::PauseExpired { cause: quorum.cause.clone() }.into();
             self.finish(reason, out);
         }
     }

@@ -5,8 +5,10 @@ use hcddl_domain::Params;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, threshold_in};
 use hcddl_plan::measure::metrics::{Values, is_counter};
 use hcddl_plan::measure::outcome::Best;
+use hcddl_plan::measure::record::encode_end;
 use hcddl_plan::plan::BestBy;
 use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -99,7 +101,7 @@ impl Probe<'_> {
         state.summary.iter_mut().for_each(|summary| summary.best_threshold = threshold_in(&scores));
         // The closed `Reason` has no variant for early stopping, so the nodes were told of a target.
         if *reason == Reason::Target && should_stop && !has_met_target {
-            (*reason, state.summary.get_or_insert_default().stopped_early) = (Reason::Rounds, true);
+            *reason = encode_end(End::EarlyStopping, &mut state.summary);
         }
         is_kept.then(|| model.clone())
     }
