@@ -1,5 +1,6 @@
 //! Warnings about settings that other settings override or make pointless. `tests/settings` searches for missing ones.
 
+mod devices;
 mod machines;
 mod policies;
 mod tiers;
@@ -19,7 +20,7 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -
     training::warn(cx, plan, servers)?;
     seed(cx);
     machines::warn(cx, plan);
-    Ok(())
+    devices::warn(cx, plan)
 }
 
 fn seed(cx: &mut Resolver<'_>) {
