@@ -167,9 +167,8 @@ impl Session<'_> {
     /// A missing or damaged file, too few samples, with the key concerned.
     pub fn learner(&self) -> Result<Arc<dyn Learner>, UserError> {
         let learner = self.written.learner(&self.plan, self.cx.registry)?;
-        let clients = hcddl_plan::measure::evaluation::clients_warning(&self.plan, learner.as_ref());
-        let selection = hcddl_plan::measure::evaluation::selection_warnings(&self.plan, learner.as_ref());
-        learner.notes().iter().chain(&clients).chain(&selection).for_each(|note| self.cx.warn(note));
+        let warnings = self.written.evaluation_warnings(&self.plan, learner.as_ref());
+        learner.notes().iter().chain(&warnings).for_each(|note| self.cx.warn(note));
         Ok(learner)
     }
 

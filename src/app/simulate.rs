@@ -218,9 +218,6 @@ fn run(
     }
     // Everything that can be wrong is found before anything is written.
     let learner = session.learner_to_simulate()?;
-    if session.has("evaluation.best") && !learner.has_validation() {
-        cx.warn("`evaluation.best` has no effect: the data has no validation split");
-    }
     let is_resumed = matches!(options.start, Start::Resume(_));
     let dir = match &options.start {
         Start::Resume(dir) => RunDir::open(dir)?,

@@ -4,6 +4,7 @@ mod abilities;
 
 use super::Written;
 use crate::measure::evaluation::misfit;
+use crate::measure::evaluation::{clients_warning, selection_warnings};
 use crate::plan::privacy::SiteScores;
 use crate::plan::{BestBy, Plan, TierPlan};
 use crate::registry::Registry;
@@ -19,6 +20,18 @@ use hcddl_learn::{DataSource, Learner};
 use std::sync::Arc;
 
 impl Written {
+    /// Warnings about keys of `evaluation` that this learner's data cannot serve.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn evaluation_warnings(&self, plan: &Plan, learner: &dyn Learner) -> Vec<String> {
+        let mut warnings = Vec::from_iter(clients_warning(plan, learner));
+        warnings.extend(selection_warnings(plan, learner));
+        if self.source.has("evaluation.best") && !learner.has_validation() {
+            warnings.push("`evaluation.best` has no effect: the data has no validation split".to_owned());
+        }
+        warnings
+    }
+
     /// Builds what the plan trains. In a timing-only run the shards are those of the full one, whose sizes decide the
     /// steps of an epoch; where there are more nodes than the data can be dealt to, each is taken to hold an equal
     /// share, so that any number of workers can be studied.

@@ -197,7 +197,7 @@ impl<'a> Study<'a> {
                 if has_module || learner.capabilities().frozen.is_some_and(|frozen| frozen.is_seeded()) {
                     seeded.insert(class);
                 }
-                warnings.extend(hcddl_plan::measure::evaluation::clients_warning(&plan, learner.as_ref()));
+                warnings.extend(written.evaluation_warnings(&plan, learner.as_ref()));
                 if has_module || plan.learning.init_from.is_some() {
                     // A file that fits only in part must not pass unnoticed.
                     warnings.extend(learner.notes());
