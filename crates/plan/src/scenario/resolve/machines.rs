@@ -5,6 +5,7 @@ use super::listed::Listed;
 use super::names::Names;
 use super::platform::Placed;
 use crate::plan::{NodePlan, Role};
+use hcddl_cluster::device::slowdown::Slowdown;
 use hcddl_cluster::device::{Limits, Profile};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{HostId, Pick, Seeds, Stream};
@@ -183,7 +184,7 @@ impl Devices {
 }
 
 fn slowdowns(
-    cx: &Resolver<'_>,
+    cx: &mut Resolver<'_>,
     names: &Names<'_>,
     seeds: &Seeds,
     nodes: &mut [NodePlan],
@@ -195,6 +196,14 @@ fn slowdowns(
             let mut stream = Stream::new(seeds.interleaving, "heterogeneity", i as u64, 0);
             node.slowdown = slowdown.draw(&mut stream);
         }
+    }
+    if matches!(slowdown, Slowdown::Some { share, factor } if share > 0.0 && factor != 1.0)
+        && nodes.iter().all(|node| node.slowdown == 1.0)
+    {
+        cx.without_effect(
+            "devices.heterogeneity",
+            "this seed draws no slow device; raise `share`, or name one in `devices.slowdown`",
+        );
     }
     for (name, factor) in &file.slowdown {
         let path = format!("devices.slowdown.{name}");

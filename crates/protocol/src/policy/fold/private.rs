@@ -108,6 +108,12 @@ impl FoldRule for Private {
         "private"
     }
 
+    fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
+        Vec::from_iter(
+            self.quantile.is_none().then_some(("rate", "without `quantile`, the clipping norm is fixed")),
+        )
+    }
+
     fn is_by_value(&self) -> bool {
         false
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan) {
     bandwidths(cx);
+    link_options(cx);
     traced_access_links(cx, plan);
     links_within_hosts(cx);
     devices(cx, plan);
@@ -17,6 +18,19 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan) {
             "network.wan.down",
             "WiFi shares one medium between both directions; set `bandwidth` or `up`",
         );
+    }
+}
+
+fn link_options(cx: &mut Resolver<'_>) {
+    let network = &cx.file.network;
+    for (key, link) in [("network.lan", &network.lan), ("network.wan", &network.wan)] {
+        if link.latency.as_ref().is_some_and(|pick| pick.value()["spike"].is_null()) {
+            cx.without_effect(&format!("{key}.latency.spike_probability"), "there is no `spike`");
+        }
+        let profile = link.profile.as_ref().and_then(|pick| pick.build(cx.registry).ok());
+        if profile.is_some_and(|it| it.shared_medium && it.down_bytes_per_second != it.up_bytes_per_second) {
+            cx.without_effect(&format!("{key}.profile.down"), "both directions share one medium; set `up`");
+        }
     }
 }
 

@@ -19,6 +19,9 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) -
     }
     training::warn(cx, plan, servers)?;
     seed(cx);
+    if cx.file.environment.as_ref().is_some_and(|pick| pick.value()["name"] == "cart_pole") {
+        cx.without_effect("environment.variance", "the actions of `cart_pole` are discrete");
+    }
     machines::warn(cx, plan);
     devices::warn(cx, plan)
 }
