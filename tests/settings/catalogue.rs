@@ -25,6 +25,8 @@ pub struct Shape {
     node: Option<String>,
     other: Option<String>,
     drawn: Option<usize>,
+    /// What the audit's features call this kind of shape.
+    pub tags: Vec<String>,
 }
 
 /// A written key, with the values that it could have.
@@ -39,9 +41,9 @@ pub struct Setting {
 /// Settings of a scenario besides those that its shape always writes.
 const DRAWN: usize = 5;
 
-/// The seeds in an environment variable such as `100..200`, or else the first `count` in a full sweep and a tenth of them otherwise.
-pub fn seeds(variable: &str, count: u64) -> std::ops::Range<u64> {
-    std::env::var(variable).map_or(0..hcddl_domain::sweep::size(count / 10, count), |range| {
+/// The seeds in an environment variable such as `100..200`, or else the first `full` in a full sweep and `quick` otherwise.
+pub fn seeds(variable: &str, quick: u64, full: u64) -> std::ops::Range<u64> {
+    std::env::var(variable).map_or(0..hcddl_domain::sweep::size(quick, full), |range| {
         let (start, end) = range.split_once("..").expect("a range such as 0..100");
         start.parse().unwrap()..end.parse().unwrap()
     })
@@ -68,6 +70,11 @@ impl Shape {
     pub fn fill(&self, text: &str) -> String {
         text.replace("NODE", self.node.as_deref().unwrap_or("worker1"))
             .replace("OTHER", self.other.as_deref().unwrap_or("global"))
+    }
+
+    /// How many of the first drawn settings it cannot do without.
+    pub fn required(&self) -> usize {
+        self.always.len()
     }
 
     /// The tier whose clients are workers.

@@ -1,6 +1,6 @@
 # Changes that may leave a run as it was without a warning that names them.
 # `key` matches the changed path. Each pattern in `when` must match a `KEY=VALUE` of the scenario before or after the change,
-# or `refusal=PATH: MESSAGE`. `*` stands for any text, and ` | ` separates alternatives.
+# `refusal=PATH: MESSAGE` or `failure=MESSAGE`. `*` stands for any text, and ` | ` separates alternatives.
 
 # Limits that a run does not reach
 - key: training.not_finite
@@ -108,6 +108,9 @@
 - key: tiers.*.policy* | tiers.*.update | tiers.*.uplink.send | training.update
   when: ['refusal=*.uplink.*']
   reason: The refusal names the setting of the uplink that no longer fits.
+- key: peers.algorithm.first | network.contention.congestion
+  when: ['refusal=peers.algorithm.order* | refusal=network.contention.resolution*']
+  reason: The refusal names the other option of the pair.
 - key: network.lan.profile
   when: ['refusal=network.*WiFi*']
   reason: The refusal names the cell or access link that no longer fits.
@@ -119,3 +122,26 @@
 - key: network.* | faults.* | injections* | traces*
   when: [peers.algorithm=local]
   reason: This baseline sends no messages, so that it can replace any algorithm in a comparison.
+- key: evaluation.keep_models | evaluation.own_models
+  reason: They add files to the run directory.
+- key: devices.*.ram | devices.*.measured_flops
+  reason: They only decide warnings about the model's fit, which `tests/prediction/` checks.
+
+# Options for something that these small runs do not do
+- key: devices.*.noise_time
+  reason: A device's profile serves runs with and without privacy noise.
+- key: devices.*.cores
+  reason: A worker with a machine of its own has one job at a time.
+- key: topology.attempts
+  reason: It acts only when no connected graph is found.
+- key: devices.*.memory
+  when: ['*efficiency: *']
+  reason: A step takes the longer of its compute time and its memory time.
+- key: partition.min_size
+  reason: It acts only when a drawn shard is too small.
+- key: tiers.*.policy.cancel
+  when: ['*timeout: 1h*']
+  reason: No client is late.
+- key: tiers.*.compression.up.patience
+  when: ['*rest: four_bits*']
+  reason: It acts only when blocks are lost or late.

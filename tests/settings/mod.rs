@@ -3,7 +3,9 @@
 mod audit;
 mod catalogue;
 mod compatibility;
+mod effects;
 mod messages;
+mod options;
 mod property;
 
 use hcddl::error::UserError;

@@ -1,7 +1,7 @@
 # Input of the property test in property.rs, read at run time.
 # A value is YAML text, as after `--set KEY=`. `<a|b>` marks an option and its two values.
 
-scenarios: 260
+scenarios: 340
 
 # Shards are unequal and clients differ in speed, so that weights and arrival order matter.
 base: |
@@ -33,12 +33,19 @@ shapes:
   - {sets: ['topology=flat(3)', 'training.rounds=4'], always: [training.split], tiers: [global], groups: [tier, training, peers]}
   - {sets: ['topology=flat(5)'], always: [learner, tiers.global.policy], tiers: [global], groups: [training]}
   - {sets: ['topology=flat(3)', 'training={rounds: 3, batch_size: 20}'], always: [environment, tiers.global.policy], tiers: [global], groups: [training]}
+  - sets: ['topology=flat(5)', 'training.optimizer=sgd(2)', 'training.local={steps: 3}', dataset.validation=0.2, evaluation.every=1]
+    groups: [evaluation]
+    drawn: 8
+  - {sets: ['topology=ring(4)'], groups: [evaluation], drawn: 8}
+  - sets: ['topology=flat(5)', 'faults={detection: 1ms, events: [{at: 1ms, crash: worker2}, {at: 1s, restart: worker2}]}']
+    groups: [deploy]
+    drawn: 20
+  - {sets: ['topology=flat(5)'], always: [training.privacy], groups: [deploy, evaluation], drawn: 16}
 
 # Keys of the schema that are not drawn, with the reason.
 not_drawn:
   name | description: Labels do not affect a run.
-  evaluation* | expect*: They observe a run and must not change it.
-  deploy*: Only deployments use them.
+  expect*: Only `hcddl test` reads them, and `verdict.rs` checks each.
   training.freeze: Its values depend on the model. `tests/frozen.rs` checks its effects and refusals.
   flower*: An app needs Python. `python/tests/test_flower_scenario.py` checks its keys and refusals.
   topology: The shapes vary it.
@@ -240,3 +247,37 @@ groups:
     faults.messages: ['[{loss: <0.05|0.2>}]', '[{duplicate: <0.1|0.5>, delay: <1ms|2ms>}]']
     injections: ['[{where: all, add: <"uniform(1ms, 3ms)"|"uniform(2ms, 5ms)">, correlation: <0|0.5>}]', '[{where: NODE, slow_down: <2|3>}]']
     traces: ['[{where: NODE, bandwidth: {name: random_walk, min: 1Mbps, max: <2Mbps|3Mbps>}}]']
+  evaluation:
+    evaluation.every: ['1', '2']
+    evaluation.at_start: *flags
+    evaluation.metrics: ['[loss]', '[loss, clients]', '[loss, f1]']
+    evaluation.per_node: *flags
+    evaluation.before_round: *flags
+    evaluation.keep_models: *flags
+    evaluation.fine_tune: ['1', '2']
+    evaluation.baselines: *flags
+    evaluation.best: [val_loss, val_accuracy]
+    evaluation.noise_multiplier: ['1', '2']
+    evaluation.keep: [last, best]
+    evaluation.patience: ['1', '9']
+    evaluation.threshold: [f1, balanced_accuracy]
+    evaluation.own_models: *flags
+  deploy:
+    deploy.placement: ['{NODE: pi1}', '{NODE: pi2}']
+    deploy.port: ['7000', '7100']
+    deploy.data: [push, /srv/data]
+    deploy.detection: &timeouts [20s, 30s]
+    deploy.heartbeat: [100ms, 200ms]
+    deploy.start_timeout: *timeouts
+    deploy.lease: *timeouts
+    deploy.tls: *flags
+    deploy.checkpoint_every: ['2', '3']
+    deploy.checkpoint_interval: *timeouts
+    deploy.restarts: ['1', '2']
+    deploy.min_workers: ['4', '5']
+    deploy.max_pause: [500ms, 2s]
+    deploy.autostart: [systemd, cron]
+    deploy.threads: ['1', '2']
+    deploy.paced: *flags
+    deploy.metrics_port: ['9000', '9100']
+    deploy.noise: [secret, seeded]

@@ -1,30 +1,61 @@
-//! What finishes in simulation without faults finishes under `deploy --local`, or is refused before it starts.
+//! A scenario without faults ends under `deploy --local` as in its simulation, or is refused before it starts.
 
-use super::{Case, outputs};
+use super::{Case, ends, outputs, traffic};
 use crate::common::end_of;
-use anyhow::{Result, bail};
+use crate::compat::json;
+use crate::settings::effects::tells_of_divergence;
+use anyhow::{Result, bail, ensure};
 use hcddl::app::SimulatedRun;
 use std::fs::{self, File};
 use std::process::Command;
 
 const EXIT_REFUSED: i32 = 2;
 
-pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
-    if !case.is_deployed || case.has_faults() || simulated.summary.reason.problem().is_some() {
-        return Ok(false);
-    }
+/// The exit code and the output.
+fn hcddl(case: &Case<'_>, arguments: &[&str], sets: &[String]) -> Result<(Option<i32>, String)> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_hcddl"));
-    command.args(["deploy", "scenario.yml", "--local", "--out", "deployed"]).current_dir(&case.folder);
-    command.args(case.sets.iter().map(|set| format!("--set={set}")));
-    let log = File::create(case.path("deploy.log"))?;
+    command.args(arguments).args(sets.iter().map(|set| format!("--set={set}"))).current_dir(&case.folder);
+    let path = case.path(&format!("{}.log", arguments[0]));
+    let log = File::create(&path)?;
     command.stdout(log.try_clone()?).stderr(log);
     let code = end_of(&mut command.spawn()?).and_then(|status| status.code());
-    let said = fs::read_to_string(case.path("deploy.log"))?;
-    match code {
-        Some(0) => outputs::read_back(case, &case.path("deployed")).map(|()| true),
-        Some(EXIT_REFUSED) if !case.path("deployed/deploy.json").exists() => Ok(false),
-        // `traffic` still compares the weights of a synchronous run.
-        _ if case.is_divergence(code, &said) => Ok(false),
-        _ => bail!("exit code {code:?}: {said}"),
+    Ok((code, fs::read_to_string(path)?))
+}
+
+pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
+    if !case.is_deployed || case.has_faults() {
+        return Ok(false);
     }
+    let plan = case.plan()?;
+    let has_diverged = simulated.summary.reason.problem().is_some();
+    // Decided before it runs: whatever is deployed must diverge exactly if its simulation does.
+    if (case.is_unstable() || has_diverged) && (plan.is_private() || !traffic::is_synchronous(&plan)) {
+        return Ok(false);
+    }
+    let dir = case.path("deployed");
+    match hcddl(case, &["deploy", "scenario.yml", "--local", "--out", "deployed"], &case.sets)? {
+        (Some(0), said) if !has_diverged => {
+            outputs::read_back(case, &dir)?;
+            ends::of_run(case, &dir, &serde_json::from_value(json(dir.join("summary.json")))?, &said)
+        }
+        (Some(1), said) if has_diverged && tells_of_divergence(&said) => Ok(true),
+        (Some(EXIT_REFUSED), _) if !dir.join("deploy.json").exists() => Ok(false),
+        (code, said) => bail!("exit code {code:?}: {said}"),
+    }
+}
+
+/// No simulation has the order of arrival of an asynchronous tree, but a replay computes every job again in that order.
+pub fn tree_replays(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
+    let summary = case.path("deployed/summary.json");
+    let is_tree = case.sets.concat().contains("name: tree");
+    if !is_tree || !summary.exists() || !simulated.summary.reason.is_complete() {
+        return Ok(false);
+    }
+    if case.plan()?.is_private() && !case.sets.concat().contains("deploy.noise=seeded") {
+        return Ok(false);
+    }
+    let (code, said) = hcddl(case, &["replay", "deployed", "--threads", "1"], &[])?;
+    let has_digest = json(summary)["weight_digest"].as_str().is_some_and(|digest| said.contains(digest));
+    ensure!(code == Some(0) && has_digest, "{said}");
+    Ok(true)
 }

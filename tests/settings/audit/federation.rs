@@ -42,7 +42,8 @@ fn mark(table: &str) -> String {
 }
 
 pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
-    let is_chosen = (case.is_deployed || case.seed.is_multiple_of(5))
+    let is_chosen = case.seed.is_multiple_of(hcddl_domain::sweep::size(14, 7))
+        && !case.is_unstable()
         && case.features.contains(&"sites")
         && case.input == "new.csv";
     if !is_chosen || case.has_faults() || simulated.summary.reason.problem().is_some() {
@@ -78,7 +79,7 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     };
     let (code, said) = deploy("run", &[])?;
     let is_refused = code == Some(2) || said.contains("`dgt` needs direct");
-    ensure!(code == Some(0) || is_refused || case.is_divergence(code, &said), "{said}");
+    ensure!(code == Some(0) || is_refused, "{said}");
     for (name, node) in names.iter().zip(1..).filter(|_| code == Some(0)) {
         let journal = fs::read_to_string(room.path(name).join(".hcddl/site/sent.csv"))?;
         let to_nodes =

@@ -1,6 +1,8 @@
 # The audit of sensor logs, in the notation of audit.yml. logs.rs writes the files.
 
 scenarios: 42
+quick: 4
+minimums: {predictions on the test rows give the headline: 3}
 deployed: 5
 
 base: |

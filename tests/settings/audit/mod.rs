@@ -1,4 +1,4 @@
-//! The audit across features: a random combination of them is refused by `check`, or it runs and keeps every invariant.
+//! The audit across features: a random combination of them, mostly on defaults, runs and keeps every invariant.
 //!
 //! A new feature is an entry in `audit.yml`, `private.yml`, `logs.yml` or `text.yml`, and a new invariant a file listed in [`INVARIANTS`].
 //! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one, and `AUDIT_DEPLOY_ALL=1` deploys each.
@@ -6,24 +6,31 @@
 
 mod data;
 mod deployed;
+mod draw;
+mod ends;
 mod federation;
 mod logs;
 mod outputs;
+mod predictions;
+mod reference;
 mod resume;
 mod scores;
 mod sensitivity;
+mod study;
 mod text;
 mod traffic;
 
-use super::catalogue::{Catalogue, Setting, Shape, choose, seeds};
+use super::catalogue::{Catalogue, seeds};
+use super::effects::tells_of_divergence;
 use super::read;
 use anyhow::{Context as _, Result, ensure};
+use draw::Audit;
 use hcddl::Registry;
 use hcddl::app::{self, Context, Overrides, Scenario, SimulateOptions, SimulatedRun};
-use hcddl::domain::Stream;
+use hcddl::plan::Plan;
 use hcddl_sim::many::{caught, in_order};
-use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::PathBuf;
 
 /// Gets a scenario that `check` accepts, and its simulation. Returns whether it applied.
@@ -33,12 +40,16 @@ type Invariants = &'static [(&'static str, Invariant)];
 
 const INVARIANTS: Invariants = &[
     ("outputs are read back", outputs::check),
-    ("predictions on the test rows give the headline", scores::headline),
-    ("a prediction depends on its own row alone", scores::rows_alone),
-    ("a continued run starts as the old model", scores::continued),
+    ("predictions on the test rows give every score", scores::simulated),
+    ("all scores are those of one version", scores::of_one_version),
+    ("every reader names the true end", ends::check),
+    ("a prediction depends on its own row alone", predictions::rows_alone),
+    ("a continued run starts as the old model", predictions::continued),
     ("a resumed run is the same run", resume::check),
-    ("a deployment finishes and is read back", deployed::check),
-    ("predictions give a deployment's headline", scores::deployed_headline),
+    ("a study has the results of its present scenario", study::check),
+    ("a deployment ends as its simulation and is read back", deployed::check),
+    ("predictions give every score of a deployment", scores::deployed),
+    ("a deployed tree has the weights of its replay", deployed::tree_replays),
     ("a synchronous deployment sends what was simulated", traffic::check),
     ("a site sends only what it allows and records", federation::check),
     ("one record moves no sum beyond its bound", sensitivity::of_records),
@@ -49,9 +60,9 @@ const OF_LOGS: Invariants = &[
     ("outputs are read back", outputs::check),
     ("predictions on the test rows give the headline", logs::headline),
     ("a prediction reads no later row, in a file or a stream", logs::causal),
-    ("a continued run starts as the old model", scores::continued),
+    ("a continued run starts as the old model", predictions::continued),
     ("a run that resumes after a rotation is the same run", resume::check),
-    ("a deployment finishes and is read back", deployed::check),
+    ("a deployment ends as its simulation and is read back", deployed::check),
     ("predictions give a deployment's headline", logs::deployed_headline),
     ("a synchronous deployment sends what was simulated", traffic::check),
 ];
@@ -60,85 +71,18 @@ const OF_TEXT: Invariants = &[
     ("outputs are read back", outputs::check),
     ("the export has the printed loss", text::exported),
     ("a resumed run is the same run", resume::check),
-    ("a deployment finishes and is read back", deployed::check),
+    ("a deployment ends as its simulation and is read back", deployed::check),
 ];
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Audit {
-    scenarios: u64,
-    deployed: u64,
-    deployed_with_test_file: Option<u64>,
-    base: String,
-    shapes: Vec<Shape>,
-    features: Vec<Group>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Group {
-    chance: f64,
-    of: BTreeMap<String, Feature>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Feature {
-    sets: Vec<String>,
-    input: Option<String>,
-}
 
 /// One scenario, in a folder with its data.
 struct Case<'a> {
     seed: u64,
     sets: Vec<String>,
+    /// With the tags of its shape.
     features: Vec<&'a str>,
     input: &'a str,
     is_deployed: bool,
     folder: tempfile::TempDir,
-}
-
-impl Audit {
-    fn draw(&self, catalogue: &Catalogue, seed: u64) -> Case<'_> {
-        let mut stream = Stream::new(seed, "audit", 0, 0);
-        let shape = &self.shapes[seed as usize % self.shapes.len()];
-        let mut sets = vec![format!("seed={seed}")];
-        sets.extend(shape.sets.iter().map(|set| choose(set, stream.word())));
-        sets.extend(catalogue.draw(shape, &mut stream).iter().map(Setting::assignment));
-        let (mut features, mut input) = (Vec::new(), "");
-        for Group { chance, of } in &self.features {
-            let (name, feature) = of.iter().nth(stream.below(of.len() as u64) as usize).unwrap();
-            let fits = shape.lowest_tier().is_some() || !feature.sets.concat().contains("TIER");
-            if stream.uniform() < *chance && fits {
-                let fill =
-                    |set: &String| shape.fill(set).replace("TIER", shape.lowest_tier().unwrap_or_default());
-                sets.extend(feature.sets.iter().map(|set| choose(&fill(set), stream.word())));
-                features.push(name.as_str());
-                input = feature.input.as_deref().unwrap_or(input);
-            }
-        }
-        let case = Case { features, input, ..self.case(seed, sets, &mut stream) };
-        if input == logs::INPUT {
-            logs::write_all(case.folder.path(), &mut stream);
-        }
-        case
-    }
-
-    fn case(&self, seed: u64, sets: Vec<String>, stream: &mut Stream) -> Case<'_> {
-        let folder = tempfile::tempdir().unwrap();
-        data::write_all(folder.path(), stream);
-        std::fs::write(folder.path().join("scenario.yml"), &self.base).unwrap();
-        let has_test_file = sets.iter().any(|set| set.contains("test: test.csv"));
-        let period = self.deployed_with_test_file.filter(|_| has_test_file).unwrap_or(self.deployed);
-        Case {
-            seed,
-            sets,
-            features: Vec::new(),
-            input: "",
-            is_deployed: seed.is_multiple_of(period) || std::env::var_os("AUDIT_DEPLOY_ALL").is_some(),
-            folder,
-        }
-    }
 }
 
 impl<'a> Case<'a> {
@@ -162,10 +106,14 @@ impl<'a> Case<'a> {
         self.sets.iter().any(|set| set.starts_with("faults"))
     }
 
-    /// With a huge learning rate, other rows, secret noise or another order of arrival can make a deployment diverge
-    /// although its simulation did not.
-    fn is_divergence(&self, code: Option<i32>, said: &str) -> bool {
-        code == Some(1) && self.features.contains(&"huge learning rate") && tells_of_divergence(said)
+    fn plan(&self) -> Result<Plan> {
+        let written = hcddl::scenario::load::load(&self.path("scenario.yml"), &self.sets)?;
+        Ok(hcddl::scenario::resolve(&written, &Registry::default())?)
+    }
+
+    /// Whether other rows, secret noise or another order of arrival may decide if it diverges.
+    fn is_unstable(&self) -> bool {
+        self.features.contains(&"huge learning rate")
     }
 
     /// What it adds to the counts: its outcome, its features and the invariants that applied.
@@ -194,10 +142,6 @@ impl<'a> Case<'a> {
     }
 }
 
-fn tells_of_divergence(message: &str) -> bool {
-    message.contains("not finite") || message.contains("`training.not_finite")
-}
-
 #[test]
 fn every_scenario_is_refused_or_keeps_all_invariants() {
     audit("audit/audit.yml", INVARIANTS);
@@ -220,7 +164,7 @@ fn every_scenario_with_a_pretrained_model_is_refused_or_keeps_all_invariants() {
 
 fn audit(file: &str, invariants: Invariants) {
     let (audit, catalogue): (Audit, Catalogue) = (read(file), read("settings.yml"));
-    let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.scenarios));
+    let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.quick, audit.scenarios));
     let run = |index: usize| {
         let case = audit.draw(&catalogue, seeds.start + index as u64);
         caught(|| case.audit(&Context::new(&registry), invariants))
@@ -243,8 +187,18 @@ fn audit(file: &str, invariants: Invariants) {
         }
         Ok::<_, std::convert::Infallible>(true)
     });
-    println!("{counts:#?}");
+    // Past the capture of `println!`, so that a passing gate shows the counts too.
+    let reached = invariants.iter().map(|(name, _)| *name).chain(["refused"]);
+    let count = |name: &str| counts.get(name).copied().unwrap_or(0);
+    let table: String = reached.map(|name| format!("{:5} {name}\n", count(name))).collect();
+    std::io::stderr().write_all(format!("{file}, {total} scenarios:\n{table}").as_bytes()).unwrap();
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+    if total >= audit.quick {
+        assert!(10 * count("refused") <= total, "more than a tenth is refused; see `excludes` in {file}");
+        for (name, least) in &audit.minimums {
+            assert!(count(name) >= *least, "`{name}` was reached {} times, not {least}", count(name));
+        }
+    }
     if total >= audit.scenarios {
         let features = audit.features.iter().flat_map(|group| group.of.keys().map(String::as_str));
         for name in features.chain(invariants.iter().map(|(name, _)| *name)) {

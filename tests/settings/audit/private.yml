@@ -1,6 +1,8 @@
 # As audit.yml, with differential privacy in every scenario.
 
 scenarios: 90
+quick: 9
+minimums: {one record moves no sum beyond its bound: 2, one client moves no sum beyond its bound: 1}
 deployed: 7
 
 base: |
@@ -17,7 +19,7 @@ shapes:
     other: local1
     groups: [uplink]
     drawn: 1
-  - {sets: ['topology=ring(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
+  - {sets: ['topology=ring(6)'], tags: [peers], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
 
 features:
   - chance: 1

@@ -1,6 +1,8 @@
 # As audit.yml, with pretrained models. text.rs writes the files.
 
 scenarios: 24
+quick: 2
+minimums: {the export has the printed loss: 2}
 deployed: 7
 
 base: |
@@ -29,10 +31,13 @@ features:
       labelled text:
         sets:
           - 'dataset={name: documents, train: asked.json, test: asked.json, text: instruction, label: output, classes: [cat, dog, fox]}'
-          - 'model={name: pretrained, from: base, train: <head|head, pooling: model|lora|all>}'
+          - 'model={name: pretrained, from: base, train: <head|head, pooling: model|lora>}'
+  - chance: 0.3
+    of:
+      all weights: {excludes: [chats], sets: ['model={name: pretrained, from: base, train: all}']}
   - chance: 0.4
     of:
-      quantised base: {sets: ['model.quantise=<8|4>']}
+      quantised base: {excludes: [all weights], sets: ['model.quantise=<8|4>']}
   - chance: 0.4
     of:
       sites: {sets: [sites=sites, 'deploy.data=<local|push>']}

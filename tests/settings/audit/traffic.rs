@@ -6,12 +6,10 @@ use hcddl::app::SimulatedRun;
 use hcddl::measure::outcome::Summary;
 use hcddl::node::Reason;
 use hcddl::plan::Plan;
-
-/// Of six workers, with a threshold above one half.
-const SURPLUS_SHARES_MAX: u64 = 2;
+use hcddl::report::read::timeline::Timeline;
 
 /// Whether no decision of any node depends on what arrives first.
-fn is_synchronous(plan: &Plan) -> bool {
+pub fn is_synchronous(plan: &Plan) -> bool {
     let follows_speed = |tier: &hcddl::plan::TierPlan| {
         tier.traffic.is_between_children()
             || tier.select.as_ref().is_some_and(|select| ["oort", "tifl"].contains(&select.name.as_str()))
@@ -31,13 +29,15 @@ fn is_synchronous(plan: &Plan) -> bool {
 
 pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     let Ok(text) = std::fs::read_to_string(case.path("deployed/summary.json")) else { return Ok(false) };
-    let written = hcddl::scenario::load::load(&simulated.dir.join("plan.yml"), &[])?;
-    let plan = hcddl::scenario::resolve(&written, &hcddl::Registry::default())?;
+    let plan = case.plan()?;
     let (deployed, simulated): (Summary, _) = (serde_json::from_str(&text)?, &simulated.summary);
     let ends_early = [&deployed, simulated]
         .iter()
-        .any(|run| run.reason != Reason::Rounds || run.metrics.contains_key("stopped_early"));
-    if !is_synchronous(&plan) || ends_early && (plan.is_private() || plan.peers.is_some()) {
+        .any(|run| run.reason != Reason::Rounds || plan.stop.rounds > Some(run.commits));
+    if !is_synchronous(&plan)
+        || !simulated.reason.is_complete()
+        || ends_early && (plan.is_private() || plan.peers.is_some())
+    {
         return Ok(false);
     }
     // Deployed privacy noise is secret.
@@ -50,13 +50,24 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     if ends_early || plan.tiers.iter().any(samples_secretly) {
         return Ok(false);
     }
+    let mut expected = simulated.clone();
+    // A round is unmasked with the first shares, and a slower client gives up its own when that round is over.
+    // The difference must then be a whole number of exactly these messages.
+    let timeline = Timeline::read(&case.path("run/timeline.json"))?;
+    if let Some(share) = timeline.spans.iter().rfind(|span| span.label == "secure_open") {
+        let count = deployed.messages as i64 - simulated.messages as i64;
+        let surplus =
+            plan.tiers.iter().find_map(|tier| tier.secure).map_or(0.0, |secure| 1.0 - secure.threshold);
+        ensure!(count.abs() as f64 <= surplus * simulated.client_fits as f64, "{count} more messages");
+        expected.messages = deployed.messages;
+        let lowest = expected.bytes_by_tier.values_mut().next_back().unwrap();
+        for bytes in [&mut expected.bytes_up, lowest] {
+            *bytes = bytes.saturating_add_signed(count * share.bytes as i64);
+        }
+    }
     let traffic = |run: &Summary| (run.messages, run.bytes_up, run.bytes_down, run.bytes_by_tier.clone());
-    // Secure aggregation needs only the first shares to unmask, so the run may end before the others are sent.
-    let lacks_last_shares = plan.tiers.iter().any(|tier| tier.secure.is_some())
-        && deployed.bytes_down == simulated.bytes_down
-        && (1..=SURPLUS_SHARES_MAX).contains(&deployed.messages.abs_diff(simulated.messages));
     ensure!(
-        traffic(&deployed) == traffic(simulated) || lacks_last_shares,
+        traffic(&deployed) == traffic(&expected),
         "deployed {:?}, simulated {:?}",
         traffic(&deployed),
         traffic(simulated)
