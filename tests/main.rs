@@ -38,6 +38,7 @@ mod prediction;
 mod privacy;
 mod published;
 mod python;
+mod record;
 mod registry;
 mod relay;
 mod report;

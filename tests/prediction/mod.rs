@@ -8,7 +8,7 @@ mod targets;
 use crate::sites::{Farms, write};
 use serde_json::Value;
 
-fn folder(scenario: &str) -> Farms {
+pub fn folder(scenario: &str) -> Farms {
     let farms = Farms::new();
     write(&farms.path("s.yml"), scenario);
     farms
