@@ -62,7 +62,7 @@ fn the_default_of_an_added_key_is_recorded_and_restored() {
     assert!(defaults["deploy.max_pause"].is_string());
     defaults["deploy.max_pause"] = "1s".into();
     write(&farms.path("run/provenance.json"), provenance.to_string());
-    farms.run(&["replay", "run"], false, &["digest"]);
+    farms.run(&["replay", "run"], false, &["the run had"]);
 }
 
 #[test]

@@ -308,7 +308,9 @@ fn hostile_names_stay_text() {
     }
     read["dropped_updates"] = serde_json::json!({EVIL: 3});
     read["metrics"] = serde_json::json!({EVIL: 4.0});
-    fs::write(&summary, read.to_string()).unwrap();
+    let read = serde_json::from_value(read).unwrap();
+    let stored = hcddl_plan::measure::record::RunRecord::of(&read, false).beside(&read);
+    fs::write(&summary, stored.to_string()).unwrap();
     harmless(&report(&[at.join("a")]), "a run");
     for command in [["report", "a", "--out", "r"].as_slice(), &["compare", "a", "a"]] {
         let output = hcddl(at, command);

@@ -115,7 +115,7 @@ fn work_outside_the_time_has_lines_of_its_own() {
     farms.run(
         &["sim", "s.yml", "--out", "simulated"],
         true,
-        &["global evaluates beside training (61 x", "pauses it for"],
+        &["evaluation: takes no virtual time", "pause training for"],
     );
     let lines = [
         "evaluation beside it",

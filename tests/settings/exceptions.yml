@@ -145,3 +145,6 @@
 - key: tiers.*.compression.up.patience
   when: ['*rest: four_bits*']
   reason: It acts only when blocks are lost or late.
+- key: tiers.*.selector.explore
+  when: ['*explore_least: *']
+  reason: Below the minimum it holds for the first round alone, in which every client is untried.
