@@ -87,3 +87,9 @@ fn a_study_of_0_3_0_with_min_workers_continues_unless_that_has_changed() {
         farms.run(&[&study[..], &[set]].concat(), false, &["changed"]);
     }
 }
+
+#[test]
+fn a_run_without_a_commit_says_so_first() {
+    let farms = folder("{topology: flat(2), model: softmax, training: {max_time: 1us}}");
+    farms.run(&["sim", "s.yml"], true, &["Nothing was committed: the initial model has accuracy"]);
+}

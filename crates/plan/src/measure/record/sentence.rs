@@ -40,6 +40,9 @@ impl fmt::Display for RunRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.model.is_best {
             true => write!(f, "The best model, version {}, has {}", self.model.version.0, self.score())?,
+            false if self.model.version.0 == 0 && self.time_s.is_some() => {
+                write!(f, "Nothing was committed: the initial model has {}", self.score())?
+            }
             false => write!(f, "The model has {}", self.score())?,
         }
         let link = match self.end {
