@@ -3,6 +3,7 @@
 mod devices;
 mod diagnosis;
 mod evaluation;
+mod latency;
 mod targets;
 
 use crate::sites::{Farms, write};

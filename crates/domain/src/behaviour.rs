@@ -48,6 +48,8 @@ pub enum Legacy {
     UnsaltedNoise,
     /// A search has no stage for plain FedAvg, and counts every run that touches the target.
     UncheckedSearch,
+    /// Injected and traced latency delays a message, but TCP keeps the link's own round trip.
+    OwnRoundTrips,
 }
 
 impl Legacy {
@@ -66,6 +68,7 @@ impl Legacy {
             | Self::SplitsByPosition
             | Self::UnsaltedNoise
             | Self::UncheckedSearch => Revision::THIRD,
+            Self::OwnRoundTrips => Revision::FOURTH,
         }
     }
 }

@@ -72,6 +72,17 @@ impl<'a> Injector<'a> {
         latency
     }
 
+    /// The usual latency of a link now, whose own is `latency`. It draws nothing.
+    #[doc(hidden)]
+    pub fn usual(&mut self, now: Time, hop: Hop, mut latency: Span) -> Span {
+        for (i, injection) in self.injections.iter().enumerate() {
+            if injection.concerns(hop) && self.is_active(i, now) {
+                latency = injection.usual(latency, Some(now));
+            }
+        }
+        latency
+    }
+
     /// What a node's compute times are multiplied by.
     pub fn slowdown(&mut self, now: Time, node: NodeId) -> f64 {
         let mut product = 1.0;

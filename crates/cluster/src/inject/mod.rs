@@ -4,9 +4,12 @@
 
 mod injector;
 mod trace;
+mod usual;
 
 pub use injector::{InjectState, Injector};
 pub use trace::Trace;
+#[doc(hidden)]
+pub use usual::usual_latency;
 
 use crate::device::SlowPhase;
 use crate::net::Distribution;

@@ -49,6 +49,10 @@ impl Trace {
         Recorded::new(records, options.repeat).map(Self)
     }
 
+    pub(super) fn largest(&self) -> Span {
+        self.0.all_values().max().unwrap_or_default()
+    }
+
     /// The latency at a moment, of a trace that starts at another.
     #[must_use]
     pub fn at(&self, start: Time, now: Time) -> Span {

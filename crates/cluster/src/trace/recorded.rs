@@ -16,6 +16,10 @@ pub struct Recorded<V> {
 }
 
 impl<V: Copy> Recorded<V> {
+    pub(crate) fn all_values(&self) -> impl Iterator<Item = V> {
+        self.records.iter().map(|(_, value)| *value)
+    }
+
     /// These records.
     ///
     /// # Errors

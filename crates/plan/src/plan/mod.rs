@@ -9,6 +9,8 @@ mod holders;
 mod pace;
 #[doc(hidden)]
 pub mod privacy;
+#[doc(hidden)]
+pub mod route;
 pub mod schedule;
 mod target;
 mod traces;

@@ -54,15 +54,18 @@ impl ModelledNetwork<'_> {
             return None;
         };
         let again = Pending::Behind { from, to };
-        let Some(route) = self.route(from, to) else {
+        let Some(route) = self.route(now, from, to) else {
             heap.push(now, again);
             return Some(self.arrive(now, packet, now, false, heap));
         };
         // A loss does not slow it down, as it does TCP: what tells it to is the queue.
-        let most = route.link.rate_max;
-        let rate =
-            route.way().map(|port| self.rate(*port) / route.load(*port)).fold(most * route.airtime, f64::min);
-        let wait = route.way().map(|port| self.fabric.wait(now, *port)).max().unwrap_or_default();
+        let most = route.path.link.rate_max;
+        let rate = route
+            .path
+            .way()
+            .map(|port| self.rate(*port) / route.path.load(*port))
+            .fold(most * route.path.airtime, f64::min);
+        let wait = route.path.way().map(|port| self.fabric.wait(now, *port)).max().unwrap_or_default();
         if rate <= 0.0 {
             // Perhaps for ever, and nobody waits for them so long: looking again and again would keep a run going that has stalled.
             self.state.behind.remove(&(from, to));
@@ -73,16 +76,16 @@ impl ModelledNetwork<'_> {
             heap.push(now + wait.max(PAUSE), again);
             return None;
         }
-        let bytes = wire_bytes(packet.message.bytes(), route.link.efficiency);
+        let bytes = wire_bytes(packet.message.bytes(), route.path.link.efficiency);
         if self.bare {
-            let left = now + Span::from_seconds(bytes as f64 * route.airtime / rate);
+            let left = now + Span::from_seconds(bytes as f64 * route.path.airtime / rate);
             heap.push(left, again);
             return Some(self.arrive(left + latency, packet, now, false, heap));
         }
         let mut spec = self.spec(&route, bytes, pair(from, to) | CONNECTION, packet.number + 1);
-        (spec.weight, spec.rate_max, spec.way.loss) = (WEIGHT, most * route.airtime, 0.0);
+        (spec.weight, spec.rate_max, spec.way.loss) = (WEIGHT, most * route.path.airtime, 0.0);
         let id = self.next_flow();
-        self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
+        self.fabric.start_with_loads(now, FlowId(id), spec, route.path.loads());
         self.state.flows.insert(id, Flow { packet, latency, started: now, duplicate: false });
         None
     }

@@ -7,14 +7,12 @@ mod cuts;
 use super::behind::Queue;
 use super::heap::{Heap, Pending};
 use super::traces::Stopped;
-use hcddl_cluster::inject::InjectState;
+use hcddl_cluster::inject::{InjectState, Injector, usual_latency};
 use hcddl_cluster::net::tcp::SEGMENT_BYTES;
 use hcddl_cluster::net::transfer::{rate_cap, wire_bytes};
-use hcddl_cluster::net::{
-    Arena, Distribution, Fabric, FabricState, FlowId, FlowSpec, MixHasher, PortId, PortLoads, Ports, Way,
-};
+use hcddl_cluster::net::{Arena, Fabric, FabricState, FlowId, FlowSpec, MixHasher, Ports, Way};
 use hcddl_domain::{Kind, Lane, Message, NodeId, Span, Stream, Time};
-use hcddl_plan::plan::{Changing, Contention, HostPlan, LinkPlan, NodePlan, Plan};
+use hcddl_plan::plan::{Changing, Contention, LinkPlan, NodePlan, Plan, hop, route};
 use hcddl_runtime::run::rules::{Chain, ChainState, Sending, pair};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -106,81 +104,32 @@ pub(crate) struct ModelledNetwork<'a> {
     pub(super) bare: bool,
     /// The rate of each port now, in bytes per second.
     pub(super) rates: Vec<f64>,
-    caps: Vec<f64>,
     /// The usual latency of each link, one way.
     latencies: Vec<Span>,
+    injector: Injector<'a>,
     pub state: NetworkState,
 }
 
-/// How much of each end's rate a byte from one machine to another takes. From station to station of a cell of WiFi it
-/// crosses the medium twice; stations share airtime (as access points with fq_codel do), so the time that a station
-/// keeps the medium busy counts, not its bytes (T. Høiland-Jørgensen et al., Ending the Anomaly, USENIX ATC 2017).
-fn airtime(sender: &HostPlan, receiver: &HostPlan) -> [f64; 2] {
-    match sender.up == receiver.down {
-        true => [sender.airtime + receiver.airtime; 2],
-        false => [sender.airtime, receiver.airtime],
-    }
-    .map(|airtime| airtime.max(1.0))
-}
-
-/// The mean of a latency; where it has none, as some with heavy tails, the median of 101 draws.
-fn usual(latency: &dyn Distribution) -> Span {
-    latency.mean().unwrap_or_else(|| {
-        let mut stream = Stream::new(0, "usual", 0, 0);
-        let mut draws: Vec<Span> = (0..101).map(|_| latency.sample(&mut stream)).collect();
-        draws.sort_unstable();
-        draws[50]
-    })
-}
-
-/// One direction between two nodes.
+/// A route at one moment.
 pub(super) struct Route<'a> {
-    pub(super) link: &'a LinkPlan,
-    index: u16,
-    /// The kind of link of the other direction.
-    index_back: u16,
+    pub(super) path: route::Route<'a>,
+    /// The most bytes per second of one transfer.
     pub(super) cap: f64,
-    /// The sender's card, the receiver's, and the access lines between them: that of the link's lower end, or those of two
-    /// servers below the same one.
-    pub(super) ports: [Option<PortId>; 4],
-    /// The same of the other direction, which acknowledgements pass.
-    back: [Option<PortId>; 4],
-    /// Bytes that each byte takes of the busiest cell: more than 1 where a slow station, or two of them, use it.
-    pub(super) airtime: f64,
-    /// The same at the sender's port and at the receiver's.
-    airtime_at_ends: [f64; 2],
+    /// The usual latency there and back.
+    latencies: [Span; 2],
 }
 
-impl Route<'_> {
-    /// Every constraint on the way, in its order.
-    pub(super) fn way(&self) -> impl Iterator<Item = &PortId> {
-        let [card, other, access, second] = &self.ports;
-        card.iter().chain(access).chain(&self.link.segments).chain(second).chain(other)
-    }
-
-    /// The fraction of the inflated bytes that a port carries: only a cell is charged for airtime.
-    pub(super) fn load(&self, port: PortId) -> f64 {
-        let end = self.ports.iter().zip(self.airtime_at_ends).find(|(end, _)| **end == Some(port));
-        end.map_or(1.0, |(_, airtime)| airtime) / self.airtime
-    }
-
-    /// The loads of all ports that data or acknowledgements pass.
-    pub(super) fn loads(&self) -> PortLoads {
-        if self.airtime == 1.0 {
-            return PortLoads::default();
-        }
-        self.way().chain(self.back.iter().flatten()).map(|port| (*port, self.load(*port))).collect()
+/// Where the fabric knows no loss, Mathis' formula limits a transfer.
+fn cap(plan: &Plan, link: &LinkPlan, latency: Span) -> f64 {
+    match link.loss > 0.0 && !plan.network.contention.knows_loss() && link.latency.mean().is_some() {
+        true => link.rate_max.min(rate_cap(latency.times(2), link.loss)),
+        false => link.rate_max,
     }
 }
 
 impl<'a> ModelledNetwork<'a> {
     pub fn new(plan: &'a Plan) -> Self {
         let capacities: Vec<f64> = plan.network.ports.iter().map(|p| p.bytes_per_second).collect();
-        let slows = !plan.network.contention.knows_loss();
-        let cap = |link: &LinkPlan| match link.latency.mean() {
-            Some(mean) if link.loss > 0.0 && slows => link.rate_max.min(rate_cap(mean.times(2), link.loss)),
-            _ => link.rate_max,
-        };
         // Where rates change, the fabric follows them during a transfer.
         let constant = !plan.traces.iter().any(|trace| matches!(trace.what, Changing::Rate(..)));
         let (tree, flows) =
@@ -190,8 +139,8 @@ impl<'a> ModelledNetwork<'a> {
             fabric: hcddl_cluster::net::build(&plan.network.contention, &capacities, plan.seeds.interleaving),
             bare: plan.network.contention == Contention::None && constant,
             rates: capacities,
-            caps: plan.network.links.iter().map(cap).collect(),
-            latencies: plan.network.links.iter().map(|link| usual(link.latency.as_ref())).collect(),
+            injector: Injector::new(plan.round_trip_injections(), plan.seeds.interleaving),
+            latencies: plan.network.links.iter().map(|link| usual_latency(link.latency.as_ref())).collect(),
             state: NetworkState { tree, flows, ..Default::default() },
         }
     }
@@ -225,44 +174,15 @@ impl<'a> ModelledNetwork<'a> {
     }
 
     /// The way from one node to another; `None` between nodes of one host.
-    pub(super) fn route(&self, from: NodeId, to: NodeId) -> Option<Route<'a>> {
-        let (sender, receiver) = (self.node(from), self.node(to));
-        if sender.host == receiver.host {
-            return None;
+    pub(super) fn route(&mut self, now: Time, from: NodeId, to: NodeId) -> Option<Route<'a>> {
+        let path = self.plan.route(from, to)?;
+        let mut there = self.latencies[usize::from(path.index)];
+        let mut back = self.latencies[usize::from(path.index_back)];
+        if !self.injector.is_empty() {
+            there = self.injector.usual(now, hop(self.plan, from, to), there);
+            back = self.injector.usual(now, hop(self.plan, to, from), back);
         }
-        let (link, index_back) = if sender.parent == Some(to) {
-            (sender.link, sender.link_down.unwrap_or(sender.link))
-        } else if receiver.parent == Some(from) {
-            (receiver.link_down.unwrap_or(receiver.link), receiver.link)
-        } else {
-            let kind = |node: &NodePlan, other| node.neighbour(other).map_or(0, |neighbour| neighbour.link);
-            (kind(sender, to), kind(receiver, from))
-        };
-        // The line to its parent is that to all servers above.
-        let (access, access_back) = match (sender.access, receiver.access) {
-            (Some((up, down)), _) if self.plan.is_above(to, from) => ([Some(up), None], [Some(down), None]),
-            (_, Some((up, down))) if self.plan.is_above(from, to) => ([Some(down), None], [Some(up), None]),
-            (Some(own), Some(other)) if sender.parent.is_some() && sender.parent == receiver.parent => {
-                ([Some(own.0), Some(other.1)], [Some(other.0), Some(own.1)])
-            }
-            _ => ([None; 2], [None; 2]),
-        };
-        let hosts = &self.plan.hosts;
-        let (sender, receiver) = (&hosts[sender.host.index()], &hosts[receiver.host.index()]);
-        let ports = [Some(sender.up), Some(receiver.down), access[0], access[1]];
-        let back = [Some(receiver.up), Some(sender.down), access_back[0], access_back[1]];
-        let link_index = usize::from(link);
-        let airtime_at_ends = airtime(sender, receiver);
-        Some(Route {
-            link: &self.plan.network.links[link_index],
-            index: link,
-            index_back,
-            cap: self.caps[link_index],
-            ports,
-            back,
-            airtime: airtime_at_ends[0].max(airtime_at_ends[1]),
-            airtime_at_ends,
-        })
+        Some(Route { cap: cap(self.plan, path.link, there), latencies: [there, back], path })
     }
 
     /// Sends a message; returns when it arrives if that is known already.
@@ -280,11 +200,11 @@ impl<'a> ModelledNetwork<'a> {
         let number = edge.sent;
         // Draws are named by numbers from 1, messages by numbers from 0.
         let packet = |message| Packet { from, to, number: number - 1, message };
-        let Some(route) = self.route(from, to) else {
+        let Some(route) = self.route(now, from, to) else {
             let at = now + chain.within(from, to, number, &message);
             return Sent::Arrives(self.arrive(at, packet(message), now, false, heap));
         };
-        let link = route.index;
+        let link = route.path.index;
         let fate =
             chain.message(&Sending { now, from, to, number, message: &message, link, chances: (0.0, 0.0) });
         if fate.lost {
@@ -298,7 +218,7 @@ impl<'a> ModelledNetwork<'a> {
         if fate.carried {
             return Sent::Arrives(self.arrive(now + latency, packet(message), now, fate.duplicate, heap));
         }
-        let bytes = wire_bytes(message.bytes(), route.link.efficiency);
+        let bytes = wire_bytes(message.bytes(), route.path.link.efficiency);
         if self.bare || message.lane() == Lane::Control {
             let (packet, duplicate) = (packet(message), fate.duplicate);
             let alone = Stopped { packet, latency, duplicate, started: now };
@@ -310,7 +230,7 @@ impl<'a> ModelledNetwork<'a> {
         if self.is_cut(from, to) {
             self.state.paused.insert(id, (flow, spec.bytes));
         } else {
-            self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
+            self.fabric.start_with_loads(now, FlowId(id), spec, route.path.loads());
             self.state.flows.insert(id, flow);
         }
         Sent::Flows
@@ -325,7 +245,7 @@ impl<'a> ModelledNetwork<'a> {
     pub(super) fn spec(&self, route: &Route<'_>, bytes: u64, edge_key: u64, number: u64) -> FlowSpec {
         let mut ports = Ports::new();
         // From station to station of a cell both ends are one medium.
-        route.way().for_each(|port| {
+        route.path.way().for_each(|port| {
             if !ports.contains(port) {
                 ports.push(*port)
             }
@@ -344,17 +264,18 @@ impl<'a> ModelledNetwork<'a> {
             }
             _ => 1.0,
         };
-        let bytes = if route.airtime == 1.0 { bytes } else { (bytes as f64 * route.airtime).ceil() as u64 };
-        FlowSpec { bytes, ports, weight, rate_max: route.cap * route.airtime, way }
+        let bytes =
+            if route.path.airtime == 1.0 { bytes } else { (bytes as f64 * route.path.airtime).ceil() as u64 };
+        FlowSpec { bytes, ports, weight, rate_max: route.cap * route.path.airtime, way }
     }
 
     /// The connection of a directed pair.
     fn connection(&self, route: &Route<'_>, edge_key: u64, host_delay: Span) -> Way {
-        let segment = (SEGMENT_BYTES as f64 * route.airtime).ceil() as u64;
-        let one_way = |link: u16| Span(self.latencies[usize::from(link)].0.saturating_sub(host_delay.0));
-        let round_trip = one_way(route.index) + one_way(route.index_back);
-        let back = route.back.into_iter().flatten().collect();
-        Way { connection: edge_key, round_trip, back, segment, loss: route.link.loss }
+        let segment = (SEGMENT_BYTES as f64 * route.path.airtime).ceil() as u64;
+        let round_trip =
+            route.latencies.iter().map(|latency| Span(latency.0.saturating_sub(host_delay.0))).sum();
+        let back = route.path.back.into_iter().flatten().collect();
+        Way { connection: edge_key, round_trip, back, segment, loss: route.path.link.loss }
     }
 
     /// Continues from the state of another network between the same hosts: transfers under way begin anew.
@@ -365,10 +286,10 @@ impl<'a> ModelledNetwork<'a> {
         for id in flows.keys_where(|_| true) {
             let flow = flows.remove(&id).expect("just found");
             let Packet { from, to, number, message } = &flow.packet;
-            if let Some(route) = self.route(*from, *to) {
-                let bytes = wire_bytes(message.bytes(), route.link.efficiency);
+            if let Some(route) = self.route(now, *from, *to) {
+                let bytes = wire_bytes(message.bytes(), route.path.link.efficiency);
                 let spec = self.spec(&route, bytes, pair(*from, *to), number + 1);
-                self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
+                self.fabric.start_with_loads(now, FlowId(id), spec, route.path.loads());
                 self.state.flows.insert(id, flow);
             }
         }

@@ -180,11 +180,12 @@ impl ModelledNetwork<'_> {
         alone: Stopped,
         heap: &mut Heap,
     ) -> Option<Arrival> {
-        let bytes = wire_bytes(alone.packet.message.bytes(), route.link.efficiency);
+        let bytes = wire_bytes(alone.packet.message.bytes(), route.path.link.efficiency);
         let rate = route
+            .path
             .way()
-            .map(|port| self.rate(*port) / route.load(*port))
-            .fold(route.cap * route.airtime, f64::min);
+            .map(|port| self.rate(*port) / route.path.load(*port))
+            .fold(route.cap * route.path.airtime, f64::min);
         if rate <= 0.0 {
             self.state.stopped.push(alone);
             return None;
@@ -192,9 +193,9 @@ impl ModelledNetwork<'_> {
         // Its own machine lets a few bytes pass between those of others (fair queueing, TCP small queues).
         let waits: Span = match self.bare {
             true => Span::ZERO,
-            false => route.way().skip(1).map(|port| self.fabric.wait(now, *port)).sum(),
+            false => route.path.way().skip(1).map(|port| self.fabric.wait(now, *port)).sum(),
         };
-        let at = now + waits + Span::from_seconds(bytes as f64 * route.airtime / rate) + alone.latency;
+        let at = now + waits + Span::from_seconds(bytes as f64 * route.path.airtime / rate) + alone.latency;
         Some(self.arrive(at, alone.packet, alone.started, alone.duplicate, heap))
     }
 
@@ -205,7 +206,7 @@ impl ModelledNetwork<'_> {
 
     /// As [`ModelledNetwork::leave_alone`], of one that has waited.
     fn leave_at_last(&mut self, now: Time, alone: Stopped, heap: &mut Heap) -> Option<Arrival> {
-        let route = self.route(alone.packet.from, alone.packet.to)?;
+        let route = self.route(now, alone.packet.from, alone.packet.to)?;
         self.leave_alone(now, &route, alone, heap)
     }
 

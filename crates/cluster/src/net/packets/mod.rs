@@ -279,10 +279,12 @@ impl Fabric for Packets {
     fn start_with_loads(&mut self, now: Time, id: FlowId, spec: FlowSpec, loads: PortLoads) {
         self.advance(now);
         let bytes = spec.bytes;
+        let round_trip = spec.way.round_trip;
         let slot = self.connections.slot(&spec.way.connection).unwrap_or_else(|| self.connect(spec));
         self.flows.insert(id, slot);
         let connection = &mut self.connections[slot];
         connection.loads = loads;
+        connection.way.round_trip = round_trip;
         connection.messages.write(id, bytes.max(1));
         connection.sender.wake(self.now);
         if self.writing.is_empty() {

@@ -167,6 +167,10 @@ impl Sender {
 
     /// The packets before `until` are acknowledged. Those that were dropped are handed to `again`.
     pub(super) fn acknowledged(&mut self, now: Time, until: u64, again: impl FnMut(Segment)) {
+        // When the latency falls, a later acknowledgement overtakes this one.
+        if until < self.acked {
+            return;
+        }
         let (arrived, Some(sent)) = self.settle(until, again) else { return };
         let (trip, next, flying) = (now.since(sent), self.next(), self.flying());
         self.silences = 0;

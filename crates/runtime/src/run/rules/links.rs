@@ -2,9 +2,10 @@
 //! where packets get lost (`network.lan.loss`); what nobody sends again is lost with any of its packets.
 
 use super::{Fate, Rule, Sending, pair};
+use hcddl_cluster::inject::Injector;
 use hcddl_cluster::net::transfer::{SEGMENT_BYTES, loss_delay, wire_bytes};
 use hcddl_domain::{Lane, Stream, Streams, math};
-use hcddl_plan::plan::Plan;
+use hcddl_plan::plan::{Plan, hop};
 
 /// Draws the latency where nothing has decided it.
 pub(super) struct Latency<'a> {
@@ -35,13 +36,18 @@ impl Rule for Latency<'_> {
 /// Adds what lost packets cost. They are in a recorded duration already.
 pub(super) struct Retransmissions<'a> {
     plan: &'a Plan,
+    injector: Injector<'a>,
     /// An order is imposed, which says what has arrived.
     pub is_ordered: bool,
 }
 
 impl<'a> Retransmissions<'a> {
     pub fn new(plan: &'a Plan) -> Self {
-        Self { plan, is_ordered: false }
+        Self {
+            plan,
+            injector: Injector::new(plan.round_trip_injections(), plan.seeds.interleaving),
+            is_ordered: false,
+        }
     }
 }
 
@@ -64,7 +70,9 @@ impl Rule for Retransmissions<'_> {
             // The transfer itself takes longer.
             return;
         }
-        let rtt = link.latency.mean().unwrap_or(latency).times(2);
+        let injected =
+            |mean| self.injector.usual(sending.now, hop(self.plan, sending.from, sending.to), mean);
+        let rtt = link.latency.mean().map_or(latency, injected).times(2);
         fate.latency = Some(latency + loss_delay(bytes, link.loss, rtt, &mut stream));
     }
 }

@@ -104,11 +104,11 @@ impl ModelledNetwork<'_> {
     pub fn release(&mut self, now: Time, heap: &mut Heap) {
         for (id, (flow, left)) in std::mem::take(&mut self.state.paused) {
             let Packet { from, to, number, .. } = flow.packet;
-            match self.route(from, to).filter(|_| !self.is_cut(from, to)) {
+            match self.route(now, from, to).filter(|_| !self.is_cut(from, to)) {
                 Some(route) => {
                     let spec =
                         FlowSpec { bytes: left, ..self.spec(&route, left, pair(from, to), number + 1) };
-                    self.fabric.start_with_loads(now, FlowId(id), spec, route.loads());
+                    self.fabric.start_with_loads(now, FlowId(id), spec, route.path.loads());
                     self.state.flows.insert(id, flow);
                 }
                 None => drop(self.state.paused.insert(id, (flow, left))),
@@ -118,8 +118,10 @@ impl ModelledNetwork<'_> {
             if self.is_cut(packet.from, packet.to) {
                 self.state.held.push(packet);
             } else {
-                let route = self.route(packet.from, packet.to);
-                let latency = route.and_then(|r| r.link.latency.mean()).unwrap_or_default();
+                let route = self.route(now, packet.from, packet.to);
+                let latency = route
+                    .and_then(|r| r.path.link.latency.mean().map(|_| r.latencies[0]))
+                    .unwrap_or_default();
                 self.arrive(now + latency, packet, now, false, heap);
             }
         }
