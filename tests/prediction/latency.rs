@@ -68,3 +68,19 @@ fn a_run_of_0_3_0_keeps_its_round_trips() {
     // The digest that release 0.3.0 gives.
     farms.run(&["replay", "run"], false, &["trace: 4fa8a930bd2728658122ed8393af6299"]);
 }
+
+#[test]
+fn a_local_deployment_emulates_its_network_or_says_that_it_does_not() {
+    let farms = folder(
+        "{topology: flat(1), model: softmax, training: {rounds: 3},
+          network: {contention: none, lan: {latency: 100ms, bandwidth: 200kbps}}}",
+    );
+    farms.train("sim", "simulated", &[]);
+    farms.run(&["deploy", "s.yml", "--local", "--out", "plain"], true, &["ignores the links of `network`"]);
+    let emulated = ["deploy", "s.yml", "--local", "--out", "emulated", "--set=deploy.emulate_network=true"];
+    farms.run(&emulated, true, &["packet loss"]);
+    let time = |run: &str| number(&farms.json(&format!("{run}/summary.json"))["virtual_time_s"]);
+    // Latency and bandwidth each make half of the time. A busy machine can only add to it.
+    assert!(time("emulated") > 0.95 * time("simulated"));
+    farms.run(&["replay", "emulated"], true, &[]);
+}

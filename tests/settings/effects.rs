@@ -101,7 +101,12 @@ impl Judge {
         Ok(Run {
             results: format!("{summary:?} {:?}", log.evaluations),
             reason: summary.reason,
-            deployment: format!("{:?} {:?}", plan.deploy, plan.extension().max_pause),
+            deployment: format!(
+                "{:?} {:?} {}",
+                plan.deploy,
+                plan.extension().max_pause,
+                plan.extension().emulates_network
+            ),
             identity: identity(&written, &mut Contents::default()),
             warnings,
         })

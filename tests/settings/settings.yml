@@ -270,6 +270,7 @@ groups:
     deploy.heartbeat: [100ms, 200ms]
     deploy.start_timeout: *timeouts
     deploy.lease: *timeouts
+    deploy.emulate_network: *flags
     deploy.tls: *flags
     deploy.checkpoint_every: ['2', '3']
     deploy.checkpoint_interval: *timeouts

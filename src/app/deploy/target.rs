@@ -11,6 +11,10 @@ use hcddl_deploy::deploy::placement::{self, PlacementError, Seat};
 use hcddl_domain::error::UserError;
 use std::collections::BTreeMap;
 
+const LINK_KEYS: [&str; 8] = ["lan", "wan", "lines", "cells", "latencies", "rates", "platform", "links"];
+const EMULATION: &str = "latency and bandwidth are emulated on top of the real network's; packet loss, TCP's slow start \
+    and competition between transfers to different nodes are not";
+
 /// A checked scenario with a host for each node.
 pub struct Target<'a> {
     pub session: Session<'a>,
@@ -55,6 +59,13 @@ impl<'a> Target<'a> {
         }
         if plan.schedule.is_some() {
             cx.warn("`schedule` has no effect on real devices: it applies only to simulations");
+        }
+        if plan.extension().emulates_network {
+            cx.note("network", EMULATION);
+        } else if options.hosts.is_local()
+            && LINK_KEYS.iter().any(|key| session.has(&format!("network.{key}")))
+        {
+            cx.warn("a local deployment ignores the links of `network`; set `deploy.emulate_network: true` for their latency and bandwidth");
         }
         let Pool { file: inventory, hosts: pool, data_dirs, warnings, .. } = options.hosts.pool()?;
         let is_written = matches!(options.hosts, super::Hosts::Inventory(_));

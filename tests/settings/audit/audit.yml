@@ -119,3 +119,6 @@ features:
   - chance: 0.3
     of:
       minimum of workers: {excludes: [peers], sets: ['deploy.min_workers=<5|6>', deploy.max_pause=2min]}
+  - chance: 0.15
+    of:
+      emulated network: {sets: [deploy.emulate_network=true]}

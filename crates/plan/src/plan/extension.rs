@@ -29,6 +29,7 @@ pub struct Extension {
     pub scores_owners: bool,
     /// How long a server waits for workers. Runs of 0.2.0 never pause.
     pub max_pause: Option<hcddl_domain::Span>,
+    pub emulates_network: bool,
 }
 
 /// What the validation set decides.

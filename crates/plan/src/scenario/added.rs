@@ -22,11 +22,14 @@ pub(super) struct DeployFile {
     /// How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be resumed.
     #[schemars(with = "Option<Duration>")]
     pub max_pause: Duration,
+    /// Whether deployed nodes hold each message back by the latency and bandwidth of `network`, on top of the real network's.
+    #[schemars(with = "Option<bool>")]
+    pub emulate_network: bool,
 }
 
 impl Default for DeployFile {
     fn default() -> Self {
-        Self { max_pause: Duration(Span::from_millis(3_600_000)) }
+        Self { max_pause: Duration(Span::from_millis(3_600_000)), emulate_network: false }
     }
 }
 

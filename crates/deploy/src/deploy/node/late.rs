@@ -1,14 +1,17 @@
-//! Injected latency at a deployed node: what it receives waits here, in the order of its lane, and is told to the node
+//! Injected and emulated delays at a deployed node: what it receives waits here, in the order of its lane, and is told to the node
 //! later. The order log then has the later moment, so an execution again needs nothing of this.
 //!
 //! A receiver can make a message later, not earlier, and does not know how long it was on its way: `scale` and
-//! `replace` count from the mean latency that the scenario gives this link.
+//! `replace` count from the mean latency that the scenario gives this link, unless that is emulated too.
 
 use crate::transport::links::Input;
+use hcddl_cluster::net::PortId;
+use hcddl_cluster::net::transfer::wire_bytes;
 use hcddl_domain::{Lane, Message, NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
-use hcddl_runtime::run::rules::Chain;
-use std::collections::BTreeMap;
+use hcddl_plan::plan::route::Route;
+use hcddl_runtime::run::rules::{Chain, Sending};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// See the module.
 pub(super) struct Late<'a> {
@@ -19,11 +22,13 @@ pub(super) struct Late<'a> {
     /// By the moment when they are told, then as they came.
     waiting: BTreeMap<(Time, u64), (NodeId, Input)>,
     received: u64,
+    /// When each emulated port has carried all that this node has received.
+    free: BTreeMap<(PortId, Lane), Time>,
 }
 
 impl<'a> Late<'a> {
     pub fn new(plan: &'a Plan, me: NodeId) -> Self {
-        Self { plan, me, last: BTreeMap::new(), waiting: BTreeMap::new(), received: 0 }
+        Self { plan, me, last: BTreeMap::new(), waiting: BTreeMap::new(), received: 0, free: BTreeMap::new() }
     }
 
     /// When a message that is here now is to be told; `None` for at once.
@@ -35,31 +40,48 @@ impl<'a> Late<'a> {
         message: &Message,
         rules: &mut Chain<'_>,
     ) -> Option<Time> {
-        // Within a host nothing is injected, as in a simulation.
-        let host = |node: NodeId| self.plan.nodes[node.index()].host;
-        if host(from) == host(self.me) {
+        let emulates = self.plan.extension().emulates_network;
+        if !emulates && !rules.injects() {
             return None;
         }
-        let usual = self.usual(from);
-        let injected = rules.arrived(now, from, self.me, ordinal, usual);
+        // Within a host nothing is delayed, as in a simulation.
+        let route = self.plan.route(from, self.me)?;
+        let due = if emulates {
+            let sending = Sending {
+                now,
+                from,
+                to: self.me,
+                number: ordinal,
+                message,
+                link: route.index,
+                chances: (0.0, 0.0),
+            };
+            self.transferred(now, &route, message) + rules.emulated(&sending)
+        } else {
+            let usual = route.link.latency.mean().unwrap_or_default();
+            now + Span(rules.arrived(now, from, self.me, ordinal, usual).0.saturating_sub(usual.0))
+        };
         let lane = (from, message.lane());
         let before = self.last.get(&lane).copied().unwrap_or(Time::ZERO);
-        let at = (now + Span(injected.0.saturating_sub(usual.0))).max(before);
+        let at = due.max(before);
         self.last.insert(lane, at);
         (at > now).then_some(at)
     }
 
-    /// The mean latency from a neighbour, as the scenario has it.
-    fn usual(&self, from: NodeId) -> Span {
-        let (me, other) = (&self.plan.nodes[self.me.index()], &self.plan.nodes[from.index()]);
-        let link = if me.parent == Some(from) {
-            me.link_down.unwrap_or(me.link)
-        } else if other.parent == Some(self.me) {
-            other.link
-        } else {
-            me.neighbour(from).map_or(0, |neighbour| neighbour.link)
-        };
-        self.plan.network.links[usize::from(link)].latency.mean().unwrap_or_default()
+    /// When the last byte would have passed every port, behind the earlier transfers to this node.
+    fn transferred(&mut self, now: Time, route: &Route<'_>, message: &Message) -> Time {
+        let bytes = wire_bytes(message.bytes(), route.link.efficiency) as f64;
+        let mut end = now + Span::from_seconds(bytes / route.link.rate_max);
+        // Both ends in one WiFi cell are the same port.
+        for port in BTreeSet::from_iter(route.way().copied()) {
+            let rate = self.plan.network.ports[port.0 as usize].bytes_per_second;
+            let takes = Span::from_seconds(bytes * route.airtime * route.load(port) / rate);
+            // Control messages pass the tensors.
+            let free = self.free.entry((port, message.lane())).or_default();
+            *free = now.max(*free) + takes;
+            end = end.max(*free);
+        }
+        end
     }
 
     /// Keeps an input until its moment.

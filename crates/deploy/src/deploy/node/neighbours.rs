@@ -47,9 +47,7 @@ impl<W: World> Stage<'_, W> {
             Input::Received { from, stamp, message, credit } => {
                 self.books.progress.bytes_received += message.bytes();
                 let now = self.now();
-                if self.rules.injects()
-                    && let Some(at) = self.late.until(now, from, stamp.ordinal, &message, &mut self.rules)
-                {
+                if let Some(at) = self.late.until(now, from, stamp.ordinal, &message, &mut self.rules) {
                     self.late.keep(at, from, Input::Received { from, stamp, message, credit });
                     return Ok(());
                 }

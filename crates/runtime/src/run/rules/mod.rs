@@ -234,6 +234,15 @@ impl<'a> Chain<'a> {
         self.injections.latency(now, from, to, number, usual)
     }
 
+    /// The latency that a simulation gives a message, for a deployment that emulates its links.
+    #[doc(hidden)]
+    pub fn emulated(&mut self, sending: &Sending<'_>) -> Span {
+        let mut fate = Fate::default();
+        self.latency.message(sending, &mut fate);
+        self.injections.message(sending, &mut fate);
+        fate.latency.unwrap_or_default()
+    }
+
     /// What the real time of a job that began at `now` is multiplied by.
     pub fn slowdown(&mut self, now: Time, node: NodeId) -> f64 {
         self.injections.slowdown(now, node)
