@@ -50,6 +50,8 @@ pub enum Legacy {
     UncheckedSearch,
     /// Injected and traced latency delays a message, but TCP keeps the link's own round trip.
     OwnRoundTrips,
+    /// A policy's `sgd` without a rate takes 0.1 of deltas and models too.
+    OneDefaultRate,
 }
 
 impl Legacy {
@@ -68,7 +70,7 @@ impl Legacy {
             | Self::SplitsByPosition
             | Self::UnsaltedNoise
             | Self::UncheckedSearch => Revision::THIRD,
-            Self::OwnRoundTrips => Revision::FOURTH,
+            Self::OwnRoundTrips | Self::OneDefaultRate => Revision::FOURTH,
         }
     }
 }

@@ -32,6 +32,9 @@ pub struct Source {
     /// See [`super::whole`].
     #[serde(default, rename = "added")]
     pub(super) added_keys: Value,
+    /// Of the run that stored the scenario.
+    #[serde(skip)]
+    pub(super) behaviour: hcddl_domain::behaviour::Behaviour,
 }
 
 impl Source {

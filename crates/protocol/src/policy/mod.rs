@@ -240,7 +240,7 @@ pub struct Composition {
     pub update: UpdateKind,
     /// How updates are combined.
     pub fold: Choice,
-    /// How the aggregate is applied.
+    /// How the aggregate is applied. `sgd` without a rate takes 0.1 of gradients, and deltas and models whole.
     pub optimizer: Choice,
     /// What children do around their training jobs.
     pub local: Local,

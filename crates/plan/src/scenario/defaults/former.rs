@@ -46,6 +46,7 @@ pub(super) fn restore_settings(
     written: &mut Written,
     registry: &Registry,
 ) -> Result<Plan, UserError> {
+    written.source.behaviour = Behaviour::of(revision);
     let mut plan = resolve(written, registry)?;
     for (_, restore) in SETTINGS.iter().filter(|(last, _)| revision <= *last) {
         restore(written, &plan, registry);

@@ -4,6 +4,7 @@ use super::{Below, Keys, Resolver};
 use crate::plan::{Push, Secure, Traffic};
 use crate::registry::Declared;
 use crate::scenario::file::TierFile;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, Pick};
 use hcddl_protocol::node::work::UpdateKind;
@@ -51,6 +52,13 @@ impl Written {
         let (policy, path) = find(file, keys, "policy", |t| t.policy.as_ref())
             .unwrap_or((&sync, format!("tiers.{}.policy", keys[0])));
         let (mut composition, policy) = cx.build(policy, &path)?;
+        if !cx.source.behaviour.has(Legacy::OneDefaultRate) {
+            let own = cx.registry.optimizers.resolve(&composition.optimizer);
+            composition.optimizer = match own.map_err(|error| cx.source.option_error(&path, error))?.1 {
+                own if own == Choice::named("sgd") => super::usual_optimizer(composition.update),
+                own => own,
+            };
+        }
         let mut drawn_by_samples = false;
         let select = match find(file, keys, "select", |t| t.select.as_ref()) {
             Some((pick, path)) => {

@@ -30,7 +30,7 @@ pub(super) fn warn(cx: &mut Resolver<'_>, server: &Server<'_>) {
 /// Plain SGD is only a default. Any other optimiser is part of the algorithm.
 fn replaced_optimizer(server: &Server<'_>, policy: &str) -> Option<String> {
     let own = &server.composition.optimizer;
-    if *own == usual_optimizer(server.composition.update) {
+    if *own == usual_optimizer(server.composition.update) || *own == Choice::named("sgd") {
         return None;
     }
     match &server.tier.optimizer {
