@@ -106,7 +106,8 @@ pub fn forget(kind: &str, name: &str) {
 }
 
 /// Programs for earlier releases may use these names for their own components, which then replace the built-in ones.
-const ADDED_LATER: [(&str, &str); 5] = [
+const ADDED_LATER: [(&str, &str); 6] = [
+    ("folds", "normalized"),
     ("data", "blank"),
     ("models", "forecaster"),
     ("models", "mahalanobis"),

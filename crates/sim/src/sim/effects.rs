@@ -144,6 +144,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         if let Some(gate) = &mut self.gate {
             gate.commits(node, &commit);
         }
+        self.weights.commit(self.plan, node, &commit);
         let top = self.core.is_top(node);
         let bytes_in = self.core.account.committed(node, &commit, top, self.plan.peers.is_none());
         if top {

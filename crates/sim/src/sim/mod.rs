@@ -28,5 +28,6 @@ mod silence;
 mod snapshots;
 mod stalls;
 mod traces;
+mod weights;
 
 pub use run::{Ended, Imposed, Parts, RunResult, Start, run, run_directed, run_imposed};

@@ -247,6 +247,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         Ok(Self {
             plan,
             network: ModelledNetwork::new(plan),
+            weights: super::weights::WeightCheck::new(plan),
             compute: Compute::new(plan, learner.as_ref(), &tools.codecs),
             heap: Heap::with_capacity(plan.nodes.len() + 1),
             groups: Groups::new(pool.threads()),
@@ -401,6 +402,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         self.compute
             .uncounted(self.core.tools.learner.as_ref())
             .into_iter()
+            .chain(self.weights.warnings(self.plan))
             .for_each(|text| summary.warn(text));
         // Jobs after the last evaluation count too.
         let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);

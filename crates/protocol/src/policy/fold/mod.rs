@@ -21,6 +21,7 @@ mod linear;
 mod majority;
 mod mean;
 mod median;
+mod normalized;
 pub(crate) mod nova;
 mod private;
 mod q_fair;
@@ -358,6 +359,7 @@ pub fn table() -> Table<BuildFold> {
         private::ROW,
         dp_ftrl::ROW,
         q_fair::ROW,
+        normalized::ROW,
     ])
 }
 
