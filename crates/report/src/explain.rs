@@ -1,5 +1,7 @@
 //! A plan in words: `hcddl check`.
 
+mod formula;
+
 use hcddl_cluster::net::{Congestion, Resolution};
 use hcddl_domain::units::Rate;
 use hcddl_domain::{Choice, NodeId};
@@ -29,6 +31,7 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     say("ends", stop(plan));
     for tier in &plan.tiers {
         say(&format!("tier {}", tier.name), tier_in_words(tier, &plan.codecs));
+        say(&format!("update {}", tier.name), formula::of(tier));
     }
     if let Some(peers) = &plan.peers {
         say("peers", format!("mix by {}", choice(&peers.algorithm)));
@@ -361,20 +364,22 @@ mod tests {
         insta::assert_snapshot!(as_text("tree", &plan(&tree, None)), @r#"
         `tree` is a valid scenario
 
-        nodes        1 global server, 2 local servers, 5 workers, depth 2
-        devices      8 x pi4; compute times x 1.00 to x 3.00
-        model        mlp
-        data         digits split by iid into 1 shards
-        training     1 gradient step per job, batch size 32
-        ends         after 10 commits of the root
-        tier global  policy sync, aggregator mean, optimizer adam; clients send gradients; models are sent
-        tier local   policy ssp {slack: 3}, aggregator mean, optimizer adam; clients send gradients; models are sent
-        network      transfers share bandwidth fairly
-        link wan     20 ms on average, at most 100mbit
-        link lan     200 us on average
-        evaluation   accuracy, loss, bytes at every version
-        expects      accuracy_min 0.9, no_lost_update true
-        seeds        data 1, init 1, interleaving 1
+        nodes          1 global server, 2 local servers, 5 workers, depth 2
+        devices        8 x pi4; compute times x 1.00 to x 3.00
+        model          mlp
+        data           digits split by iid into 1 shards
+        training       1 gradient step per job, batch size 32
+        ends           after 10 commits of the root
+        tier global    policy sync, aggregator mean, optimizer adam; clients send gradients; models are sent
+        update global  x = x - the step of adam for sum(w_i * gradient_i) / K; w_i is the policy's weight for update i, K the number of updates
+        tier local     policy ssp {slack: 3}, aggregator mean, optimizer adam; clients send gradients; models are sent
+        update local   x = x - the step of adam for sum(w_i * gradient_i) / K; w_i is the policy's weight for update i, K the number of updates
+        network        transfers share bandwidth fairly
+        link wan       20 ms on average, at most 100mbit
+        link lan       200 us on average
+        evaluation     accuracy, loss, bytes at every version
+        expects        accuracy_min 0.9, no_lost_update true
+        seeds          data 1, init 1, interleaving 1
         "#);
     }
 
