@@ -114,15 +114,25 @@ class Policy(_Stateful):
 
     Attributes:
         update: What clients send: `gradient`, `delta` (after local steps) or `model`.
-        fold: The aggregator, as in a scenario.
-        optimizer: How the result is applied to the model, as in a scenario.
+        fold: The aggregator, as in a scenario. The default `mean` divides the weights by their count, `normalized` by
+            their sum, and `sum` not at all.
+        optimizer: How the result is applied to the model, as in a scenario. The default `sgd` has a rate of 0.1 for
+            gradients, and of 1 for deltas and models.
         rounds: Whether it commits in rounds with a barrier; then a server of a tree waits for its parent.
+        selects_clients: Whether it may leave a client without work for good. Tests then warn of that, and do not fail.
     """
 
     update: str = "gradient"
     fold: str = "mean"
     optimizer: str = "sgd"
     rounds: bool = False
+    selects_clients: bool = False
+
+    def after_restart(self, state: str) -> None:
+        """Called on a new object with the text of `save`, when its server starts again without its running jobs.
+
+        By default it keeps nothing. Call `load` here if the state refers to no job or pending update.
+        """
 
     def on(self, event: _hcddl.Event, server: _hcddl.Server) -> _hcddl.Verdict | None:
         """Handles one event. The result must depend only on the arguments and the policy's own state."""

@@ -3,7 +3,7 @@
 use crate::failure::Failure;
 use crate::rows;
 use crate::server::{Event, Server, Verdict};
-use hcddl::domain::{Choice, OptionError, Tables};
+use hcddl::domain::{ByNode, Choice, OptionError, Tables};
 use hcddl::node::work::UpdateKind;
 use hcddl::policy::{Claims, Composition, Local, Policy, PolicyEvent, ServerView, Verdict as Answer};
 use pyo3::exceptions::{PyTypeError, PyValueError};
@@ -18,6 +18,7 @@ struct InPython {
     failure: Arc<Failure>,
     /// Events since this object was made.
     told: u64,
+    samples: Arc<ByNode<u64>>,
 }
 
 /// Makes a policy of a class with `on(event, server)`; its attributes `update`, `fold`, `optimizer` and `rounds` say what it
@@ -45,14 +46,21 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError
         }
     };
     let chosen = |text: &str| Choice::from_value(&text.into());
+    let selects = Python::attach(|py| object.getattr(py, "selects_clients").and_then(|it| it.is_truthy(py)));
     Ok(Composition {
-        policy: Box::new(InPython { name: choice.name.clone(), object, failure: Failure::here(), told: 0 }),
+        policy: Box::new(InPython {
+            name: choice.name.clone(),
+            object,
+            failure: Failure::here(),
+            told: 0,
+            samples: Arc::default(),
+        }),
         update,
         fold: chosen(&fold)?,
         optimizer: chosen(&optimizer)?,
         local: Local::default(),
         rounds,
-        claims: Claims::default(),
+        claims: Claims { impatient: selects.unwrap_or(false), ..Claims::default() },
     })
 }
 
@@ -63,7 +71,7 @@ impl Policy for InPython {
             format!("the policy `{name}` received {event:?} at {at} s, version {version}")
         };
         let answer = self.failure.call(doing, |py| {
-            Server::lend(py, view, |server| {
+            Server::lend(py, view, Some(Arc::clone(&self.samples)), |server| {
                 let answer =
                     self.object.bind(py).call_method1(intern!(py, "on"), (Event::from(event), server))?;
                 if answer.is_none() {
@@ -82,6 +90,21 @@ impl Policy for InPython {
             self.save();
         }
         answer.unwrap_or_default()
+    }
+
+    fn meet(&mut self, samples: &dyn Fn() -> ByNode<u64>) {
+        self.samples = Arc::new(samples());
+    }
+
+    fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {
+        let doing = || format!("the policy `{}` was told of its server's restart", self.name);
+        self.failure.call(doing, |py| {
+            match self.object.bind(py).getattr_opt(intern!(py, "after_restart"))? {
+                Some(method) => method.call1((state,)).map(drop),
+                None => Ok(()),
+            }
+        });
+        Ok(())
     }
 
     fn save(&self) -> String {

@@ -1,12 +1,13 @@
 //! What a policy in Python sees of its server, and what it answers: the words of [`hcddl::policy`].
 
 use crate::stream::RandomStream;
-use hcddl::domain::{NodeId, Span, UpdateId};
+use hcddl::domain::{ByNode, NodeId, Span, UpdateId};
 use hcddl::policy::{Assignment, PolicyEvent, ServerView, TimerRequest, Verdict as Answer, Why};
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyMapping};
 use std::ptr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 /// A server event. `kind` is `start` (the server has a model and no child has work), `update` (one arrived), `folded` (the
@@ -59,6 +60,8 @@ pub struct Child {
     clock: u64,
     /// Version of the model that it was given last.
     holds: u64,
+    /// Number of training samples that it, or all below it, had at the start; `None` in a selector.
+    samples: Option<u64>,
 }
 
 /// An update that is not yet aggregated or dropped.
@@ -74,18 +77,21 @@ pub struct Update {
     staleness: u64,
     /// Number of gradient steps that produced it.
     steps: u64,
-    /// Number of training samples that produced it.
+    /// Samples in the batches that produced it, with repeats. The size of its sender's dataset is `Child.samples`.
     samples: u64,
     /// Mean training loss; NaN if it is not computed.
     loss: f32,
     /// When it arrived, in virtual seconds.
     arrived: f64,
+    /// False if its job was cancelled, or its sender has been given a newer model since.
+    current: bool,
 }
 
 /// A policy's read-only view of its server, valid until `on` returns.
 #[pyclass(frozen, module = "hcddl")]
 pub struct Server {
     view: AtomicPtr<ServerView<'static>>,
+    samples: Option<Arc<ByNode<u64>>>,
 }
 
 impl Server {
@@ -93,10 +99,11 @@ impl Server {
     pub fn lend<T>(
         py: Python<'_>,
         view: &ServerView<'_>,
+        samples: Option<Arc<ByNode<u64>>>,
         work: impl FnOnce(&Bound<'_, Self>) -> PyResult<T>,
     ) -> PyResult<T> {
         let view = ptr::from_ref(view).cast::<ServerView<'static>>().cast_mut();
-        let lent = Bound::new(py, Self { view: AtomicPtr::new(view) })?;
+        let lent = Bound::new(py, Self { view: AtomicPtr::new(view), samples })?;
         let result = work(&lent);
         lent.get().view.store(ptr::null_mut(), Ordering::SeqCst);
         result
@@ -120,6 +127,12 @@ impl Server {
 impl Server {
     /// Number of commits.
     #[getter]
+    fn commits(&self) -> PyResult<u64> {
+        self.read(|view| view.commits)
+    }
+
+    /// Version of the model: the number of commits, plus at a local server the models taken from its parent.
+    #[getter]
     fn version(&self) -> PyResult<u64> {
         self.read(|view| view.version.0)
     }
@@ -140,6 +153,7 @@ impl Server {
                 busy: child.busy,
                 clock: child.clock,
                 holds: child.holds.0,
+                samples: self.samples.as_ref().and_then(|samples| samples.get(id).copied()),
             };
             view.children.iter().map(child).collect()
         })
@@ -158,6 +172,7 @@ impl Server {
                 samples: update.samples,
                 loss: update.loss,
                 arrived: update.arrived.seconds(),
+                current: update.current,
             };
             view.pending.iter().map(update).collect()
         })
