@@ -7,8 +7,10 @@ import importlib
 import os
 import signal
 import sys
+from pathlib import Path
 
-from . import _device_modules, _hcddl
+from . import _device_modules, _hcddl, _scenario_code
+from ._errors import ScenarioError
 
 
 def main() -> int:
@@ -28,6 +30,17 @@ def main() -> int:
     return _run()
 
 
+def _import(name: str) -> None:
+    if not name.endswith(".py"):
+        importlib.import_module(name)
+        return
+    file = Path(name).resolve()
+    _scenario_code.import_file(file)
+    # Nodes know it as a module.
+    os.environ["HCDDL_PYTHON"] = ",".join(file.stem if one == name else one for one in _device_modules.named())
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(file.parent), os.environ.get("PYTHONPATH")]))
+
+
 def _run() -> int:
     """Runs the command once the path is set. The launchers of a deployment start here."""
     os.environ["HCDDL_INTERPRETER"] = sys.executable
@@ -37,8 +50,8 @@ def _run() -> int:
         try:
             # A controller parses the output of these commands.
             with contextlib.redirect_stdout(sys.stderr if command in ("--version", "survey") else sys.stdout):
-                importlib.import_module(name)
-        except ImportError as error:
+                _import(name)
+        except (ImportError, ScenarioError) as error:
             print(f"error: HCDDL_PYTHON names `{name}`, which cannot be imported: {error}", file=sys.stderr)
             return 2
     # Python would only take note of Ctrl-C, and look at that when the program has ended.

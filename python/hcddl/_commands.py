@@ -21,6 +21,7 @@ from ._engines import Ray, Slurm, encode
 from ._errors import HcddlError, speaking_of_arguments, warn, with_arguments
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
+from ._scenario_code import import_for_source
 from .trackers import Tracker, track
 
 Source = Union[str, os.PathLike, Mapping[str, Any]]
@@ -65,7 +66,13 @@ def _unsigned(name: str, value: Any) -> int:
 
 
 def _source(source: Source) -> tuple[str, str | None]:
-    """The scenario's path, or `-` and its text."""
+    """The scenario's path, or `-` and its text. Imports the Python file that it names."""
+    path, text = _path_or_text(source)
+    import_for_source(path, text)
+    return path, text
+
+
+def _path_or_text(source: Source) -> tuple[str, str | None]:
     if isinstance(source, Mapping):
         return "-", json.dumps(source, default=_plain, ensure_ascii=False)
     text = os.fspath(source)
@@ -337,7 +344,7 @@ def study(
         "progress": bool(progress),
     }
     server = _view.announce(out) if view else None
-    path, text = (file, None) if isinstance(file, str) and os.path.isfile(file) else _source(file)
+    path, text = _source(Path(file) if isinstance(file, str) and os.path.isfile(file) else file)
     with contextlib.ExitStack() as names:
         sets = _changes({**(set or {}), **_named(names, models=model, data=dataset, learners=learner)})
         _call(_hcddl.study, (path if text is None else "study", text), {**options, "sets": sets})

@@ -9,7 +9,7 @@ import sys
 import traceback
 from pathlib import Path
 
-from . import _shipping
+from . import _scenario_code, _shipping
 from ._device_scripts import CACHE
 from ._errors import HcddlError
 from ._own_code import walk
@@ -34,7 +34,9 @@ def needed(scenario: str) -> list[str]:
     # Keys, comments and the scenario's own name select no component.
     values = re.sub(r"(?m)^(name:|\s*#).*|\w+:(?=\s)", "", scenario)
     words = re.findall(r"[\w/.-]+", values)
-    used = named() or list(dict.fromkeys(module for name, module in _origins.items() if name in words))
+    used = list(dict.fromkeys(module for name, module in _origins.items() if name in words))
+    if named():
+        used = list(dict.fromkeys([*named(), *(module for module in used if module in _scenario_code.modules())]))
     of_script = [word for word in words if _origins.get(word, "__main__") == "__main__"]
     return [_stored(of_script) if module == "__main__" else module for module in used]
 

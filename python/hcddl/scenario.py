@@ -182,7 +182,7 @@ class Evaluation(TypedDict, total=False):
     largest effect. 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the
     square root of the number of evaluations, divided by `training.privacy.epsilon` if that is set."""
     keep: Union[str, None]
-    """Which version is saved as `model.safetensors` and gives the run's scores. Default: `last`."""
+    """Which version is saved as `model.safetensors` and gives the run's scores."""
     patience: Union[int, None]
     """Early stopping: ends the run after so many evaluations without a new best on the validation set."""
     threshold: Union[str, None]
@@ -653,7 +653,8 @@ class Trace(_Trace, total=False):
 
 
 class Deploy(TypedDict, total=False):
-    """Settings for deployment on real devices. The simulator ignores them."""
+    """Settings for deployment on real devices. A simulation obeys only `min_workers`, `max_pause` and the
+    cost of `noise`."""
     placement: dict[str, str]
     """The inventory host of each node: `{global: pi1, worker1: pi2}`. Nodes may share a host. Unlisted nodes
     take the remaining hosts in inventory order."""
@@ -700,7 +701,10 @@ class Deploy(TypedDict, total=False):
     run replayable, and its epsilon is then no guarantee."""
     max_pause: Union[Union[str, float], None]
     """How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be
-    resumed. Default: `1h`."""
+    resumed."""
+    emulate_network: Union[bool, None]
+    """Whether deployed nodes hold each message back by the latency and bandwidth of `network`, on top of the
+    real network's."""
 
 
 class Expect(TypedDict, total=False):
@@ -818,3 +822,6 @@ class Scenario(TypedDict, total=False):
     """Skip training and simulate only time, traffic, versions and staleness."""
     flower: Union[Flower, None]
     """A Flower app, which brings the model, the data and the strategy. It needs the Python package."""
+    python: Union[str, None]
+    """A Python file, relative to the scenario, that registers your policies and other components. It is
+    imported when a command is given the scenario, but never from a run's directory."""

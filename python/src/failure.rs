@@ -3,11 +3,11 @@
 
 use crate::rows::told;
 use crate::thread::attach;
-use hcddl::Host;
 use hcddl::registry::{Declared, Exported};
+use hcddl::{Host, Registry};
 use pyo3::prelude::*;
 use std::cell::RefCell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -116,6 +116,21 @@ impl Host for Here {
         self.0.call(doing, |py| {
             py.import("hcddl._fingerprint")?.call_method1("of_scenario", (scenario,))?.extract()
         })?
+    }
+
+    fn import_named(&self, paths: &[PathBuf], sets: &[String]) -> Result<Option<Registry>, String> {
+        attach(|py| {
+            let module = py.import("hcddl._scenario_code");
+            let imported =
+                module.and_then(|it| it.call_method1("import_for_command", (paths.to_vec(), sets.to_vec())));
+            imported.map(drop).map_err(|error| error.value(py).to_string())
+        })?;
+        Ok(Some(crate::rows::registry()))
+    }
+
+    fn has_imported(&self, file: &Path) -> bool {
+        attach(|py| py.import("hcddl._scenario_code")?.call_method1("is_imported", (file,))?.extract())
+            .unwrap_or(false)
     }
 
     fn stops_on_evaluations(&self) -> bool {

@@ -12,9 +12,9 @@ use std::path::PathBuf;
 pub struct CheckArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
-    file: PathBuf,
+    pub(super) file: PathBuf,
     #[command(flatten)]
-    scenario: ScenarioArgs,
+    pub(super) scenario: ScenarioArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,

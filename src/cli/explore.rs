@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 pub struct ExploreArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
-    file: PathBuf,
+    pub(super) file: PathBuf,
     #[command(flatten)]
-    scenario: ScenarioArgs,
+    pub(super) scenario: ScenarioArgs,
     /// Number of schedules to try; 0 checks only the unchanged scenario (or its --schedule)
     #[arg(long, value_name = "N", default_value_t = 300)]
     schedules: usize,

@@ -156,6 +156,22 @@ impl Command {
         }
     }
 
+    /// The scenarios or studies that the user gave, with their `--set` options. A run's directory is none of them.
+    fn scenarios(&self) -> Option<(&[PathBuf], &[String])> {
+        let one = std::slice::from_ref;
+        Some(match self {
+            Self::Sim(args) => (args.file.as_slice(), &args.scenario.sets),
+            Self::Study(args) => (args.run.file.as_slice(), &args.run.sets),
+            Self::Tune(args) => (one(&args.file), &args.sets),
+            Self::Check(args) => (one(&args.file), &args.scenario.sets),
+            Self::Explore(args) => (one(&args.file), &args.scenario.sets),
+            Self::Topo(args) => (one(&args.file), &args.scenario.sets),
+            Self::Test(args) => (&args.paths, &args.scenario.sets),
+            Self::Deploy(args) => (args.target().file.as_slice(), &args.target().scenario.sets),
+            _ => return None,
+        })
+    }
+
     /// Who writes the records of a deployed run.
     fn node(&self) -> Option<&str> {
         match self {
@@ -256,6 +272,11 @@ fn lacks_room(error: &anyhow::Error) -> bool {
 /// Does what a command line says.
 fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
     app::select_kernels(cli.kernels).map_err(|error| error.0)?;
+    let imported = match (&registry.host, cli.command.scenarios()) {
+        (Some(host), Some((paths, sets))) => host.import_named(paths, sets).map_err(Usage)?,
+        _ => None,
+    };
+    let registry = imported.as_ref().unwrap_or(registry);
     let ending = view::during(cli.command.viewed(), registry, || execute(cli.command, registry));
     // Callers downcast to the cause.
     ending.map_err(|error| app::Error::from(error).0)

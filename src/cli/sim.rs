@@ -14,9 +14,9 @@ use std::sync::{Arc, OnceLock};
 pub struct SimArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO", required_unless_present_any = ["resume", "from"])]
-    file: Option<PathBuf>,
+    pub(super) file: Option<PathBuf>,
     #[command(flatten)]
-    scenario: ScenarioArgs,
+    pub(super) scenario: ScenarioArgs,
     #[command(flatten)]
     start: super::from::FromArgs,
     /// Output directory; must be empty or new [default: runs/<UTC>-<name>]

@@ -16,7 +16,7 @@ pub struct StudyArgs {
     #[command(subcommand)]
     action: Option<Action>,
     #[command(flatten)]
-    run: RunArgs,
+    pub(super) run: RunArgs,
 }
 
 impl StudyArgs {
@@ -42,10 +42,10 @@ struct MergeArgs {
 }
 
 #[derive(Debug, Args)]
-struct RunArgs {
+pub(super) struct RunArgs {
     /// The study file
     #[arg(value_name = "STUDY", required = true)]
-    file: Option<PathBuf>,
+    pub(super) file: Option<PathBuf>,
     /// Output directory; an unfinished study in it is continued [default: runs/<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -71,7 +71,7 @@ struct RunArgs {
     yes: bool,
     /// Override a scenario key, or the study's seeds, target_accuracy or keep; repeatable
     #[arg(long = "set", value_name = "PATH=VALUE")]
-    sets: Vec<String>,
+    pub(super) sets: Vec<String>,
     /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,

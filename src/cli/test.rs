@@ -15,9 +15,9 @@ use std::time::Instant;
 pub struct TestArgs {
     /// Scenario files, or folders to search for them (*.yml, *.yaml)
     #[arg(required = true, value_name = "PATH")]
-    paths: Vec<PathBuf>,
+    pub(super) paths: Vec<PathBuf>,
     #[command(flatten)]
-    scenario: ScenarioArgs,
+    pub(super) scenario: ScenarioArgs,
     /// Run only files whose path contains this
     #[arg(long, value_name = "TEXT")]
     filter: Option<String>,

@@ -12,12 +12,12 @@ use std::path::PathBuf;
 pub struct TopoArgs {
     /// The scenario file
     #[arg(value_name = "SCENARIO")]
-    file: PathBuf,
+    pub(super) file: PathBuf,
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
     #[command(flatten)]
-    scenario: ScenarioArgs,
+    pub(super) scenario: ScenarioArgs,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 pub struct TuneArgs {
     /// The scenario, with a training.target or training.target_accuracy
     #[arg(value_name = "SCENARIO")]
-    file: PathBuf,
+    pub(super) file: PathBuf,
     /// The cost of reaching the target: time, energy or bytes
     #[arg(long, alias = "minimise", value_name = "COST", default_value = "time")]
     minimize: Objective,
@@ -47,7 +47,7 @@ pub struct TuneArgs {
     engine: EngineArgs,
     /// Override a scenario key, for example training.target_accuracy=0.9; repeatable
     #[arg(long = "set", value_name = "PATH=VALUE")]
-    sets: Vec<String>,
+    pub(super) sets: Vec<String>,
     /// Dataset directory [default: the scenario's data_dir, else $HCDDL_DATA, else the cache of
     /// `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]

@@ -271,6 +271,7 @@ groups:
     deploy.start_timeout: *timeouts
     deploy.lease: *timeouts
     deploy.emulate_network: *flags
+    python: [one.py, other.py]
     deploy.tls: *flags
     deploy.checkpoint_every: ['2', '3']
     deploy.checkpoint_interval: *timeouts

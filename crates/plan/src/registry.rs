@@ -111,6 +111,19 @@ pub trait Host: Send + Sync {
     fn code_fingerprint(&self, _scenario: &str) -> Option<String> {
         None
     }
+    /// Imports the Python files that these scenarios, studies or folders of them name. Returns the tables after that.
+    #[doc(hidden)]
+    fn import_named(
+        &self,
+        _paths: &[std::path::PathBuf],
+        _sets: &[String],
+    ) -> Result<Option<Registry>, String> {
+        Ok(None)
+    }
+    #[doc(hidden)]
+    fn has_imported(&self, _file: &std::path::Path) -> bool {
+        false
+    }
     /// Whether it may interrupt a simulation when it observes an evaluation. The run then waits for each one, so that it
     /// ends with the evaluated model.
     fn stops_on_evaluations(&self) -> bool {

@@ -33,6 +33,15 @@ pub struct DeployArgs {
 }
 
 impl DeployArgs {
+    pub fn target(&self) -> &TargetArgs {
+        match &self.what {
+            Some(What::Check(target) | What::Plan(target)) => target,
+            Some(What::Run(args)) => &args.target,
+            Some(What::Render(args)) => &args.target,
+            _ => &self.run.target,
+        }
+    }
+
     pub fn viewed(&self) -> Option<std::path::PathBuf> {
         match &self.what {
             Some(What::Run(args)) => args.viewed(),

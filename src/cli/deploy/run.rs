@@ -12,7 +12,7 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
     #[command(flatten)]
-    target: TargetArgs,
+    pub(super) target: TargetArgs,
     /// Output directory; must be empty or new [default: runs/<run>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,

@@ -7,13 +7,16 @@ use hcddl_domain::units::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A field for each section. A key that is `null` has its default.
+/// A field for each section or top-level key. A key that is `null` has its default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct AddedKeys {
     pub evaluation: EvaluationFile,
     pub training: TrainingFile,
     pub deploy: DeployFile,
+    /// A Python file, relative to the scenario, that registers your policies and other components. It is imported when a
+    /// command is given the scenario, but never from a run's directory.
+    pub python: Option<std::path::PathBuf>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

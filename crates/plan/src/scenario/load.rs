@@ -161,6 +161,7 @@ impl Base {
         }
         written.locate_model(&folder)?;
         written.locate_app(&folder);
+        written.source.locate_python_file(&folder);
         unread_topology(&written, &folder)?;
         if let Some(name) = file_name(&written.file.topology) {
             let path = folder.join(name);

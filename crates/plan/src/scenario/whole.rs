@@ -10,21 +10,30 @@ use hcddl_domain::error::UserError;
 use schemars::SchemaGenerator;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::path::Path;
 use std::sync::LazyLock;
 
 static DEFAULTS: LazyLock<Value> = LazyLock::new(|| json!(AddedKeys::default()));
 
-/// Each key with its section and value.
-fn entries(sections: &Value) -> impl Iterator<Item = (&String, &String, &Value)> {
-    let sections = sections.as_object().into_iter().flatten();
-    sections.flat_map(|(section, keys)| {
-        keys.as_object().into_iter().flatten().map(move |(key, value)| (section, key, value))
+/// Each added key with its section, which is `None` at the top level.
+fn keys<'a>() -> impl Iterator<Item = (Option<&'a str>, &'a str)> {
+    DEFAULTS.as_object().into_iter().flatten().flat_map(|(name, value)| match value.as_object() {
+        Some(section) => section.keys().map(|key| (Some(name.as_str()), key.as_str())).collect(),
+        None => vec![(None, name.as_str())],
     })
 }
 
-fn overlay(mut scenario: Value, keys: &Value) -> Value {
-    for (section, key, value) in entries(keys).filter(|(.., value)| !value.is_null()) {
-        scenario[section][key] = value.clone();
+fn get<'v>(scenario: &'v Value, (section, key): (Option<&str>, &str)) -> Option<&'v Value> {
+    section.map_or(scenario, |section| &scenario[section]).get(key).filter(|value| !value.is_null())
+}
+
+fn set(scenario: &mut Value, (section, key): (Option<&str>, &str), value: Value) {
+    section.into_iter().fold(scenario, |scenario, section| &mut scenario[section])[key] = value;
+}
+
+fn overlay(mut scenario: Value, added: &Value) -> Value {
+    for key in keys() {
+        get(added, key).into_iter().for_each(|value| set(&mut scenario, key, value.clone()));
     }
     scenario
 }
@@ -32,19 +41,25 @@ fn overlay(mut scenario: Value, keys: &Value) -> Value {
 impl Source {
     /// Takes the added keys out of a scenario. They are stored as they serialise, so that `60s` and `1min` give one digest.
     pub(super) fn take_added_keys(&mut self, scenario: &mut Value) -> Result<(), UserError> {
-        let mut taken = json!({});
-        for (section, key, _) in entries(&DEFAULTS) {
-            let value = scenario.get_mut(section).and_then(|keys| keys.as_object_mut()?.shift_remove(key));
-            if let Some(value) = value.filter(|value| !value.is_null()) {
-                taken[section][key] = value;
-            }
-        }
+        let taken = overlay(json!({}), scenario);
         let typed = json!(self.typed::<AddedKeys>(taken.clone())?);
         self.added_keys = Value::Null;
-        for (section, key, _) in entries(&taken) {
-            self.added_keys[section][key] = typed[section][key].clone();
+        for key @ (section, name) in keys() {
+            let section =
+                section.into_iter().try_fold(&mut *scenario, |scenario, section| scenario.get_mut(section));
+            section.and_then(|section| section.as_object_mut()?.shift_remove(name));
+            if let Some(value) = get(&taken, key).and(get(&typed, key)) {
+                set(&mut self.added_keys, key, value.clone());
+            }
         }
         Ok(())
+    }
+
+    /// Lets plan.yml name the Python file from any folder.
+    pub(super) fn locate_python_file(&mut self, folder: &Path) {
+        if let Some(Ok(path)) = self.added().python.map(|file| std::path::absolute(folder.join(file))) {
+            self.added_keys["python"] = path.display().to_string().into();
+        }
     }
 
     pub(super) fn added(&self) -> AddedKeys {
@@ -52,9 +67,11 @@ impl Source {
             .expect("they were checked when they were taken")
     }
 
-    /// The added keys that are written, or null.
+    /// The added keys that are written and count in a digest, or null. Code counts by its fingerprint, not by its path.
     pub(super) fn written_added_keys(&self) -> Value {
-        overlay(Value::Null, &self.added_keys)
+        let mut added = self.added_keys.clone();
+        added["python"] = Value::Null;
+        overlay(Value::Null, &added)
     }
 }
 
@@ -96,8 +113,10 @@ impl Written {
 /// The added keys of the section that a key path is in.
 pub(super) fn added_beside(path: &str) -> impl Iterator<Item = &str> {
     let own = path.rsplit_once('.').map(|(section, _)| section);
-    let keys = entries(&DEFAULTS).filter(move |(section, ..)| Some(section.as_str()) == own);
-    keys.map(|(_, key, _)| key.as_str()).chain(own.is_none().then_some(flower::KEY))
+    keys()
+        .filter(move |(section, _)| *section == own)
+        .map(|(_, key)| key)
+        .chain(own.is_none().then_some(flower::KEY))
 }
 
 pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
@@ -107,6 +126,9 @@ pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
     app["default"] = Value::Null;
     schema["properties"][flower::KEY] = app;
     let added = SchemaGenerator::default().into_root_schema_for::<AddedKeys>().to_value();
+    for (_, key) in keys().filter(|(section, _)| section.is_none()) {
+        schema["properties"][key] = added["properties"][key].clone();
+    }
     for (section, definition) in added["$defs"].as_object().into_iter().flatten() {
         if schema["$defs"].get(section).is_none() {
             schema["$defs"][section] = definition.clone();

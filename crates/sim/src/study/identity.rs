@@ -108,6 +108,8 @@ const ADDED: &[(Revision, &str, &[&str])] = &[
 /// A scenario and its topology as a revision serialised them.
 fn serialised(file: &ScenarioFile, written: &Written, revision: Revision) -> Value {
     let mut file = written.whole(file);
+    // Code counts by its fingerprint, not by its path.
+    file.as_object_mut().and_then(|keys| keys.shift_remove("python"));
     for (_, default, paths) in ADDED.iter().filter(|(after, ..)| revision <= *after) {
         let default: Value = default.parse().expect("the table holds JSON");
         paths.iter().for_each(|path| remove(&mut file, path, &default));

@@ -18,6 +18,7 @@ mod pause;
 mod peers;
 mod platform;
 mod privacy;
+mod python;
 mod schedule;
 mod selection;
 mod servers;
@@ -50,6 +51,10 @@ use std::sync::Arc;
 /// # Errors
 /// [`UserError`]: the first mistake, with file, line, path, value, what is allowed and the next step.
 pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
+    plan_of(written, registry).map_err(|error| python::advise(written, registry, error))
+}
+
+fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     let restored = written.with_custom_names(registry);
     let written = restored.as_ref().unwrap_or(written);
     let mut cx = Resolver {
@@ -117,6 +122,7 @@ pub fn resolve(written: &Written, registry: &Registry) -> Result<Plan, UserError
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
     pause::complete(&mut cx, &mut plan);
+    python::warn(&mut cx);
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;
     unused::warn(&mut cx, &plan, &servers)?;
