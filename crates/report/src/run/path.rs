@@ -6,18 +6,21 @@
 //! program activity graph: C.-Q. Yang, B. P. Miller, ICDCS 1988). Time that no span explains (timers, waiting for a
 //! fault to end) is its own part. The parts add up to the time of the last commit, and each is blamed on a device or a
 //! link.
+//!
+//! A local server's push also waits for its parent's answer to the one before. Its clients may train on meanwhile, so the
+//! path leaves them at the moment of that answer.
 
 use super::super::figure::style::PALE;
 use super::super::figure::{Axis, Quantity, Row, RowMark, Rows};
 use super::super::page::Section;
 use super::super::read::Run;
-use super::super::read::timeline::{Kind, Timeline};
+use super::super::read::timeline::{Kind, TimeSpan, Timeline};
 use super::super::sheet::Sheet;
 use super::Cx;
 use super::diagnosis::Diagnosis;
 use crate::read::commits::Commits;
-use hcddl_protocol::node::kinds::ACK;
-use std::collections::BTreeMap;
+use hcddl_protocol::node::kinds::{ACK, ASSIGN, UPDATE};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a piece of the path hangs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,14 +74,32 @@ fn ended_at_nodes(timeline: &Timeline) -> Vec<Vec<(f64, usize)>> {
     ended
 }
 
+/// The last model that a local server got before this span, if that is a push.
+fn awaited_answer(timeline: &Timeline, ended: &[(f64, usize)], push: &TimeSpan) -> Option<usize> {
+    let parent = push
+        .to
+        .filter(|_| push.label == UPDATE.name() && timeline.nodes[push.node].group.starts_with("servers"))?;
+    let earlier = &ended[..ended.partition_point(|(end, _)| *end <= push.start + SAME)];
+    earlier
+        .iter()
+        .rev()
+        .map(|(_, i)| *i)
+        .find(|i| timeline.spans[*i].node == parent && timeline.spans[*i].label == ASSIGN.name())
+}
+
 fn walk(timeline: &Timeline, ended: &[Vec<(f64, usize)>], mut node: usize, mut at: f64) -> Vec<Piece> {
-    let mut path = Vec::new();
-    // No span is taken twice: one without length would lead to itself.
+    let mut path: Vec<Piece> = Vec::new();
+    // A span without length would lead to itself.
     let mut left: Vec<usize> = ended.iter().map(Vec::len).collect();
+    let mut followed = BTreeSet::new();
+    let mut answers: Vec<usize> = Vec::new();
     while at > SAME {
         let spans = &ended[node][..left[node]];
         let before = spans.partition_point(|(end, _)| *end <= at + SAME);
-        left[node] = before.saturating_sub(1);
+        // After a jump to an answer, the walk may come to a longer span again.
+        let is_instant =
+            spans[..before].last().is_some_and(|(end, i)| end - timeline.spans[*i].start <= SAME);
+        left[node] = before - usize::from(is_instant);
         let Some((end, i)) = before.checked_sub(1).map(|last| spans[last]) else {
             path.push(Piece { cause: Cause::Unexplained(node), span: None, start: 0.0, end: at });
             break;
@@ -98,6 +119,27 @@ fn walk(timeline: &Timeline, ended: &[Vec<(f64, usize)>], mut node: usize, mut a
             end: end.min(at),
         }));
         (node, at) = (span.node, span.start.min(at));
+        answers.retain(|answer| *answer != i);
+        answers.extend(awaited_answer(timeline, &ended[node], span));
+        answers.sort_by(|a, b| timeline.spans[*a].end.total_cmp(&timeline.spans[*b].end));
+        while let Some(index) = answers.pop_if(|answer| timeline.spans[*answer].end > at + SAME) {
+            // Without this, a jump to an answer that took no time could repeat for ever.
+            if !followed.insert(index) {
+                continue;
+            }
+            let TimeSpan { node: parent, start, end, to, .. } = timeline.spans[index];
+            while path.pop_if(|piece| piece.end <= end).is_some() {}
+            path.last_mut().into_iter().for_each(|piece| piece.start = end);
+            path.push(Piece {
+                cause: Cause::Link(parent, to.unwrap_or(parent)),
+                span: Some(index),
+                start,
+                end,
+            });
+            (node, at) = (parent, start);
+            // Servers below the one that waited are off the path now.
+            answers.retain(|answer| timeline.spans[*answer].node < parent);
+        }
     }
     path.reverse();
     path
@@ -219,7 +261,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::read::timeline::{TimeSpan, TimelineNode};
+    use super::super::super::read::timeline::TimelineNode;
     use super::*;
 
     fn span(node: usize, kind: Kind, start: f64, end: f64, to: Option<usize>) -> TimeSpan {
