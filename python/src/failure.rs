@@ -7,6 +7,7 @@ use hcddl::registry::{Declared, Exported};
 use hcddl::{Host, Registry};
 use pyo3::prelude::*;
 use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -131,6 +132,18 @@ impl Host for Here {
     fn has_imported(&self, file: &Path) -> bool {
         attach(|py| py.import("hcddl._scenario_code")?.call_method1("is_imported", (file,))?.extract())
             .unwrap_or(false)
+    }
+
+    fn isolated(&self, work: &(dyn Fn() -> String + Sync)) -> Option<String> {
+        attach(|py| {
+            let copy = py.import("hcddl._isolation")?.call_method0("Fork")?;
+            if copy.getattr("is_child")?.is_truthy()? {
+                let result = py.detach(|| catch_unwind(AssertUnwindSafe(work)).unwrap_or_default());
+                copy.call_method1("exit", (result,))?;
+            }
+            copy.call_method0("result")?.extract()
+        })
+        .ok()
     }
 
     fn stops_on_evaluations(&self) -> bool {

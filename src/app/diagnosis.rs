@@ -1,35 +1,55 @@
 //! Says what set the time of a run, and what a deployment adds to a simulated time.
 
+mod removal;
+mod search;
+
 use crate::app::Context;
-use hcddl_domain::{NodeId, Span};
+use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_plan::measure::evaluation::evaluates;
-use hcddl_plan::measure::outcome::{
-    CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, Summary, TimelineSpan,
-};
-use hcddl_plan::plan::{Plan, StopPlan};
+use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
-use hcddl_protocol::node::Reason;
 use hcddl_report::run::diagnosis::{self, Diagnosis, Kind};
 use hcddl_report::terminal::seconds;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::run::compute::evaluation_cost;
-use std::collections::BTreeMap;
+use removal::Baseline;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A gain is simulated over as many commits as have this many events, which is about what a timeline holds.
-const EVENTS_MAX: u64 = 200_000;
-
-fn read(dir: &Path) -> Option<Diagnosis> {
+fn bottleneck(
+    registry: &Registry,
+    dir: &Path,
+    plan: &Plan,
+    learner: &Arc<dyn Learner>,
+    summary: &Summary,
+) -> Option<Diagnosis> {
     let (timeline, path) = diagnosis::read_path(dir)?;
-    Diagnosis::of(&timeline, &path)
+    let proposed = Diagnosis::of(&timeline, &path)?;
+    // A run without training cannot know the work that the user's code decides.
+    let is_counted = learner.capabilities().counted_work.is_some() || plan.flower().is_some();
+    if is_counted || proposed.kind == Kind::Wait || plan.schedule.is_some() {
+        return Some(proposed);
+    }
+    let simulate = |registry: &Registry| {
+        search::best(&Baseline::new(registry, plan, learner, summary)?, &timeline, &path)
+    };
+    // Users' code must see only the run that they asked for.
+    let unwatched = Registry { around: None, ..registry.clone() };
+    let simulated = match &registry.host {
+        None => simulate(&unwatched),
+        Some(host) => simulate(&Registry::default()).or_else(|| {
+            serde_json::from_str(&host.isolated(&|| hcddl_files::json(&simulate(&unwatched)))?).ok()?
+        }),
+    };
+    simulated.or(Some(proposed))
 }
 
 /// There is no gain, since the scenario's devices and links need not be those that ran it.
 pub(super) fn of_deployment(cx: &Context<'_>, dir: &Path) {
-    read(dir).into_iter().for_each(|diagnosis| cx.step("bottleneck", &diagnosis.to_string()));
+    let found = diagnosis::read_path(dir).and_then(|(timeline, path)| Diagnosis::of(&timeline, &path));
+    found.into_iter().for_each(|diagnosis| cx.step("bottleneck", &diagnosis.to_string()));
 }
 
 /// Returns notes with their topics, to follow the results.
@@ -41,8 +61,7 @@ pub(super) fn of_simulation(
     summary: &Summary,
 ) -> anyhow::Result<Vec<(&'static str, String)>> {
     let mut notes = Vec::new();
-    if let Some(mut diagnosis) = read(dir.path()) {
-        diagnosis.gain = gain(cx, plan, learner, summary, &diagnosis);
+    if let Some(diagnosis) = bottleneck(cx.registry, dir.path(), plan, learner, summary) {
         dir.write(diagnosis::FILE, &hcddl_files::json(&diagnosis))?;
         notes.push(("bottleneck", diagnosis.to_string()));
     }
@@ -63,86 +82,6 @@ pub(super) fn of_simulation(
         notes.push(("evaluation", text));
     }
     Ok(notes)
-}
-
-/// Ends a simulation in which free clients of an asynchronous local server commit without end while the root waits.
-struct Limit<'a>(&'a AtomicBool);
-
-impl Observer for Limit<'_> {
-    fn commit(&mut self, _: &CommitRow) {}
-    fn evaluation(&mut self, _: &EvaluationRow) {}
-    fn span(&mut self, _: &TimelineSpan) {}
-
-    fn progress(&mut self, progress: &Progress) {
-        self.0.store(progress.events > 2 * EVENTS_MAX, Ordering::Relaxed);
-    }
-
-    fn wants_spans(&self) -> bool {
-        false
-    }
-}
-
-/// Compares two timing-only simulations, the second without the cost of the bottleneck.
-fn gain(
-    cx: &Context<'_>,
-    plan: &Plan,
-    learner: &Arc<dyn Learner>,
-    summary: &Summary,
-    diagnosis: &Diagnosis,
-) -> Option<f64> {
-    let commits = (summary.commits.saturating_mul(EVENTS_MAX) / summary.events.max(1)).min(summary.commits);
-    // A run without training cannot know the work that the user's code decides.
-    let is_counted = learner.capabilities().counted_work.is_some() || plan.flower().is_some();
-    if is_counted || commits == 0 || diagnosis.kind == Kind::Wait || plan.schedule.is_some() {
-        return None;
-    }
-    // Users' Python code must see only the run that they asked for, so its components give no gain.
-    let built_in = (cx.registry.host.is_some() || cx.registry.around.is_some()).then(Registry::default);
-    let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
-    let time = |plan: &Plan| {
-        let registry = built_in.as_ref().unwrap_or(cx.registry);
-        let stop = Arc::new(AtomicBool::new(false));
-        let run = || {
-            hcddl_sim::sim::run(
-                plan,
-                registry,
-                Arc::clone(learner),
-                &options,
-                &mut Limit(&stop),
-                Arc::clone(&stop),
-                None,
-            )
-        };
-        let summary = tracing::dispatcher::with_default(&tracing::Dispatch::none(), run).ok()?.summary;
-        (summary.reason == Reason::Rounds).then_some(summary.virtual_time_s)
-    };
-    let stop = StopPlan {
-        rounds: Some(commits),
-        time: Some(Span::from_seconds(2.0 * summary.virtual_time_s)),
-        target_accuracy: None,
-    };
-    let mut changed = Plan { timing_only: true, stop, ..plan.clone() };
-    let evaluation = &mut changed.evaluation;
-    (evaluation.metrics, evaluation.baselines, evaluation.keep_models, evaluation.extension.target) =
-        (Vec::new(), false, false, None);
-    // An asynchronous client would use up its budget at once, and accounting takes long.
-    changed
-        .learning
-        .rule
-        .privacy
-        .iter_mut()
-        .for_each(|privacy| (privacy.epsilon, privacy.accountant) = (None, Default::default()));
-    let before = time(&changed)?;
-    let ids: BTreeMap<&str, NodeId> =
-        plan.nodes.iter().map(|node| node.name.as_str()).zip((0..).map(NodeId)).collect();
-    for (from, to) in &diagnosis.members {
-        let (from, to) = (*ids.get(from.as_str())?, *ids.get(to.as_str())?);
-        match diagnosis.kind {
-            Kind::Link => _ = changed.evaluation.extension.free_links.insert((from, to)),
-            _ => changed.nodes[from.index()].slowdown = 0.0,
-        }
-    }
-    Some(before / time(&changed)?.max(1e-9))
 }
 
 /// The evaluations that a deployed root or peer computes on a thread of its own, and a simulation outside virtual time.

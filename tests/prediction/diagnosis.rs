@@ -80,6 +80,64 @@ fn a_planted_bottleneck_is_found_in_nine_of_ten_scenarios_of_each_kind() {
     }
 }
 
+/// A setting, the cause that it plants, and the limit of that link.
+const PLANTS: [(&str, &str, Option<&str>); 8] = [
+    ("network.wan.latency=400ms", "the links between global and the local servers", Some("latency")),
+    ("network.wan.bandwidth=500kbps", "the links between global and the local servers", Some("bandwidth")),
+    ("network.wan.loss=0.2", "global", Some("loss")),
+    ("network.lan.latency=400ms", "the links between the local servers and the workers", Some("latency")),
+    ("devices.workers=fixed(200ms)", "computing on the workers", None),
+    ("devices.slowdown={global: 4000}", "computing on global", None),
+    ("devices.slowdown={local1: 4000, local2: 4000}", "computing on the local servers", None),
+    ("devices.slowdown={worker2: 200}", "computing on worker2", None),
+];
+
+#[test]
+fn a_planted_bottleneck_is_found_in_nine_of_ten_trees_of_each_mix() {
+    let families = [("sync", ["sync", "fedavg", "fedavgm"]), ("async", ["async", "fedasync", "fedbuff(2)"])];
+    let count = sweep::size(1, 5) * PLANTS.len();
+    let mut failures = Vec::new();
+    for (root, local) in families.iter().flat_map(|root| families.iter().map(move |local| (root, local))) {
+        let mix = format!("{} over {}", root.0, local.0);
+        let mut wrong = Vec::new();
+        for (seed, (plant, cause, limit)) in (0..).zip(PLANTS.into_iter().cycle().take(count)) {
+            let stream = &mut Stream::new(seed, &mix, 0, 0);
+            let scenario = format!(
+                "{{topology: {{name: tree, fanout: [2, {}]}}, seed: {seed}, timing_only: true, model: {{name: mlp, hidden: [{}]}},
+                  training: {{rounds: 20, local: {{steps: 8}}}}, tiers: {{global: {{policy: {}}}, local: {{policy: {}}}}},
+                  devices: {{heterogeneity: 'uniform(1, 1.3)'}},
+                  network: {{lan: {{bandwidth: 100Mbps, latency: 'uniform(1ms, 4ms)'}}, wan: {{bandwidth: 100Mbps, latency: 4ms}}}}}}",
+                2 + stream.below(3),
+                pick(stream, &["64", "128"]),
+                pick(stream, &root.1),
+                pick(stream, &local.1),
+            );
+            let farms = folder(&scenario);
+            farms.train("sim", "run", &["--set", plant]);
+            let found = farms.json("run/diagnosis.json");
+            let is_named =
+                found["cause"].as_str().unwrap().contains(cause) && found["limit"].as_str() == limit;
+            // Only barriers at both tiers make everybody wait for one worker.
+            let matters = !plant.contains("worker2") || mix == "sync over sync";
+            wrong.extend((is_named != matters).then(|| format!("{plant}: {found}\n{scenario}")));
+        }
+        println!("{mix}: {} of {count} wrong", wrong.len());
+        failures.extend((10 * wrong.len() > count).then(|| wrong.join("\n")));
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn a_cause_that_another_would_replace_is_not_named() {
+    let farms = folder(
+        "{topology: flat(2), model: softmax, training: {rounds: 10}, network: {lan: {profile: ideal}},
+          devices: {default: fixed(1ms), slowdown: {worker1: 100}}, injections: [{where: worker2, add: 48ms}]}",
+    );
+    farms.run(&["sim", "s.yml", "--out", "run"], true, &["bottleneck: no single cause"]);
+    farms.run(&["report", "run", "--out", "page"], true, &[]);
+    assert!(std::fs::read_to_string(farms.path("page/report.html")).unwrap().contains("no single cause"));
+}
+
 #[test]
 fn the_gain_is_simulated_and_the_report_repeats_it() {
     let farms = folder(

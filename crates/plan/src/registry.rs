@@ -124,6 +124,11 @@ pub trait Host: Send + Sync {
     fn has_imported(&self, _file: &std::path::Path) -> bool {
         false
     }
+    /// Does work with its components such that the user's program sees none of their effects; `None` if it cannot.
+    #[doc(hidden)]
+    fn isolated(&self, _work: &(dyn Fn() -> String + Sync)) -> Option<String> {
+        None
+    }
     /// Whether it may interrupt a simulation when it observes an evaluation. The run then waits for each one, so that it
     /// ends with the evaluated model.
     fn stops_on_evaluations(&self) -> bool {

@@ -1,4 +1,4 @@
-//! The bottleneck of a run, from its critical path. The terminal, the report and the viewer all show this one.
+//! The bottleneck of a run, among the candidates of its critical path. The terminal, the report and the viewer all show this one.
 
 use super::path::{Cause, Piece, blame, typical};
 use crate::read::commits::Commits;
@@ -16,6 +16,8 @@ const DOMINANT: f64 = 0.7;
 /// Among equals one is always last, so a device or link is named only if it takes this many times as long as its peers.
 const SLOWER: f64 = 1.4;
 const NAMED_MAX: usize = 3;
+/// A cause whose removal gains less is refuted.
+pub const GAIN_MIN: f64 = 1.15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -23,6 +25,17 @@ pub enum Kind {
     Compute,
     Link,
     Wait,
+    /// The simulation refuted every candidate.
+    None,
+}
+
+/// What makes a link slow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Limit {
+    Latency,
+    Bandwidth,
+    Loss,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,6 +46,10 @@ pub struct Diagnosis {
     pub share: f64,
     /// How many times as fast the same commits are simulated if the cause takes no time.
     pub gain: Option<f64>,
+    pub limit: Option<Limit>,
+    /// The gain of removing each limit alone.
+    #[serde(default)]
+    pub gains: BTreeMap<Limit, f64>,
     /// The sender and receiver of each link. A device is both.
     #[serde(skip)]
     pub members: Vec<(String, String)>,
@@ -74,9 +91,16 @@ fn mean_durations(timeline: &Timeline, labels: &BTreeSet<&str>) -> BTreeMap<Caus
 }
 
 impl Diagnosis {
-    /// Narrows the path down to one kind of device or link, then to one direction, then to its slow members.
+    /// The first candidate.
     #[must_use]
     pub fn of(timeline: &Timeline, path: &[Piece]) -> Option<Self> {
+        Self::candidate(timeline, path, 0, true)
+    }
+
+    /// The kind of device or link with this rank on the path. If it `narrows`, only the direction and the slow members that
+    /// take most of its time.
+    #[must_use]
+    pub fn candidate(timeline: &Timeline, path: &[Piece], rank: usize, narrows: bool) -> Option<Self> {
         let class = |cause| {
             let (kind, from, to) = parts(cause);
             (kind, timeline.nodes[from].group.as_str(), timeline.nodes[to].group.as_str())
@@ -86,11 +110,11 @@ impl Diagnosis {
             (kind, from.min(to), from.max(to))
         };
         let time = |pieces: &[Piece]| pieces.iter().map(|piece| piece.end - piece.start).sum::<f64>();
-        let (largest, _) = *blame(path, undirected).first()?;
+        let (largest, _) = *blame(path, undirected).get(rank)?;
         let mut pieces: Vec<Piece> =
             path.iter().copied().filter(|piece| undirected(piece.cause) == largest).collect();
         let (direction, seconds) = *blame(&pieces, class).first()?;
-        let is_one_way = seconds >= DOMINANT * time(&pieces);
+        let is_one_way = narrows && seconds >= DOMINANT * time(&pieces);
         let belongs =
             |cause| if is_one_way { class(cause) == direction } else { undirected(cause) == largest };
         pieces.retain(|piece| belongs(piece.cause));
@@ -103,10 +127,11 @@ impl Diagnosis {
         let usual = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0.0);
         let is_slow = |piece: &&Piece| means.get(&piece.cause).is_none_or(|mean| *mean > SLOWER * usual);
         let slow: Vec<Piece> = pieces.iter().filter(is_slow).copied().collect();
-        let (members, seconds): (BTreeSet<Cause>, _) = match time(&slow) >= DOMINANT * time(&pieces) {
-            true => (slow.iter().map(|piece| piece.cause).collect(), time(&slow)),
-            false => (means.keys().copied().collect(), time(&pieces)),
-        };
+        let (members, seconds): (BTreeSet<Cause>, _) =
+            match narrows && time(&slow) >= DOMINANT * time(&pieces) {
+                true => (slow.iter().map(|piece| piece.cause).collect(), time(&slow)),
+                false => (means.keys().copied().collect(), time(&pieces)),
+            };
         let ends: Vec<(usize, usize)> =
             members.into_iter().map(parts).map(|(_, from, to)| (from, to)).collect();
         let name = |node: usize| timeline.nodes[node].name.clone();
@@ -115,16 +140,20 @@ impl Diagnosis {
             cause: describe(timeline, largest.0, &ends, is_one_way && direction.1 != direction.2),
             share: seconds / time(path),
             gain: None,
+            limit: None,
+            gains: BTreeMap::new(),
             members: ends.iter().map(|(from, to)| (name(*from), name(*to))).collect(),
         })
     }
 
-    /// Takes the gain that the run simulated when it ended. Readers cannot, since they may lack its data.
+    /// Prefers what the run simulated when it ended. Readers cannot simulate, since they may lack its data.
     #[must_use]
-    pub fn with_recorded_gain(self, dir: &Path) -> Self {
+    pub fn or_recorded(self, dir: &Path) -> Self {
         let recorded: Option<Self> =
             std::fs::read(dir.join(FILE)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Self { gain: recorded.filter(|it| it.cause == self.cause).and_then(|it| it.gain), ..self }
+        // Up to 0.3.0 a run tried one cause, and stored it even if it was refuted.
+        let holds = |it: &Self| it.kind == Kind::None || it.cause == self.cause || it.gain >= Some(GAIN_MIN);
+        recorded.filter(holds).unwrap_or(self)
     }
 }
 
@@ -136,7 +165,7 @@ fn describe(timeline: &Timeline, kind: Kind, ends: &[(usize, usize)], is_one_way
     let (from, to) = (names(timeline, &first), names(timeline, &second));
     match kind {
         Kind::Compute => format!("computing on {from}"),
-        Kind::Wait => format!("{from} waiting for a deadline or a lost node"),
+        Kind::Wait | Kind::None => format!("{from} waiting for a deadline or a lost node"),
         Kind::Link if is_one_way => format!("the {links} from {from} to {to}"),
         Kind::Link if !first.is_disjoint(&second) => {
             format!("the {links} between {}", names(timeline, &(&first | &second)))
@@ -160,11 +189,28 @@ fn names(timeline: &Timeline, nodes: &BTreeSet<usize>) -> String {
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(gain) = self.gain.filter(|gain| *gain < GAIN_MIN) {
+            return write!(
+                f,
+                "no single cause; without any one cost, commits come at most {:.1} times as fast",
+                gain.max(1.0)
+            );
+        }
         write!(f, "{} ({:.0} % of the critical path)", self.cause, 100.0 * self.share)?;
         match self.gain {
-            Some(gain) if gain >= 1000.0 => write!(f, "; without that cost, commits take almost no time"),
-            Some(gain) => write!(f, "; without that cost, commits come {gain:.1} times as fast"),
-            None => Ok(()),
+            Some(gain) if gain >= 1000.0 => write!(f, "; without that cost, commits take almost no time")?,
+            Some(gain) => write!(f, "; without that cost, commits come {gain:.1} times as fast")?,
+            None => {}
         }
+        let Some((limit, gain)) = self.limit.and_then(|limit| self.gains.get_key_value(&limit)) else {
+            return Ok(());
+        };
+        let name = match limit {
+            Limit::Latency => "latency",
+            Limit::Bandwidth => "bandwidth",
+            Limit::Loss => "packet loss",
+        };
+        write!(f, "; the limit is {name}")?;
+        if *gain < 1000.0 { write!(f, " ({gain:.1} times without it)") } else { Ok(()) }
     }
 }

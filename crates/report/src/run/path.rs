@@ -206,7 +206,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let timeline = cx.run.timeline.as_ref()?;
     let mut section = Section::new("Critical path");
     if let Some(diagnosis) = Diagnosis::of(timeline, &path) {
-        section.text(format!("Bottleneck: {}.", diagnosis.with_recorded_gain(&cx.run.dir)));
+        section.text(format!("Bottleneck: {}.", diagnosis.or_recorded(&cx.run.dir)));
     }
     section.text(format!(
         "The chain of jobs and messages that determined the time of the last typical commit ({}). It is traced \

@@ -22,7 +22,5 @@ pub fn read(folder: &Folder) -> Result<Value> {
         let (kind, from, to) = diagnosis::parts(piece.cause);
         json!([piece.end, kind, timeline.nodes[from].name, timeline.nodes[to].name])
     });
-    Ok(
-        json!({"summary": found.with_recorded_gain(folder.path()).to_string(), "pieces": pieces.collect::<Vec<_>>()}),
-    )
+    Ok(json!({"summary": found.or_recorded(folder.path()).to_string(), "pieces": pieces.collect::<Vec<_>>()}))
 }

@@ -1,0 +1,191 @@
+//! Simulates the start of a run without training, with and without one of its costs.
+
+use hcddl_cluster::inject::{Change, Injection, Place};
+use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::{NodeId, Span, Time};
+use hcddl_learn::Learner;
+use hcddl_plan::measure::outcome::{
+    CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, Summary, TimelineSpan,
+};
+use hcddl_plan::plan::{Changing, Plan, StopPlan, hop};
+use hcddl_plan::registry::Registry;
+use hcddl_protocol::node::Event;
+use hcddl_report::run::diagnosis::{Diagnosis, Kind, Limit};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// About what a timeline holds.
+const EVENTS_MAX: u64 = 200_000;
+/// Where conditions never change, a simulation covers this many events, or one in `PART` of the run's.
+const EVENTS_MIN: u64 = 2_000;
+const PART: u64 = 50;
+/// Fewer rounds would measure TCP's slow start.
+const EVENTS_PER_NODE_MIN: u64 = 30;
+/// Stands for an unlimited rate, with which the network's arithmetic stays finite.
+const FASTER: f64 = 1e4;
+
+pub(super) struct Baseline<'a> {
+    registry: &'a Registry,
+    learner: &'a Arc<dyn Learner>,
+    plan: Plan,
+    events_max: u64,
+    times: Vec<Time>,
+}
+
+impl<'a> Baseline<'a> {
+    pub fn new(
+        registry: &'a Registry,
+        plan: &Plan,
+        learner: &'a Arc<dyn Learner>,
+        summary: &Summary,
+    ) -> Option<Self> {
+        let per_commit =
+            summary.events.checked_div(summary.commits).filter(|events| *events <= EVENTS_MAX)?.max(1);
+        let least = EVENTS_MIN.max(EVENTS_PER_NODE_MIN * plan.nodes.len() as u64).max(4 * per_commit);
+        let events =
+            if is_steady(plan) { least.max(summary.events / PART).min(EVENTS_MAX) } else { EVENTS_MAX };
+        let stop = StopPlan {
+            rounds: Some((events / per_commit).min(summary.commits)),
+            time: Some(Span::from_seconds(2.0 * summary.virtual_time_s)),
+            target_accuracy: None,
+        };
+        let mut plan = Plan { timing_only: true, stop, ..plan.clone() };
+        let evaluation = &mut plan.evaluation;
+        evaluation.metrics.clear();
+        evaluation.baselines = false;
+        evaluation.keep_models = false;
+        evaluation.extension.target = None;
+        // An asynchronous client would use up its budget at once, and accounting takes long.
+        if let Some(privacy) = &mut plan.learning.rule.privacy {
+            privacy.epsilon = None;
+            privacy.accountant = Default::default();
+        }
+        let events_max = 4 * events.min(summary.events).max(EVENTS_MIN);
+        let mut baseline = Self { registry, learner, plan, events_max, times: Vec::new() };
+        baseline.times = baseline.commit_times(&baseline.plan).filter(|times| !times.is_empty())?;
+        Some(baseline)
+    }
+
+    pub fn is_synchronous(&self) -> bool {
+        self.plan.extension().is_synchronous
+    }
+
+    /// How many times as fast commits come without a cause, or without one limit of its links.
+    pub fn gain(&self, cause: &Diagnosis, limit: Option<Limit>) -> Option<f64> {
+        let ids: BTreeMap<&str, NodeId> =
+            self.plan.nodes.iter().map(|node| node.name.as_str()).zip((0..).map(NodeId)).collect();
+        let members =
+            cause.members.iter().map(|(from, to)| Some((*ids.get(from.as_str())?, *ids.get(to.as_str())?)));
+        let members: Vec<_> = members.collect::<Option<_>>()?;
+        let mut plan = self.plan.clone();
+        match limit {
+            Some(limit) => self.remove(limit, &members, &mut plan)?,
+            None if cause.kind == Kind::Link => plan.evaluation.extension.free_links.extend(members),
+            None => members.iter().for_each(|(node, _)| plan.nodes[node.index()].slowdown = 0.0),
+        }
+        let (before, after) = self.times.iter().zip(self.commit_times(&plan)?).next_back()?;
+        Some(before.seconds() / after.seconds().max(1e-9))
+    }
+
+    /// `None` if there is nothing to remove.
+    fn remove(&self, limit: Limit, links: &[(NodeId, NodeId)], plan: &mut Plan) -> Option<()> {
+        let routes: Vec<_> = links.iter().filter_map(|(from, to)| self.plan.route(*from, *to)).collect();
+        let kinds = routes.iter().map(|route| usize::from(route.index));
+        match limit {
+            _ if plan.behaviour().has(Legacy::OwnRoundTrips) => return None,
+            Limit::Latency => {
+                // Every message is compared with every injection.
+                let places = match links {
+                    [(from, to), ..] if links.len() > 32 => {
+                        vec![if hop(plan, *from, *to).lan { Place::Lan } else { Place::Wan }]
+                    }
+                    _ => links.iter().map(|(from, to)| Place::Link(*from, *to)).collect(),
+                };
+                plan.injections.extend(places.into_iter().map(|place| Injection {
+                    place,
+                    direction: None,
+                    from: Time::ZERO,
+                    until: Time::MAX,
+                    bursts: None,
+                    change: Change::Scale(0.0),
+                }));
+            }
+            Limit::Bandwidth => {
+                let ports: BTreeSet<_> = routes.iter().flat_map(|route| route.way()).collect();
+                ports.iter().for_each(|port| plan.network.ports[port.0 as usize].bytes_per_second *= FASTER);
+                kinds.for_each(|kind| plan.network.links[kind].rate_max = f64::INFINITY);
+                plan.traces
+                    .retain(|trace| !matches!(&trace.what, Changing::Rate(port, _) if ports.contains(port)));
+            }
+            Limit::Loss => {
+                routes.iter().find(|route| route.link.loss > 0.0)?;
+                kinds.for_each(|kind| plan.network.links[kind].loss = 0.0);
+            }
+        }
+        Some(())
+    }
+
+    fn commit_times(&self, plan: &Plan) -> Option<Vec<Time>> {
+        let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
+        let stop = Arc::new(AtomicBool::new(false));
+        let mut commits = Commits { plan, stop: &stop, events_left: self.events_max, times: Vec::new() };
+        let run = || {
+            hcddl_sim::sim::run(
+                plan,
+                self.registry,
+                Arc::clone(self.learner),
+                &options,
+                &mut commits,
+                Arc::clone(&stop),
+                None,
+            )
+        };
+        // A user's policy may fail in an order of events that its own run never had.
+        hcddl_sim::many::caught(|| tracing::dispatcher::with_default(&tracing::Dispatch::none(), run))
+            .ok()?
+            .ok()?;
+        self.registry.take_problem().is_none().then_some(commits.times)
+    }
+}
+
+/// Whether the start of a run stands for all of it.
+fn is_steady(plan: &Plan) -> bool {
+    plan.injections.is_empty()
+        && plan.traces.is_empty()
+        && plan.faults.events.is_empty()
+        && plan.faults.rules.is_empty()
+}
+
+/// When the root or the peers commit. Free clients of an asynchronous local server would go on without end, hence the limit.
+struct Commits<'a> {
+    plan: &'a Plan,
+    stop: &'a AtomicBool,
+    events_left: u64,
+    times: Vec<Time>,
+}
+
+impl Observer for Commits<'_> {
+    fn commit(&mut self, row: &CommitRow) {
+        if self.events_left > 0 && self.plan.nodes[row.node.index()].parent.is_none() {
+            self.times.push(row.at);
+        }
+    }
+
+    fn event(&mut self, _: Time, _: NodeId, _: &Event) {
+        self.events_left = self.events_left.saturating_sub(1);
+        self.stop.store(self.events_left == 0, Ordering::Relaxed);
+    }
+
+    fn evaluation(&mut self, _: &EvaluationRow) {}
+    fn span(&mut self, _: &TimelineSpan) {}
+    fn progress(&mut self, _: &Progress) {}
+
+    fn wants_events(&self) -> bool {
+        true
+    }
+
+    fn wants_spans(&self) -> bool {
+        false
+    }
+}
