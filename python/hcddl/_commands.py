@@ -16,7 +16,7 @@ from typing import Any, TypeVar, Union
 
 import numpy as np
 
-from . import _hcddl, _view
+from . import _extend, _hcddl, _view
 from ._engines import Ray, Slurm, encode
 from ._errors import HcddlError, speaking_of_arguments, warn, with_arguments
 from ._extend import keep, named, release
@@ -86,11 +86,13 @@ def _changes(changes: Mapping[str, Any] | None) -> list[str]:
 
 
 def _plain(value: Any) -> Any:
-    """What JSON makes of numbers and arrays of NumPy, and of paths."""
+    """What JSON makes of numbers and arrays of NumPy, of paths and of policies."""
     if isinstance(value, (np.ndarray, np.generic)):
         return value.tolist()
     if isinstance(value, os.PathLike):
         return os.fspath(value)
+    if isinstance(value, type) and issubclass(value, _extend.Policy):
+        return _extend.lasting_name("policies", value)
     raise TypeError(f"expected a number, a text, a list or a dictionary, found {value!r}")
 
 

@@ -456,6 +456,15 @@ def named(kind: str, thing: Any) -> Iterator[Any]:
             _settle()
 
 
+def lasting_name(kind: str, thing: Any) -> str:
+    """The name of a class within a scenario's text, which may be run at any later time."""
+    with _lock:
+        name = _held(kind, thing)
+        _used[kind, name] += 1
+    _settle()
+    return name
+
+
 def keep(name: str) -> None:
     """Arrays have one more user."""
     with _lock:

@@ -21,7 +21,13 @@ __all__ = ["Exploration", "Failure", "Run", "Sim", "check"]
 # pytest then shows the user's line instead of this module's.
 __tracebackhide__ = True
 
-_KINDS = {"tiers.global.policy": "policies", "model": "models", "dataset": "data", "learner": "learners"}
+_KINDS = {
+    "tiers.global.policy": "policies",
+    "tiers.local.policy": "policies",
+    "model": "models",
+    "dataset": "data",
+    "learner": "learners",
+}
 
 
 class Failure(AssertionError):
@@ -31,15 +37,22 @@ class Failure(AssertionError):
         reasons: What went wrong, a sentence each.
         seed: The argument of `Sim.seed`; `None` if the scenario's own three seeds were used and differ.
         schedule: The argument of `Sim.replay`: the delays that the failure needs.
+        events: The last events of the server concerned, each with its policy's decision.
     """
 
     def __init__(
-        self, message: str, reasons: Iterable[str] = (), seed: int | None = None, schedule: str | None = None
+        self,
+        message: str,
+        reasons: Iterable[str] = (),
+        seed: int | None = None,
+        schedule: str | None = None,
+        events: Iterable[str] = (),
     ) -> None:
         super().__init__(message)
         self.reasons = list(reasons)
         self.seed = seed
         self.schedule = schedule
+        self.events = list(events)
 
 
 @dataclass(frozen=True, eq=False)
@@ -70,12 +83,16 @@ class Exploration:
         virtual_time_s_max: The longest run in virtual seconds.
         accuracy_min: The lowest final accuracy, if the model has one.
         staleness_max: The largest staleness of a committed update.
+        orders: The orders of arrival that were enumerated besides the schedules.
+        arrivals: They are all orders of so many first updates.
     """
 
     schedules: int
     virtual_time_s_max: float
     accuracy_min: float | None
     staleness_max: int
+    orders: int = 0
+    arrivals: int = 0
 
 
 def _json(value: Any) -> str:
@@ -112,6 +129,10 @@ class Sim:
     def policy(self, policy: Any) -> Sim:
         """Sets the root server's policy: a name as in a scenario, or a class that derives from `hcddl.Policy`."""
         return self.set("tiers.global.policy", policy)
+
+    def local_policy(self, policy: Any) -> Sim:
+        """As `policy`, for every local server of a tree."""
+        return self.set("tiers.local.policy", policy)
 
     def seed(self, seed: int) -> Sim:
         """Sets the seeds of data, initial weights and interleaving, except those that `set` fixes under `seeds`."""
@@ -160,7 +181,8 @@ class Sim:
     def explore(self, schedules: int) -> Exploration:
         """Runs the scenario under this many schedules of delays, and shrinks the first that fails.
 
-        Each run must keep the invariants of `hcddl explore` and meet every expectation but `trace_digest`.
+        Each run must keep the invariants of `hcddl explore` and meet every expectation but `trace_digest`. With few
+        nodes, as many runs again enumerate the orders in which the first updates can arrive, and check only the invariants.
         """
         [(text, _)] = self._perform({"explore": _unsigned("schedules", schedules)})
         return Exploration(*json.loads(text))

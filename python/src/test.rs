@@ -65,7 +65,14 @@ fn perform(sim: &Sim, action: Action) -> Result<Results<Vec<f32>>, Error> {
         Action::Replay(schedule) => json!(sim.replay(&schedule)?),
         Action::Explore(schedules) => {
             let found = sim.explore(schedules)?;
-            json!([found.schedules, found.virtual_time_s_max, found.accuracy_min, found.staleness_max])
+            json!([
+                found.schedules,
+                found.virtual_time_s_max,
+                found.accuracy_min,
+                found.staleness_max,
+                found.orders,
+                found.arrivals
+            ])
         }
     };
     Ok(vec![(result.to_string(), Vec::new())])
@@ -97,7 +104,7 @@ pub fn test<'py>(
             return Ok((results.collect(), received.try_iter().collect()));
         }
         Err(Error::Failed(failed)) => {
-            let arguments = (failed.to_string(), failed.reasons, failed.seed, failed.schedule);
+            let arguments = (failed.to_string(), failed.reasons, failed.seed, failed.schedule, failed.events);
             PyErr::from_value(py.import("hcddl.test")?.getattr("Failure")?.call1(arguments)?)
         }
         Err(Error::Invalid(error)) => exception(py, &error, Some(&error)),

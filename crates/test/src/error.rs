@@ -44,12 +44,31 @@ pub struct Failure {
     pub seed: Option<u64>,
     /// The argument of [`Sim::replay`](crate::Sim::replay): the delays that the failure needs.
     pub schedule: Option<String>,
+    /// The last events of the server concerned, each with its policy's decision.
+    pub events: Vec<String>,
+    /// The scenario, if [`Laws`](crate::Laws) wrote it.
+    pub setup: Option<String>,
+    #[doc(hidden)]
+    pub finding: SearchDetails,
+}
+
+/// The finding as explore.json has it. A replay is the same failure without these.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Eq)]
+pub struct SearchDetails(pub serde_json::Value);
+
+impl PartialEq for SearchDetails {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "`{}` failed:", self.scenario)?;
         self.reasons.iter().try_for_each(|reason| writeln!(f, "  {reason}"))?;
+        self.events.iter().try_for_each(|event| writeln!(f, "    {event}"))?;
+        self.setup.iter().try_for_each(|scenario| writeln!(f, "scenario of sim: {scenario:?}"))?;
         // The line is valid in Rust and in Python.
         let seed = self.seed.map(|seed| format!(".seed({seed})")).unwrap_or_default();
         match &self.schedule {

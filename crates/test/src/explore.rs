@@ -1,15 +1,17 @@
 //! Runs a test under many interleavings, or under one that failed.
 
+use crate::error::SearchDetails;
 use crate::load::Loaded;
-use crate::{Error, Sim, Summary, UserError};
+use crate::{Error, Failure, Sim, Summary, UserError};
 use hcddl_domain::OptionError;
 use hcddl_plan::plan::Expect;
 use hcddl_plan::plan::schedule::{self, Schedule};
 use hcddl_sim::explore::attempt::Setup;
 use hcddl_sim::explore::laws::Breach;
-use hcddl_sim::explore::{Checked, EXPECT, ExploreOptions, Reach, explore_checked};
+use hcddl_sim::explore::{
+    Checked, EXPECT, ExploreOptions, Finding, Reach, Variation, enumerate, explore_checked, report,
+};
 use hcddl_sim::run::RunError;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A search in which every schedule passed.
@@ -24,46 +26,93 @@ pub struct Exploration {
     pub accuracy_min: Option<f64>,
     /// The largest staleness of a committed update.
     pub staleness_max: u64,
+    /// The orders of arrival that were enumerated besides the schedules.
+    pub orders: usize,
+    /// They are all orders of so many first updates.
+    pub arrivals: usize,
 }
+
+/// How much a search may do.
+#[derive(Clone, Copy)]
+pub(crate) struct Budget {
+    pub(crate) schedules: usize,
+    pub(crate) orders: usize,
+    pub(crate) shrinks: u64,
+    pub(crate) events: u64,
+    pub(crate) decisions: usize,
+}
+
+impl Budget {
+    fn of(schedules: usize) -> Self {
+        Self {
+            schedules,
+            orders: schedules,
+            shrinks: ExploreOptions::default().shrink_max,
+            events: u64::MAX,
+            decisions: usize::MAX,
+        }
+    }
+}
+
+/// The limit of delays in a scenario whose times are all constant.
+const CONSTANT_REACH: Reach = Reach::Factor(3.0);
 
 impl Sim {
     /// Runs the scenario under this many schedules of delays, on all cores. Each run must keep the invariants of
-    /// `hcddl explore` and meet every expectation but `trace_digest`.
+    /// `hcddl explore` and meet every expectation but `trace_digest`. With few nodes, as many runs again enumerate the orders
+    /// in which the first updates can arrive, and check only the invariants.
     ///
     /// # Errors
-    /// The first failure, with its schedule shrunk to the delays that it needs. Also if no delay can vary.
+    /// The first failure, with its schedule shrunk to the delays that it needs. Also if there is no other order.
     pub fn explore(&self, schedules: usize) -> Result<Exploration, Error> {
-        let reach = self.max_delay.as_deref().map_or(Ok(Reach::default()), str::parse);
-        let reach =
-            reach.map_err(|error: OptionError| UserError::in_file("max_delay", error.to_string(), ""))?;
-        let loaded = self.load(self.seed, None)?;
-        if !loaded.plan.injections.is_empty() {
-            (self.warn)("delays from `injections` are the same in every schedule; vary them with `seeds`");
-        }
-        let (seed, threads) = (loaded.plan.seeds.interleaving, self.threads());
-        let options = ExploreOptions { schedules, seed, reach, threads, ..ExploreOptions::default() };
-        let found = self.checked(&loaded, |runs| explore_checked(runs, &options, &mut |_| {}))?;
-        if let Some(finding) = found.findings.first() {
-            return Err(failure(&loaded, &finding.breach, &finding.schedule));
-        }
-        let all = || found.tried.iter().chain([&found.base]);
-        if all().map(|tried| &tried.trace_digest).collect::<BTreeSet<_>>().len() == 1 {
+        let (found, varies) = self.search(&self.load(self.seed, None)?, Budget::of(schedules))?;
+        if !varies && found.orders <= 1 {
             let message = format!(
                 "none of {schedules} schedules differs from the scenario's own, so no other order was tested"
             );
-            return Err(UserError::in_file(
-                "explore",
-                message,
-                "give `latency` a distribution, or set `max_delay` to x3",
-            )
-            .into());
+            return Err(UserError::in_file("explore", message, "give `latency` a distribution").into());
         }
-        Ok(Exploration {
-            schedules: found.tried.len(),
-            virtual_time_s_max: all().map(|tried| tried.virtual_time_s).fold(0.0, f64::max),
-            accuracy_min: all().filter_map(|tried| tried.accuracy).reduce(f64::min),
-            staleness_max: all().map(|tried| tried.staleness_max).fold(0, u64::max),
-        })
+        Ok(found)
+    }
+
+    /// Also returns whether any schedule differed from the scenario's own.
+    pub(crate) fn search(&self, loaded: &Loaded, budget: Budget) -> Result<(Exploration, bool), Error> {
+        let reach = self.max_delay.as_deref().map_or(Ok(Reach::default()), str::parse);
+        let mut options = ExploreOptions {
+            schedules: budget.schedules,
+            seed: loaded.plan.seeds.interleaving,
+            reach: reach
+                .map_err(|error: OptionError| UserError::in_file("max_delay", error.to_string(), ""))?,
+            threads: self.threads(),
+            shrink_max: budget.shrinks,
+            ..ExploreOptions::default()
+        };
+        self.checked(loaded, budget, |runs| {
+            let mut found = explore_checked(runs.clone(), &options, &mut |_| {})?;
+            let is_constant = found.tried.iter().all(|tried| tried.trace_digest == found.base.trace_digest);
+            if is_constant && found.findings.is_empty() && self.max_delay.is_none() {
+                options.reach = CONSTANT_REACH;
+                found = explore_checked(runs.clone(), &options, &mut |_| {})?;
+            }
+            if let Some(finding) = found.findings.first() {
+                let seed = found.tried.last().map_or(0, |tried| tried.seed);
+                return told(loaded, runs, finding, runs.variation_of(seed, options.reach)).map(Err);
+            }
+            let orders = enumerate(runs, budget.orders, budget.shrinks)?;
+            if let Some(finding) = &orders.finding {
+                return told(loaded, runs, finding, Some(Variation::Order)).map(Err);
+            }
+            let all = || found.tried.iter().chain([&found.base]);
+            let exploration = Exploration {
+                schedules: found.tried.len(),
+                virtual_time_s_max: all().map(|tried| tried.virtual_time_s).fold(0.0, f64::max),
+                accuracy_min: all().filter_map(|tried| tried.accuracy).reduce(f64::min),
+                staleness_max: all().map(|tried| tried.staleness_max).fold(0, u64::max),
+                orders: orders.runs,
+                arrivals: orders.arrivals,
+            };
+            Ok(Ok((exploration, all().any(|tried| tried.trace_digest != found.base.trace_digest))))
+        })?
     }
 
     /// Runs the scenario under the schedule of a [`Failure`](crate::Failure), with the checks of [`Sim::explore`].
@@ -73,17 +122,21 @@ impl Sim {
     pub fn replay(&self, schedule: &str) -> Result<Summary, Error> {
         let loaded = self.load(self.seed, Some(schedule))?;
         let schedule = loaded.plan.schedule.clone().unwrap_or_default();
-        let attempt = self.checked(&loaded, |runs| runs.replay(&schedule))?;
+        let (attempt, events) = self
+            .checked(&loaded, Budget::of(0), |runs| runs.varied(loaded.variation).replay(&schedule, false))?;
         match attempt.breach {
-            Some(breach) => Err(failure(&loaded, &breach, &schedule)),
+            Some(breach) => {
+                Err(Failure { events, ..failure(&loaded, &breach, &schedule, loaded.variation) }.into())
+            }
             None => Ok(attempt.summary.expect("only a panic leaves no summary, and that is a violation")),
         }
     }
 
-    fn checked<T>(
+    pub(crate) fn checked<T>(
         &self,
         loaded: &Loaded,
-        work: impl FnOnce(Checked<'_>) -> Result<T, RunError>,
+        budget: Budget,
+        work: impl FnOnce(&Checked<'_>) -> Result<T, RunError>,
     ) -> Result<T, Error> {
         loaded.warnings.iter().for_each(|text| (self.warn)(text));
         let setup = Setup {
@@ -91,20 +144,45 @@ impl Sim {
             registry: &self.registry,
             learner: Arc::clone(&loaded.learner),
             interrupt: Arc::clone(&self.interrupt),
-            events_max: u64::MAX,
+            events_max: budget.events,
         };
         // Every schedule has a trace of its own.
         let expect = Expect { trace_digest: None, ..loaded.plan.expect.clone() };
-        work(Checked::new(setup, &|summary| self.failures(&expect, summary))).map_err(Error::of_simulator)
+        let failures = |summary: &Summary| self.failures(&expect, summary);
+        let mut runs = Checked::new(setup, &failures);
+        runs.decisions_max = budget.decisions;
+        let result = work(&runs);
+        runs.remarks().warnings.iter().for_each(|text| (self.warn)(text));
+        result.map_err(Error::of_simulator)
     }
 }
 
-fn failure(loaded: &Loaded, breach: &Breach, schedule: &Schedule) -> Error {
+/// A finding with the events that led to it.
+fn told(
+    loaded: &Loaded,
+    runs: &Checked<'_>,
+    finding: &Finding,
+    variation: Option<Variation>,
+) -> Result<Error, RunError> {
+    let (_, events) = runs.varied(variation).replay(&finding.schedule, true)?;
+    let failure = failure(loaded, &finding.breach, &finding.schedule, variation);
+    Ok(Failure { events, finding: SearchDetails(report::finding_json(finding)), ..failure }.into())
+}
+
+fn failure(loaded: &Loaded, breach: &Breach, schedule: &Schedule, variation: Option<Variation>) -> Failure {
     let reason = match breach.law {
         EXPECT => breach.what.clone(),
         invariant => format!("the invariant `{invariant}` is violated at {}: {}", breach.at, breach.what),
     };
     let decisions: Vec<String> =
         schedule.decisions.iter().map(|one| format!("{{{}}}", schedule::line(one, &loaded.plan))).collect();
-    loaded.failure(vec![reason], Some(format!("decisions: [{}]", decisions.join(", "))))
+    let decisions = format!("decisions: [{}]", decisions.join(", "));
+    let text = match variation {
+        None => decisions,
+        Some(Variation::Order) => format!("{{variation: order, {decisions}}}"),
+        Some(Variation::Injections { seed, stretch }) => {
+            format!("{{variation: {{injections: {{seed: {seed}, stretch: {stretch}}}}}, {decisions}}}")
+        }
+    };
+    loaded.failure(vec![reason], Some(text))
 }

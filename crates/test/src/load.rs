@@ -1,13 +1,14 @@
 //! From a builder to a plan, and from a summary to what it failed to do.
 
 use crate::sim::{Change, Scenario, Sim};
-use crate::{Error, Failure, Summary, UserError};
+use crate::{Failure, Summary, UserError};
 use hcddl_domain::Seeds;
 use hcddl_learn::Learner;
 use hcddl_plan::plan::{Expect, Plan};
 use hcddl_plan::scenario::load::{Base, set_schedule};
 use hcddl_plan::scenario::{self, Source};
 use hcddl_plan::{footprint, verdict};
+use hcddl_sim::explore::Variation;
 use hcddl_sim::many::caught;
 use serde_json::Value;
 use std::path::Path;
@@ -17,14 +18,23 @@ pub(crate) struct Loaded {
     pub(crate) plan: Plan,
     pub(crate) learner: Arc<dyn Learner>,
     pub(crate) warnings: Vec<String>,
+    pub(crate) variation: Option<Variation>,
     seed: Option<u64>,
 }
 
 impl Loaded {
-    pub(crate) fn failure(&self, reasons: Vec<String>, schedule: Option<String>) -> Error {
+    pub(crate) fn failure(&self, reasons: Vec<String>, schedule: Option<String>) -> Failure {
         let seeds = self.plan.seeds;
         let seed = self.seed.or((seeds == Seeds::all(seeds.data)).then_some(seeds.data));
-        Failure { scenario: self.plan.name.clone(), reasons, seed, schedule }.into()
+        Failure {
+            scenario: self.plan.name.clone(),
+            reasons,
+            seed,
+            schedule,
+            events: Vec::new(),
+            setup: None,
+            finding: Default::default(),
+        }
     }
 }
 
@@ -72,9 +82,11 @@ impl Sim {
                 source.apply_sets(value, &[assignment])
             })
         })?;
+        let mut variation = None;
         if let Some(text) = schedule {
             let (source, mut value) = Source::read("the schedule", text)?;
             if let Some(keys) = value.as_object_mut() {
+                variation = keys.remove("variation").map(|value| source.typed(value)).transpose()?;
                 keys.entry("scenario").or_insert(base.name().into());
             }
             set_schedule(&mut written, source, value)?;
@@ -84,7 +96,13 @@ impl Sim {
         let learner = written.learner(&plan, &self.registry)?;
         footprint::ensure_simulation(&plan, learner.as_ref(), &self.registry)
             .map_err(|error| written.source.option_error("model", error))?;
-        Ok(Loaded { warnings: [plan.warnings.clone(), learner.notes()].concat(), plan, learner, seed })
+        Ok(Loaded {
+            warnings: [plan.warnings.clone(), learner.notes()].concat(),
+            plan,
+            learner,
+            variation,
+            seed,
+        })
     }
 
     fn advise_on_profile(&self) {

@@ -106,7 +106,7 @@ impl Sim {
         // An exception is the cause of whatever else went wrong.
         let reasons = self.registry.take_problem().map_or(missed, |problem| vec![problem]);
         if !reasons.is_empty() {
-            return Err(loaded.failure(reasons, None));
+            return Err(loaded.failure(reasons, None).into());
         }
         Ok(Run {
             warnings: [&loaded.warnings, result.summary.warnings()].concat(),

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 /// The name that [`Sim::policy`] registers.
-const OWN_POLICY: &str = "under_test";
+pub(crate) const OWN_POLICY: &str = "under_test";
+const OWN_LOCAL_POLICY: &str = "local_under_test";
 
 #[derive(Clone)]
 pub(crate) enum Scenario {
@@ -116,11 +117,20 @@ impl Sim {
     /// Makes `P` the root server's policy. Clients send gradients, and the server applies their mean by SGD.
     ///
     /// For a policy with options or other defaults, add its [`Row`] with [`Sim::register`].
-    pub fn policy<P: Policy + Default + 'static>(mut self) -> Self {
+    pub fn policy<P: Policy + Default + 'static>(self) -> Self {
+        self.with_policy::<P>(OWN_POLICY).set("tiers.global.policy", OWN_POLICY)
+    }
+
+    /// As [`Sim::policy`], for every local server of a tree.
+    pub fn local_policy<P: Policy + Default + 'static>(self) -> Self {
+        self.with_policy::<P>(OWN_LOCAL_POLICY).set("tiers.local.policy", OWN_LOCAL_POLICY)
+    }
+
+    pub(crate) fn with_policy<P: Policy + Default + 'static>(mut self, name: &'static str) -> Self {
         self.registry.policies.add(Row {
-            name: OWN_POLICY,
+            name,
             summary: "the policy under test",
-            example: OWN_POLICY,
+            example: name,
             positional: &[],
             options: options::<NoOptions>,
             build: |choice, _| {
@@ -136,7 +146,7 @@ impl Sim {
                 })
             },
         });
-        self.set("tiers.global.policy", OWN_POLICY)
+        self
     }
 
     /// Adds components, which the scenario can then name.
@@ -156,7 +166,7 @@ impl Sim {
     }
 
     /// Limits the delays of [`Sim::explore`] to a quantile of their distribution, or to a multiple of their mean such as
-    /// `x3`. Default: `p99.9`.
+    /// `x3`. Default: `p99.9`, or `x3` if every time is constant.
     pub fn max_delay(self, limit: &str) -> Self {
         Self { max_delay: Some(limit.to_owned()), ..self }
     }

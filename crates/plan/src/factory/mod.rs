@@ -26,7 +26,9 @@ use hcddl_protocol::node::work::UpdateKind;
 use hcddl_protocol::node::worker::{Worker, WorkerConfig};
 use hcddl_protocol::node::{Node, NodeState};
 use hcddl_protocol::peer::PeerSetup;
+use hcddl_protocol::policy::Policy;
 use hcddl_protocol::policy::fold::Counting;
+use hcddl_protocol::policy::observed::{Observed, RESUMES};
 use hcddl_protocol::policy::optimizer::ServerOptimizer;
 use hcddl_protocol::policy::{Composition, Local};
 use std::collections::BTreeSet;
@@ -270,26 +272,8 @@ impl<'a> Factory<'a> {
         life: u32,
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
-        let (row, choice) = self.registry.policies.resolve(&tier.policy)?;
-        let Composition { mut policy, rounds, .. } = (row.build)(&choice, self.registry)?;
-        if let Some(choice) = &tier.select {
-            let (row, choice) = self.registry.selectors.resolve(choice)?;
-            let selector = (row.build)(&choice, self.registry)?;
-            let by_samples = selector.draws_by_samples();
-            if policy.choose_by(selector)
-                && by_samples
-                && let Some(sizes) = self.learner.capabilities().reported_sizes
-            {
-                sizes.need_in_advance(
-                    "the tier's `select` draws clients by their size before they train; use `select: uniform`",
-                );
-            }
-        }
-        if let Some(selector) = self.private_selector(tier, life) {
-            policy.choose_by(selector);
-        }
         let children = &node.children;
-        policy.meet(&|| children.iter().map(|child| (*child, self.samples_below(*child))).collect());
+        let (mut policy, rounds) = self.policy(tier, children, life)?;
         let (row, choice) = self.registry.folds.resolve(&tier.fold)?;
         let rule = (row.build)(&choice, self.registry)?;
         let apply = self.optimizer(tier)?;
@@ -328,6 +312,11 @@ impl<'a> Factory<'a> {
         let part = cut.map(|cut| cut.part(0, &self.init));
         let init = part.as_ref().unwrap_or(&self.init);
         let quorum = self.quorum(id, tier, policy.as_ref(), rounds).map(|quorum| (quorum, policy.save()));
+        if let Some(steps) = &self.plan.extension().policy_steps {
+            let unused = RESUMES.iter().map(|_| Ok(self.policy(tier, children, life)?.0));
+            policy =
+                Box::new(Observed::new(policy, unused.collect::<Result<_, OptionError>>()?, steps.clone()));
+        }
         let server = match begin {
             Begin::Continue(NodeState::Server(state)) => Server::new(config, policy, init, Some(*state)),
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
@@ -338,6 +327,35 @@ impl<'a> Factory<'a> {
                 .with_quorum(quorum)
                 .with_reported_sizes(self.learner.capabilities().reported_sizes.is_some()),
         ))
+    }
+
+    /// A new policy, and whether it commits in rounds.
+    fn policy(
+        &self,
+        tier: &TierPlan,
+        children: &[NodeId],
+        life: u32,
+    ) -> Result<(Box<dyn Policy>, bool), OptionError> {
+        let (row, choice) = self.registry.policies.resolve(&tier.policy)?;
+        let Composition { mut policy, rounds, .. } = (row.build)(&choice, self.registry)?;
+        if let Some(choice) = &tier.select {
+            let (row, choice) = self.registry.selectors.resolve(choice)?;
+            let selector = (row.build)(&choice, self.registry)?;
+            let by_samples = selector.draws_by_samples();
+            if policy.choose_by(selector)
+                && by_samples
+                && let Some(sizes) = self.learner.capabilities().reported_sizes
+            {
+                sizes.need_in_advance(
+                    "the tier's `select` draws clients by their size before they train; use `select: uniform`",
+                );
+            }
+        }
+        if let Some(selector) = self.private_selector(tier, life) {
+            policy.choose_by(selector);
+        }
+        policy.meet(&|| children.iter().map(|child| (*child, self.samples_below(*child))).collect());
+        Ok((policy, rounds))
     }
 
     fn optimizer(&self, tier: &TierPlan) -> Result<Option<Arc<dyn ServerOptimizer>>, OptionError> {

@@ -30,6 +30,8 @@ pub struct Extension {
     /// How long a server waits for workers. Runs of 0.2.0 never pause.
     pub max_pause: Option<hcddl_domain::Span>,
     pub emulates_network: bool,
+    /// Where the policies of a test report.
+    pub policy_steps: Option<hcddl_protocol::policy::observed::Steps>,
 }
 
 /// What the validation set decides.

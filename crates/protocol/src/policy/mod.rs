@@ -37,6 +37,8 @@ mod k_sync;
 pub mod local;
 mod local_sgd;
 mod mime;
+#[doc(hidden)]
+pub mod observed;
 pub mod optimizer;
 mod q_fedavg;
 mod ranking;

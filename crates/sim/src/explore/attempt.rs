@@ -1,5 +1,6 @@
 //! One run under one director: its result, its verdict, and the decisions that were made.
 
+use super::journal::Journal;
 use super::judge::Judge;
 use super::laws::{Breach, World};
 use crate::many::{Panic, caught};
@@ -60,17 +61,29 @@ impl Setup<'_> {
     /// # Errors
     /// [`RunError`] when the run cannot be made at all.
     pub fn attempt(&self, director: &mut dyn Director, stops: bool) -> Result<Attempt, RunError> {
+        self.attempt_with(director, stops, None)
+    }
+
+    pub(super) fn attempt_with(
+        &self,
+        director: &mut dyn Director,
+        stops: bool,
+        journal: Option<&mut Journal>,
+    ) -> Result<Attempt, RunError> {
         let world = World { plan: self.plan, registry: self.registry };
         let stop = Arc::new(AtomicBool::new(false));
         let interrupt = Arc::clone(&self.interrupt);
         let mut judge = Judge::new(world, self.events_max, stops, Arc::clone(&stop), interrupt);
+        judge.journal = journal;
         let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
         let run = || {
             let learner = Arc::clone(&self.learner);
             run_directed(self.plan, self.registry, learner, &options, &mut judge, director, stop)
         };
         // A policy that panics has broken a law like any other.
-        let summary = match caught(run) {
+        let result = caught(run);
+        judge.read_journal();
+        let summary = match result {
             Ok(result) => Some(result?.summary),
             Err(Panic(text)) => {
                 judge.note(NO_PANIC, text);
@@ -103,13 +116,15 @@ impl Setup<'_> {
 pub struct Recording<'a> {
     inner: Box<dyn Director + 'a>,
     made: Vec<(Time, Decision)>,
+    /// After so many, it decides nothing more.
+    pub(super) decisions_max: usize,
 }
 
 impl<'a> Recording<'a> {
     /// Records this one's decisions.
     #[must_use]
     pub fn new(inner: Box<dyn Director + 'a>) -> Self {
-        Self { inner, made: Vec::new() }
+        Self { inner, made: Vec::new(), decisions_max: usize::MAX }
     }
 
     /// Every decision until `end`.
@@ -122,6 +137,9 @@ impl<'a> Recording<'a> {
 
 impl Director for Recording<'_> {
     fn message(&mut self, sending: &Sending<'_>) -> Decided {
+        if self.made.len() >= self.decisions_max {
+            return Decided::default();
+        }
         let fate = self.inner.message(sending);
         if fate != Decided::default() {
             let Decided { latency, lost, duplicate } = fate;
@@ -132,7 +150,7 @@ impl Director for Recording<'_> {
     }
 
     fn job(&mut self, beginning: &Beginning<'_>) -> Option<Span> {
-        let duration = self.inner.job(beginning)?;
+        let duration = self.inner.job(beginning).filter(|_| self.made.len() < self.decisions_max)?;
         let Beginning { node, number, now, .. } = *beginning;
         self.made.push((now, Decision::Job { node, number, duration }));
         Some(duration)

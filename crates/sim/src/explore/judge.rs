@@ -1,5 +1,6 @@
 //! The judge: watches one run, hands what it sees to the laws, and stops the run at the first one that is broken.
 
+use super::journal::Journal;
 use super::laws::{At, Breach, LAWS, Law, Mail, World};
 use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
@@ -13,6 +14,7 @@ pub struct Judge<'a> {
     world: World<'a>,
     laws: Vec<(&'static str, Box<dyn Law + 'a>)>,
     mail: Mail,
+    pub(super) journal: Option<&'a mut Journal>,
     breach: Option<Breach>,
     /// Events after which a run counts as one that never ends.
     events_max: u64,
@@ -42,6 +44,7 @@ impl<'a> Judge<'a> {
             world,
             laws: LAWS.iter().map(|row| (row.name, (row.build)(world))).collect(),
             mail: Mail::default(),
+            journal: None,
             breach: None,
             events_max,
             stop,
@@ -62,6 +65,15 @@ impl<'a> Judge<'a> {
             self.laws.iter_mut().find_map(|(name, law)| Some((*name, question(law.as_mut()).err()?)));
         if let Some((law, what)) = broken {
             self.note(law, what);
+        }
+    }
+
+    pub(super) fn read_journal(&mut self) {
+        let Some(journal) = self.journal.as_mut().filter(|_| self.breach.is_none()) else { return };
+        if let Some((law, what)) = journal.read(self.world, self.now) {
+            self.note(law, what);
+        } else if journal.is_awaited_answered() {
+            self.stop.store(true, Ordering::Relaxed);
         }
     }
 
@@ -110,6 +122,7 @@ impl Observer for Judge<'_> {
     }
 
     fn event(&mut self, now: Time, node: NodeId, event: &Event) {
+        self.read_journal();
         (self.now, self.events) = (now, self.events + 1);
         let at = At { now, node };
         if *event == Event::Start {
@@ -130,6 +143,7 @@ impl Observer for Judge<'_> {
 
     fn effects(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
         let at = At { now, node };
+        self.read_journal();
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => {

@@ -157,6 +157,23 @@ pub fn finding(plan: &Plan, found: &Exploration, finding: &Finding, replay: &str
     text
 }
 
+/// An entry of `findings` in explore.json.
+#[must_use]
+pub fn finding_json(finding: &Finding) -> Value {
+    json!({
+        "schedule": finding.number,
+        "strategy": finding.strategy,
+        "breach": finding.breach,
+        "decisions_before": finding.decisions_before,
+        "decisions": finding.schedule.decisions.len(),
+        "rounds": finding.schedule.rounds,
+        "runs": finding.runs,
+        "trace_digest": finding.trace_digest,
+        "weight_digest": finding.weight_digest,
+        "file": finding_file(finding),
+    })
+}
+
 /// The text of explore.json.
 #[must_use]
 pub fn json(plan: &Plan, digest: &str, options: &ExploreOptions, found: &Exploration) -> String {
@@ -172,24 +189,7 @@ pub fn json(plan: &Plan, digest: &str, options: &ExploreOptions, found: &Explora
         spread.map(|s| json!({ "median": s.median, "p99": s.p99, "worst": s.worst }))
     };
     let worst = |worst: &Option<(usize, Schedule)>| worst.as_ref().map(|(number, _)| found.number(*number));
-    let findings: Vec<Value> = found
-        .findings
-        .iter()
-        .map(|finding| {
-            json!({
-                "schedule": finding.number,
-                "strategy": finding.strategy,
-                "breach": finding.breach,
-                "decisions_before": finding.decisions_before,
-                "decisions": finding.schedule.decisions.len(),
-                "rounds": finding.schedule.rounds,
-                "runs": finding.runs,
-                "trace_digest": finding.trace_digest,
-                "weight_digest": finding.weight_digest,
-                "file": finding_file(finding),
-            })
-        })
-        .collect();
+    let findings: Vec<Value> = found.findings.iter().map(finding_json).collect();
     hcddl_files::json(&json!({
         "scenario": plan.name,
         "digest": digest,

@@ -152,6 +152,7 @@ pub fn explore_checked(
     let first = setup.plan.schedule.clone().unwrap_or_default();
     let length = Span::from_seconds(base.virtual_time_s);
     runs.limit_events(&attempt);
+    runs.remarks().warnings.extend(attempt.summary.iter().flat_map(|summary| summary.warnings()).cloned());
     let mut collected = Collected::new(&runs, options, has_target);
     let go_on = collected.judge(&base, first)?;
     let mut all = Vec::new();
@@ -186,7 +187,8 @@ fn one(runs: &Checked<'_>, options: &ExploreOptions, bounds: Bounds, length: Spa
         director = Box::new(Only::new(director, &options.by));
     }
     let mut director = Recording::new(director);
-    let attempt = runs.attempt(&mut director)?;
+    director.decisions_max = runs.decisions_max;
+    let attempt = runs.varied(runs.variation_of(seed, options.reach)).attempt(&mut director)?;
     let end = attempt.breach.as_ref().map_or(Time::MAX, |breach| breach.at);
     let schedule = director.schedule(end);
     Ok((tried(index + 1, Some(strategy), seed, &attempt, schedule.decisions.len()), schedule))
@@ -227,6 +229,34 @@ fn tried(number: usize, strategy: Option<Strategy>, seed: u64, attempt: &Attempt
     tried
 }
 
+pub(super) fn finding(
+    runs: &Checked<'_>,
+    number: usize,
+    schedule: Schedule,
+    breach: Breach,
+    shrink_max: u64,
+) -> Result<Finding, RunError> {
+    let decisions_before = schedule.decisions.len();
+    let small = shrink_checked(runs, schedule, breach, shrink_max)?;
+    // To its end, as `sim` plays it; what never ends has no digest.
+    let whole = match small.breach.law {
+        "ends" => None,
+        _ => runs.play_quietly(&small.schedule, false)?.summary,
+    };
+    let (trace_digest, weight_digest) =
+        whole.map(|summary| (summary.trace_digest, summary.weight_digest)).unzip();
+    Ok(Finding {
+        number,
+        strategy: None,
+        breach: small.breach,
+        schedule: small.schedule,
+        decisions_before,
+        runs: small.runs,
+        trace_digest,
+        weight_digest,
+    })
+}
+
 /// The worst so far and the broken laws so far.
 struct Collected<'a> {
     runs: &'a Checked<'a>,
@@ -251,26 +281,9 @@ impl<'a> Collected<'a> {
             return Ok(true);
         };
         if self.findings.iter().all(|finding| finding.breach.law != breach.law) {
-            let decisions_before = schedule.decisions.len();
-            let small = shrink_checked(self.runs, schedule, breach.clone(), self.options.shrink_max)?;
-            // To its end, as `sim` plays it; what never ends has no digest.
-            let whole = match small.breach.law {
-                "ends" => None,
-                _ => self.runs.play_quietly(&small.schedule, false)?.summary,
-            };
-            let digest = |of: fn(&hcddl_plan::measure::outcome::Summary) -> &String| {
-                whole.as_ref().map(|s| of(s).clone())
-            };
-            self.findings.push(Finding {
-                number: tried.number,
-                strategy: tried.strategy,
-                breach: small.breach,
-                schedule: small.schedule,
-                decisions_before,
-                runs: small.runs,
-                trace_digest: digest(|summary| &summary.trace_digest),
-                weight_digest: digest(|summary| &summary.weight_digest),
-            });
+            let runs = self.runs.varied(self.runs.variation_of(tried.seed, self.options.reach));
+            let found = finding(&runs, tried.number, schedule, breach.clone(), self.options.shrink_max)?;
+            self.findings.push(Finding { strategy: tried.strategy, ..found });
         }
         Ok(self.options.keep_going)
     }

@@ -129,7 +129,8 @@ fn mistakes_and_tests_of_nothing_are_refused() {
         &["the schedule", "nobody"],
     );
     let constant = sim().set("devices.default", "fixed(1ms)").latency("lan", "1ms");
-    assert_invalid(constant.explore(5), &["no other order was tested"]);
+    assert_invalid(constant.explore(0), &["no other order was tested"]);
+    assert!(constant.explore(5).unwrap().virtual_time_s_max > constant.run().unwrap().summary.virtual_time_s);
     constant.max_delay("x3").explore(5).unwrap();
 }
 

@@ -29,6 +29,20 @@ pub trait Director: Send {
     fn fault(&mut self, index: u32, at: Time) -> Option<Time>;
 }
 
+impl<D: Director + ?Sized> Director for &mut D {
+    fn message(&mut self, sending: &Sending<'_>) -> Decided {
+        (**self).message(sending)
+    }
+
+    fn job(&mut self, beginning: &Beginning<'_>) -> Option<Span> {
+        (**self).job(beginning)
+    }
+
+    fn fault(&mut self, index: u32, at: Time) -> Option<Time> {
+        (**self).fault(index, at)
+    }
+}
+
 /// Decides what a schedule lists, and nothing else.
 #[derive(Clone, Debug, Default)]
 pub struct ScheduleDirector {
