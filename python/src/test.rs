@@ -3,7 +3,7 @@
 use crate::calls::{Outcome, Source, Stop, exception, raised, run_in_thread};
 use crate::failure::Failure;
 use crate::rows::registry;
-use hcddl::test::{Error, Run, Sim};
+use hcddl::test::{Error, Laws, Run, Sim};
 use numpy::PyArray1;
 use pyo3::prelude::*;
 use serde::Deserialize;
@@ -30,6 +30,7 @@ enum Action {
     Seeds(Vec<u64>),
     Explore(usize),
     Replay(String),
+    Laws { policy: String, workers: usize, schedules: usize },
 }
 
 /// Each result as JSON, with its weights if it has any.
@@ -63,6 +64,9 @@ fn perform(sim: &Sim, action: Action) -> Result<Results<Vec<f32>>, Error> {
         Action::Run => return Ok(vec![of_run(sim.run()?)]),
         Action::Seeds(seeds) => return Ok(sim.seeds(seeds)?.into_iter().map(of_run).collect()),
         Action::Replay(schedule) => json!(sim.replay(&schedule)?),
+        Action::Laws { policy, workers, schedules } => {
+            json!(Laws::on(sim.clone(), &policy).workers(workers).schedules(schedules).check()?.to_string())
+        }
         Action::Explore(schedules) => {
             let found = sim.explore(schedules)?;
             json!([
@@ -105,7 +109,9 @@ pub fn test<'py>(
         }
         Err(Error::Failed(failed)) => {
             let arguments = (failed.to_string(), failed.reasons, failed.seed, failed.schedule, failed.events);
-            PyErr::from_value(py.import("hcddl.test")?.getattr("Failure")?.call1(arguments)?)
+            let error = py.import("hcddl.test")?.getattr("Failure")?.call1(arguments)?;
+            error.setattr("_search", json!([failed.finding.0, failed.setup]).to_string())?;
+            PyErr::from_value(error)
         }
         Err(Error::Invalid(error)) => exception(py, &error, Some(&error)),
         Err(error) => exception(py, &error, None),

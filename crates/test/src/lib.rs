@@ -32,16 +32,20 @@
 
 mod error;
 mod explore;
+mod laws;
 mod load;
 mod run;
 mod sim;
 
+#[doc(hidden)]
+pub use error::SearchDetails;
 pub use error::{Error, Failure};
 pub use explore::Exploration;
 pub use hcddl_domain::error::UserError;
 pub use hcddl_plan::Registry;
 pub use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Summary};
 pub use hcddl_protocol::node::Reason;
+pub use laws::{Coverage, Laws};
 pub use run::Run;
 pub use sim::Sim;
 

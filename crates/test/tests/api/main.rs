@@ -159,3 +159,15 @@ fn a_component_of_the_full_product_is_refused_with_the_way_to_add_it() {
     let model = "{name: pretrained, from: base, lora: {rank: 2}}";
     assert_invalid(sim.set("model", model).run(), &["model", r#"features = ["pretrained"]"#]);
 }
+
+#[test]
+fn no_built_in_policy_is_accused() {
+    let policies = hcddl_protocol::policy::trials().concat();
+    let accusations: Vec<String> = (policies.iter().step_by(hcddl_domain::sweep::size(12, 1)))
+        .filter_map(|policy| {
+            let laws = hcddl_test::Laws::named(policy).schedules(hcddl_domain::sweep::size(9, 200));
+            Some(format!("{policy}: {}", laws.check().err()?))
+        })
+        .collect();
+    assert!(accusations.is_empty(), "{}", accusations.join("\n"));
+}
