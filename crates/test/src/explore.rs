@@ -89,7 +89,8 @@ impl Sim {
         };
         self.checked(loaded, budget, |runs| {
             let mut found = explore_checked(runs.clone(), &options, &mut |_| {})?;
-            let is_constant = found.tried.iter().all(|tried| tried.trace_digest == found.base.trace_digest);
+            let is_constant = budget.schedules > 0
+                && found.tried.iter().all(|tried| tried.trace_digest == found.base.trace_digest);
             if is_constant && found.findings.is_empty() && self.max_delay.is_none() {
                 options.reach = CONSTANT_REACH;
                 found = explore_checked(runs.clone(), &options, &mut |_| {})?;

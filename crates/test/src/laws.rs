@@ -7,7 +7,6 @@ use crate::{Error, Failure, Registry, Sim, UserError};
 use hcddl_domain::units::Duration;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 /// A client's job, unless the policy's timer implies another scale of time.
@@ -163,24 +162,29 @@ impl Laws {
         // Enumerated updates all come before the timer. Of the drawn ones, a sixth come after it.
         let short = timer.map_or(JOB, |timer| JOB.min(timer.scale(0.01)));
         let job = timer.map_or(JOB, |timer| timer.scale(0.5));
-        let ordered = self.search(self.scenario(plain, short, false, Span::ZERO), 0, self.schedules)?;
         let length = self.search(self.scenario(plain, job, true, Span::ZERO), 0, 0)?.virtual_time_s_max;
-        let mut coverage =
-            Coverage { orders: ordered.orders, arrivals: ordered.arrivals, ..Coverage::default() };
-        for (index, situation) in SITUATIONS.iter().enumerate() {
-            if self.sim.interrupt.load(Ordering::Relaxed) {
-                break;
-            }
+        let mut coverage = Coverage::default();
+        let mut scenarios = Vec::new();
+        // Most bugs show in the first run of some situation.
+        for situation in &SITUATIONS {
             let scenario = self.scenario(situation, job, true, Span::from_seconds(length));
-            match self.search(scenario, self.schedules.saturating_add(index) / SITUATIONS.len(), 0) {
+            match self.search(scenario.clone(), 0, 0) {
                 Err(Error::Invalid(error)) => {
                     coverage.left_out.push(format!("{}: {}", situation.name, error.message))
                 }
-                found => {
-                    coverage.schedules += found?.schedules;
+                Err(error) => return Err(error),
+                Ok(_) => {
+                    scenarios.push(scenario);
                     coverage.situations.push(situation.name);
                 }
             }
+        }
+        let ordered = self.search(self.scenario(plain, short, false, Span::ZERO), 0, self.schedules)?;
+        coverage.orders = ordered.orders;
+        coverage.arrivals = ordered.arrivals;
+        for (index, scenario) in scenarios.into_iter().enumerate() {
+            let schedules = self.schedules.saturating_add(index) / coverage.situations.len();
+            coverage.schedules += self.search(scenario, schedules, 0)?.schedules;
         }
         Ok(coverage)
     }
