@@ -52,8 +52,12 @@ class BySamples(FedAvg):
 def test_it_can_ask_for_a_weighted_mean_and_is_warned_if_it_does_not():
     sim = Sim(FLAT).policy(BySamples)
     np.testing.assert_allclose(sim.run().weights, sim.policy("fedavg").run().weights, rtol=0, atol=1e-6)
+
+    class Unscaled(BySamples):
+        fold = "mean"
+
     with pytest.warns(hcddl.HcddlWarning, match="far above 1.*normalized"):
-        sim.set("tiers.global.aggregator", "mean").run()
+        sim.policy(Unscaled).run()
 
 
 def test_check_prints_its_update():
@@ -151,7 +155,7 @@ def test_a_scenario_names_its_file_and_a_stored_run_executes_nothing(command, tm
 
 def test_it_runs_in_a_deployed_tree_and_replays(command):
     command("deploy project/s.yml --local --out run")
-    assert "local2" in command("replay run", HCDDL_PYTHON="project/mine.py")
+    assert "commits have the digests of the run" in command("replay run", HCDDL_PYTHON="project/mine.py")
 
 
 def test_an_edited_file_is_imported_again(tmp_path):
