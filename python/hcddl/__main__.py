@@ -36,9 +36,7 @@ def _import(name: str) -> None:
         return
     file = Path(name).resolve()
     _scenario_code.import_file(file)
-    # Nodes know it as a module.
-    os.environ["HCDDL_PYTHON"] = ",".join(file.stem if one == name else one for one in _device_modules.named())
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(file.parent), os.environ.get("PYTHONPATH")]))
+    _scenario_code.pass_to_children(file)
 
 
 def _run() -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import importlib.util
 import json
+import os
 import sys
 import traceback
 from pathlib import Path
@@ -43,6 +44,16 @@ def import_for_command(paths: list[Path], sets: list[str]) -> None:
                 for key in import_file(file):
                     if owners.setdefault(key, file) != file:
                         raise _error(file, f"registers `{key[1]}`, as {owners[key]} does", "rename one of them")
+                # Local nodes then start as that program, without a launcher of their own.
+                if "HCDDL_PROGRAM" in os.environ:
+                    pass_to_children(file)
+
+
+def pass_to_children(file: Path) -> None:
+    names = [name.strip() for name in os.environ.get("HCDDL_PYTHON", "").split(",") if name.strip()]
+    others = [name for name in names if name != file.stem and Path(name).resolve() != file]
+    os.environ["HCDDL_PYTHON"] = ",".join([*others, file.stem])
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(file.parent), os.environ.get("PYTHONPATH")]))
 
 
 def _named(path: Path, text: str | None) -> Path | None:

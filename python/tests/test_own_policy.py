@@ -131,8 +131,12 @@ def command(tmp_path):
     (project / "s.yml").write_text(json.dumps(scenario | {"training": {"rounds": 5}}))
     (project / "study.yml").write_text("{scenario: s.yml, seeds: {data: 1, init: 1, interleaving: 2}}")
 
+    script = tmp_path / "as-pip-installs"
+    script.write_text(f"#!{sys.executable}\nfrom hcddl.__main__ import main\nraise SystemExit(main())\n")
+    script.chmod(0o755)
+
     def run(line, code=0, **variables):
-        words = [sys.executable, "-m", "hcddl", *line.split()]
+        words = [script, *line.split()]
         environment = os.environ | {"HOME": str(tmp_path)} | variables
         ended = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
         assert ended.returncode == code, ended.stderr
