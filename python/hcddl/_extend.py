@@ -18,6 +18,7 @@ import numpy as np
 from . import _hcddl
 from ._data import Arrays
 from ._device_modules import note_origin
+from ._errors import warn
 
 
 # What is written as a list of what is in it, and made of that again.
@@ -127,6 +128,11 @@ class Policy(_Stateful):
     optimizer: str = "sgd"
     rounds: bool = False
     selects_clients: bool = False
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        if isinstance(vars(cls).get("aggregator"), str):
+            warn(f"`{cls.__name__}.aggregator` has no effect; a policy names its aggregator in `fold`")
 
     def after_restart(self, state: str) -> None:
         """Called on a new object with the text of `save`, when its server starts again without its running jobs.

@@ -167,3 +167,8 @@ def test_an_edited_file_is_imported_again(tmp_path):
     for rate in (2, 3):
         file.write_text(f"import hcddl\n@hcddl.policy\nclass Edited(hcddl.Policy):\n    optimizer = 'sgd({rate})'\n")
         assert f"x = x - {rate} *" in hcddl.check(FLAT | {"python": file, "tiers": {"global": {"policy": "edited"}}})
+
+
+def test_the_scenarios_word_for_fold_draws_a_warning():
+    with pytest.warns(hcddl.HcddlWarning, match="`Summing.aggregator` has no effect"):
+        type("Summing", (FedAvg,), {"aggregator": "sum"})
