@@ -156,3 +156,16 @@ fn the_gain_is_simulated_and_the_report_repeats_it() {
         &["computing on the workers"],
     );
 }
+
+#[test]
+fn the_latency_of_one_direction_is_removed_alone() {
+    let farms = folder(
+        "{topology: flat(1), model: softmax, training: {rounds: 5}, devices: {default: instant},
+          network: {contention: none, lan: {profile: ideal, latency: 10ms}}, injections: [{where: all, direction: up, add: 80ms}]}",
+    );
+    farms.run(
+        &["sim", "s.yml"],
+        true,
+        &["from worker1 to global", "the limit is latency (10.0 times without it)"],
+    );
+}

@@ -1,6 +1,6 @@
 //! Simulates the start of a run without training, with and without one of its costs.
 
-use hcddl_cluster::inject::{Change, Injection, Place};
+use hcddl_cluster::inject::{Change, Direction, Injection, Place};
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Span, Time};
 use hcddl_learn::Learner;
@@ -95,16 +95,20 @@ impl<'a> Baseline<'a> {
         match limit {
             _ if plan.behaviour().has(Legacy::OwnRoundTrips) => return None,
             Limit::Latency => {
-                // Every message is compared with every injection.
-                let places = match links {
-                    [(from, to), ..] if links.len() > 32 => {
-                        vec![if hop(plan, *from, *to).lan { Place::Lan } else { Place::Wan }]
+                let mut places = Vec::new();
+                for hop in links.iter().map(|(from, to)| hop(plan, *from, *to)) {
+                    // Every message is compared with every injection, so many links share one.
+                    let place = match links.len() {
+                        ..=32 => (Place::Link(hop.from, hop.to), hop.direction.or(Some(Direction::Up))),
+                        _ => (if hop.lan { Place::Lan } else { Place::Wan }, hop.direction),
+                    };
+                    if !places.contains(&place) {
+                        places.push(place);
                     }
-                    _ => links.iter().map(|(from, to)| Place::Link(*from, *to)).collect(),
-                };
-                plan.injections.extend(places.into_iter().map(|place| Injection {
+                }
+                plan.injections.extend(places.into_iter().map(|(place, direction)| Injection {
                     place,
-                    direction: None,
+                    direction,
                     from: Time::ZERO,
                     until: Time::MAX,
                     bursts: None,

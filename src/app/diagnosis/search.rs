@@ -44,7 +44,9 @@ pub(super) fn best(baseline: &Baseline<'_>, timeline: &Timeline, path: &[Piece])
     }
     if best.kind == Kind::Link {
         let limits = [Limit::Latency, Limit::Bandwidth, Limit::Loss].into_iter();
-        best.gains = limits.filter_map(|limit| Some((limit, baseline.gain(&best, Some(limit))?))).collect();
+        // Other links may share a port or a loss rate, but their gain does not count.
+        best.gains =
+            limits.filter_map(|limit| Some((limit, baseline.gain(&best, Some(limit))?.min(gain)))).collect();
         let confirmed = || best.gains.iter().filter(|(_, gain)| **gain >= GAIN_MIN);
         // Loss costs round trips, so a link without latency has lost that cost too.
         let loss =
