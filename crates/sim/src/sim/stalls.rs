@@ -61,8 +61,15 @@ impl<R: Runner> Conductor<'_, R> {
                 self.commits()
             ),
         };
-        format!(
-            "{what}: {why}; use a policy that tolerates missing clients (async, deadline, wait_for), or add `restart` events"
-        )
+        let has_faults = !(self.plan.faults.events.is_empty()
+            && self.plan.faults.rules.is_empty()
+            && self.plan.traces.is_empty());
+        let next_step = match has_faults {
+            true => {
+                "use a policy that tolerates missing clients (async, deadline, wait_for), or add `restart` events"
+            }
+            false => "no client is missing, so check that the policy aggregates and replies",
+        };
+        format!("{what}: {why}; {next_step}")
     }
 }
