@@ -122,3 +122,6 @@ features:
   - chance: 0.15
     of:
       emulated network: {sets: [deploy.emulate_network=true]}
+      normalized weights:
+        excludes: [peers, any policy, client privacy, secure aggregation]
+        sets: [tiers.TIER.aggregator=normalized]
