@@ -44,6 +44,7 @@ nav:
           - how-to/train-a-pytorch-model.md
           - how-to/run-flower-clients.md
           - how-to/import-a-configuration.md
+          - how-to/write-a-policy.md
           - how-to/add-an-algorithm.md
       - Design an experiment:
           - how-to/write-a-scenario.md
