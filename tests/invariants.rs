@@ -394,6 +394,7 @@ fn every_link_has_its_own_random_stream() {
 /// Error feedback: what top-k holds back now is sent later. A constant gradient shows it: only the residual
 /// ever lets the small coordinate through.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn what_compression_holds_back_is_sent_later() {
     for codec in ["{name: top_k, fraction: 0.2}", "{name: two_bit, threshold: 4}"] {
         let text = format!(

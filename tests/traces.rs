@@ -90,6 +90,7 @@ const EVERYTHING: &str = "topology: {name: tree, fanout: [2, 3]}\n\
     - {where: local2, available: 'poisson(3s, 100ms)'}\n";
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn generated_traces_are_the_same_whatever_carries_them() {
     let case = quadratic(EVERYTHING);
     let first = case.run_with(&direct());

@@ -103,6 +103,7 @@ fn wrong_test_labels_change_the_verdict_but_not_the_choice() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_cancelled_search_continues_to_the_same_result_and_a_larger_budget_extends_it() {
     let (dir, registry) = (tempfile::tempdir().unwrap(), Registry::default());
     let whole = tune(&options(&dir.path().join("whole"), &[])).unwrap();
@@ -170,6 +171,7 @@ fn a_lucky_initial_model_is_not_a_free_run() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_faster_setting_may_not_spend_more_privacy() {
     for (budget, counts) in [("null", false), ("1000", true)] {
         let dir = tempfile::tempdir().unwrap();

@@ -89,6 +89,7 @@ fn commits_made_while_the_parent_answers_are_neither_lost_nor_sent_twice() {
 
 /// Pushes that are coded, and answers that are mixed in, overlap in all ways.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn what_is_being_mixed_in_is_not_pushed_beside() {
     for latency in 50..66 {
         for (window, adopt) in [(1, 1.0), (8, 1.0), (8, 0.5)] {

@@ -26,3 +26,19 @@ def program():
     if not path:
         pytest.skip("HCDDL_BIN does not name the program `hcddl`")
     return lambda *arguments: subprocess.run([path, *arguments], check=True, capture_output=True, text=True).stdout
+
+
+# Each case of these files starts Flower, PyTorch or pip, for seconds.
+SAMPLED = ("test_flower", "test_finetune", "test_devices", "test_counted_work", "test_torch_learner")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Marks all but the first and the last case of their parametrised tests as slow."""
+    cases = {}
+    for item in items:
+        if item.path.name.startswith(SAMPLED) and not item.get_closest_marker("slow"):
+            cases.setdefault((item.path, item.originalname), []).append(item)
+    for same in cases.values():
+        for item in same[1:-1]:
+            item.add_marker(pytest.mark.slow)

@@ -287,6 +287,7 @@ fn a_node_that_cannot_start_fails_the_run() {
 
 /// Devices that the controller cannot reach come to it.
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn devices_that_register_themselves_take_part() {
     let dir = tempfile::tempdir().unwrap();
     let ports = hcddl::transport::free_ports(4).unwrap();

@@ -166,6 +166,7 @@ fn a_spent_budget_ends_the_run_and_refuses_the_next_after_a_restart() {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_site_that_leaves_pauses_the_run_which_then_ends_resumably() {
     let clinics = Clinics::new("{}");
     let ([east, west], site) = (clinics.join_both(), &clinics.site);

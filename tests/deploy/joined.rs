@@ -37,6 +37,7 @@ impl Fleet {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_late_device_takes_a_vacant_place_and_the_run_is_resumed() {
     let fleet = Fleet::new("min_workers: 1, start_timeout: 3s");
     let mut controller = fleet.site.spawn("controller", &fleet.deploy(""));

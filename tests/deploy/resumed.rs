@@ -18,6 +18,7 @@ fn interrupt(child: &mut Child) -> Option<i32> {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn a_node_that_ends_before_its_next_commit_has_the_model_and_metrics_of_its_checkpoint() {
     for (topology, training, rest) in [
         ("flat(1)", "", ""),

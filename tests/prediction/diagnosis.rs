@@ -95,7 +95,7 @@ const PLANTS: [(&str, &str, Option<&str>); 8] = [
 #[test]
 fn a_planted_bottleneck_is_found_in_nine_of_ten_trees_of_each_mix() {
     let families = [("sync", ["sync", "fedavg", "fedavgm"]), ("async", ["async", "fedasync", "fedbuff(2)"])];
-    let count = sweep::size(1, 5) * PLANTS.len();
+    let count = sweep::size(3, 5 * PLANTS.len());
     let mut failures = Vec::new();
     for (root, local) in families.iter().flat_map(|root| families.iter().map(move |local| (root, local))) {
         let mix = format!("{} over {}", root.0, local.0);

@@ -11,6 +11,7 @@ fn hcddl(script: &str, line: &str) -> Output {
 }
 
 #[test]
+#[ignore = "slow: run .ci/full sweeps"]
 fn every_command_is_imported_and_sends_a_model_of_the_original_size() {
     let workers = [0, 1, 2, 3]
         .map(|slice| format!("python main.py -m sync -n alexnet -l 0.001 -b 64 -le 5 -e 1 -ds {slice}\n"))
