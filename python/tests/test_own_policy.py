@@ -172,3 +172,31 @@ def test_an_edited_file_is_imported_again(tmp_path):
 def test_the_scenarios_word_for_fold_draws_a_warning():
     with pytest.warns(hcddl.HcddlWarning, match="`Summing.aggregator` has no effect"):
         type("Summing", (FedAvg,), {"aggregator": "sum"})
+
+
+class LongerJobsLater(FedAvg):
+    def steps(self, server):
+        return 1 if server.version < 200 else 40
+
+    def on(self, event, server):
+        if server.pending:
+            self.loss = server.pending[0].loss
+        if server.pending or server.busy():
+            return super().on(event, server)
+        return hcddl.Verdict(reply=dict.fromkeys(server.free(), self.steps(server)))
+
+
+class JobsByLoss(LongerJobsLater):
+    loss = 0.0
+
+    def steps(self, server):
+        return 40 if self.loss > 0 else 1
+
+
+# Rounds take 40 ms on the network, and in the first case 205 ms of computing on average.
+@pytest.mark.parametrize(("policy", "rounds", "gain"), [(LongerJobsLater, 400, 245 / 40), (JobsByLoss, 20, None)])
+def test_a_gain_is_that_of_the_whole_run_or_is_not_stated(policy, rounds, gain):
+    keys = {"training.rounds": rounds, "devices.default": "fixed(10ms)", "network.lan.latency": "20ms"}
+    run = hcddl.simulate({"topology": "flat(4)", "learner": "quadratic"}, policy=policy, set=keys)
+    found = json.loads((run.dir / "diagnosis.json").read_text())
+    assert (found["kind"], found["gain"]) == ("compute", pytest.approx(gain))

@@ -10,11 +10,14 @@ use hcddl_plan::measure::evaluation::evaluates;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_report::read::commits::Commits;
 use hcddl_report::run::diagnosis::{self, Diagnosis, Kind};
 use hcddl_report::terminal::seconds;
 use hcddl_runtime::record::RunDir;
+use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::run::compute::evaluation_cost;
 use removal::Baseline;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -32,8 +35,9 @@ fn bottleneck(
     if is_counted || proposed.kind == Kind::Wait || plan.schedule.is_some() {
         return Some(proposed);
     }
+    let real = commit_times(dir, plan)?;
     let simulate = |registry: &Registry| {
-        search::best(&Baseline::new(registry, plan, learner, summary)?, &timeline, &path)
+        search::best(&Baseline::new(registry, plan, learner, summary, &real)?, &timeline, &path)
     };
     // Users' code must see only the run that they asked for.
     let unwatched = Registry { around: None, ..registry.clone() };
@@ -44,6 +48,14 @@ fn bottleneck(
         }),
     };
     simulated.or(Some(proposed))
+}
+
+/// When the root or the peers committed.
+fn commit_times(dir: &Path, plan: &Plan) -> Option<Vec<f64>> {
+    let tops: BTreeSet<&str> =
+        plan.nodes.iter().filter(|node| node.parent.is_none()).map(|node| node.name.as_str()).collect();
+    let commits = Commits::read(&dir.join(file::COMMITS), "").ok()?;
+    Some(commits.iter().filter(|commit| tops.contains(commit.node)).map(|commit| commit.time).collect())
 }
 
 /// There is no gain, since the scenario's devices and links need not be those that ran it.

@@ -22,6 +22,8 @@ const EVENTS_MIN: u64 = 2_000;
 const PART: u64 = 50;
 /// Fewer rounds would measure TCP's slow start.
 const EVENTS_PER_NODE_MIN: u64 = 30;
+/// A simulation stands for the run only if its commits come as fast, within this factor.
+const PACE_TOLERANCE: f64 = 1.25;
 /// Stands for an unlimited rate, with which the network's arithmetic stays finite.
 const FASTER: f64 = 1e4;
 
@@ -34,19 +36,28 @@ pub(super) struct Baseline<'a> {
 }
 
 impl<'a> Baseline<'a> {
+    /// `real` holds the seconds of the run's own commits. `None` if no simulation can stand for them.
     pub fn new(
         registry: &'a Registry,
         plan: &Plan,
         learner: &'a Arc<dyn Learner>,
         summary: &Summary,
+        real: &[f64],
     ) -> Option<Self> {
         let per_commit =
             summary.events.checked_div(summary.commits).filter(|events| *events <= EVENTS_MAX)?.max(1);
         let least = EVENTS_MIN.max(EVENTS_PER_NODE_MIN * plan.nodes.len() as u64).max(4 * per_commit);
-        let events =
-            if is_steady(plan) { least.max(summary.events / PART).min(EVENTS_MAX) } else { EVENTS_MAX };
+        let rounds = |events: u64| (events / per_commit).min(summary.commits);
+        let end = *real.last()?;
+        // A policy may change its ways, and a device may get hot.
+        let is_typical = |events: &u64| {
+            let count = (real.len() as u64 * rounds(*events) / summary.commits).max(1) as usize;
+            is_close(real[count - 1] / count as f64, end / real.len() as f64)
+        };
+        let few = is_steady(plan).then(|| least.max(summary.events / PART).min(EVENTS_MAX));
+        let events = few.into_iter().chain([EVENTS_MAX]).find(is_typical)?;
         let stop = StopPlan {
-            rounds: Some((events / per_commit).min(summary.commits)),
+            rounds: Some(rounds(events)),
             time: Some(Span::from_seconds(2.0 * summary.virtual_time_s)),
             target_accuracy: None,
         };
@@ -63,8 +74,10 @@ impl<'a> Baseline<'a> {
         }
         let events_max = 4 * events.min(summary.events).max(EVENTS_MIN);
         let mut baseline = Self { registry, learner, plan, events_max, times: Vec::new() };
-        baseline.times = baseline.commit_times(&baseline.plan).filter(|times| !times.is_empty())?;
-        Some(baseline)
+        baseline.times = baseline.commit_times(&baseline.plan)?;
+        // Without training, a policy that reads losses decides otherwise.
+        let (simulated, real) = baseline.times.iter().zip(real).next_back()?;
+        is_close(simulated.seconds(), *real).then_some(baseline)
     }
 
     pub fn is_synchronous(&self) -> bool {
@@ -153,7 +166,11 @@ impl<'a> Baseline<'a> {
     }
 }
 
-/// Whether the start of a run stands for all of it.
+fn is_close(a: f64, b: f64) -> bool {
+    a.max(b) <= PACE_TOLERANCE * a.min(b)
+}
+
+/// Whether the scenario's conditions never change.
 fn is_steady(plan: &Plan) -> bool {
     plan.injections.is_empty()
         && plan.traces.is_empty()
