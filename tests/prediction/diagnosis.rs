@@ -136,6 +136,11 @@ fn a_cause_that_another_would_replace_is_not_named() {
     farms.run(&["sim", "s.yml", "--out", "run"], true, &["bottleneck: no single cause"]);
     farms.run(&["report", "run", "--out", "page"], true, &[]);
     assert!(std::fs::read_to_string(farms.path("page/report.html")).unwrap().contains("no single cause"));
+
+    let of_0_3_0 = r#"{"kind": "compute", "cause": "computing on worker1", "share": 1.0, "gain": 1.03}"#;
+    crate::sites::write(&farms.path("run/diagnosis.json"), of_0_3_0);
+    farms.run(&["report", "run", "--out", "old"], true, &[]);
+    assert!(std::fs::read_to_string(farms.path("old/report.html")).unwrap().contains("Bottleneck: unknown"));
 }
 
 #[test]

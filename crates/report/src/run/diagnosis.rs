@@ -190,6 +190,9 @@ fn names(timeline: &Timeline, nodes: &BTreeSet<usize>) -> String {
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(gain) = self.gain.filter(|gain| *gain < GAIN_MIN) {
+            if self.kind != Kind::None {
+                return write!(f, "unknown, since the only cause that this run tried gained nothing");
+            }
             return write!(
                 f,
                 "no single cause; without any one cost, commits come at most {:.1} times as fast",
