@@ -166,11 +166,12 @@ fn the_gain_is_simulated_and_the_report_repeats_it() {
 fn the_latency_of_one_direction_is_removed_alone() {
     let farms = folder(
         "{topology: flat(1), model: softmax, training: {rounds: 5}, devices: {default: instant},
-          network: {contention: none, lan: {profile: ideal, latency: 10ms}}, injections: [{where: all, direction: up, add: 80ms}]}",
+          network: {contention: none, lan: {profile: ideal, latency: 10ms}, access_links: {worker1: {up: 1Mbps}}},
+          injections: [{where: all, direction: up, add: 80ms}]}",
     );
-    farms.run(
-        &["sim", "s.yml"],
-        true,
-        &["from worker1 to global", "the limit is latency (10.0 times without it)"],
-    );
+    farms.run(&["sim", "s.yml", "--out", "run"], true, &["from worker1 to global", "the limit is latency"]);
+    // The slow uplink keeps this below the gain of the whole link, which would cap a wrong figure.
+    let round = number(&farms.json("run/summary.json")["virtual_time_s"]) / 5.0;
+    let gain = number(&farms.json("run/diagnosis.json")["gains"]["latency"]);
+    assert!((gain - round / (round - 0.09)).abs() < 0.01, "{gain} for rounds of {round} s");
 }
