@@ -93,3 +93,15 @@ fn a_run_without_a_commit_says_so_first() {
     let farms = folder("{topology: flat(2), model: softmax, training: {max_time: 1us}}");
     farms.run(&["sim", "s.yml"], true, &["Nothing was committed: the initial model has accuracy"]);
 }
+
+#[test]
+fn a_study_lists_each_end_and_may_have_an_axis_of_that_name() {
+    let farms = folder(
+        "{scenario: {topology: flat(2), model: softmax}, seeds: {data: 1, init: 1, interleaving: 1},
+          axes: {end: {counted: {training.rounds: 2}, timed: {training.max_time: 2ms}}}}",
+    );
+    farms.run(&["study", "s.yml", "--out", "study"], true, &[]);
+    farms.run(&["report", "study"], true, &[]);
+    let runs = std::fs::read_to_string(farms.path("study/runs.csv")).unwrap();
+    assert!([",result.end", ",rounds", ",time_limit"].iter().all(|cell| runs.contains(cell)), "{runs}");
+}

@@ -329,7 +329,7 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
         "run",
         "status",
         "reason",
-        "end",
+        "result.end",
         "trace_digest",
         "weight_digest",
         "epsilon_unit",

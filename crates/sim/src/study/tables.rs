@@ -74,7 +74,8 @@ pub(super) const RUNS: [&str; 36] = [
     "worker_idle",
     "trace_digest",
     "weight_digest",
-    "end",
+    // A plain word could be the name of an axis in a stored study.
+    "result.end",
 ];
 
 /// Columns of curves.csv.
