@@ -79,10 +79,8 @@ pub(super) fn of_simulation(
     }
     let central = CentralEvaluation::of(plan, learner.as_ref(), cx.registry);
     if central.each_s > 0.0 {
-        let count =
-            (1..summary.commits).filter(|version| plan.evaluation_schedule(1).is_due(*version)).count()
-                + 1
-                + usize::from(plan.evaluation.at_start);
+        let rows = std::fs::read_to_string(dir.join(hcddl_runtime::record::rundir::file::METRICS))?;
+        let count = rows.lines().skip(1).count();
         let (pause, after) = central.delays(count, summary.virtual_time_s);
         let pause = (pause > 0.0)
             .then(|| format!(" and pause training for {} (raise `evaluation.every`)", seconds(pause)));

@@ -248,7 +248,7 @@ groups:
     injections: ['[{where: all, add: <"uniform(1ms, 3ms)"|"uniform(2ms, 5ms)">, correlation: <0|0.5>}]', '[{where: NODE, slow_down: <2|3>}]']
     traces: ['[{where: NODE, bandwidth: {name: random_walk, min: 1Mbps, max: <2Mbps|3Mbps>}}]']
   evaluation:
-    evaluation.every: ['1', '2']
+    evaluation.every: ['1', '2', 1h]
     evaluation.at_start: *flags
     evaluation.metrics: ['[loss]', '[loss, clients]', '[loss, f1]']
     evaluation.per_node: *flags

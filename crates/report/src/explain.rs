@@ -13,6 +13,7 @@ use hcddl_plan::plan::{
 };
 use hcddl_plan::scenario::draw::choice;
 use hcddl_protocol::attack::Lie;
+use hcddl_protocol::node::evaluation::Interval;
 use hcddl_protocol::node::split::Split;
 use hcddl_protocol::node::work::UpdateKind;
 use std::collections::BTreeMap;
@@ -43,10 +44,15 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     let metrics = plan.evaluation.metrics.join(", ");
     say(
         "evaluation",
-        match plan.evaluation.every {
-            0 => format!("{metrics} at the end"),
-            1 => format!("{metrics} at every version"),
-            every => format!("{metrics} every {every} versions and at the end"),
+        match (plan.extension().evaluation_interval, plan.evaluation.every) {
+            (Some(Interval::Time(span)), _) => format!("{metrics} every {span} and at the end"),
+            (Some(Interval::TimeGrowth(share) | Interval::RoundGrowth(share)), _) => format!(
+                "{metrics} whenever the run has grown by {} %",
+                crate::figure::quantity::digits(100.0 * share)
+            ),
+            (None, 0) => format!("{metrics} at the end"),
+            (None, 1) => format!("{metrics} at every version"),
+            (None, every) => format!("{metrics} every {every} versions and at the end"),
         },
     );
     let (events, rules) = (plan.faults.events.len(), plan.faults.rules.len());

@@ -9,6 +9,7 @@ use hcddl_deploy::deploy::controller::{Fleet, Probe};
 use hcddl_deploy::deploy::inventory::{Host, Pool, doubtful_addresses};
 use hcddl_deploy::deploy::placement::{self, PlacementError, Seat};
 use hcddl_domain::error::UserError;
+use hcddl_protocol::node::evaluation::Interval;
 use std::collections::BTreeMap;
 
 const LINK_KEYS: [&str; 8] = ["lan", "wan", "lines", "cells", "latencies", "rates", "platform", "links"];
@@ -37,6 +38,10 @@ impl<'a> Target<'a> {
         let plan = &session.plan;
         if plan.extension().saves_own_models && plan.peers.is_none() {
             let text = "deployed clients cannot save their personal models; remove `evaluation.own_models`, or use `hcddl sim`";
+            return Err(Usage(text.to_owned()).into());
+        }
+        if plan.peers.is_some() && matches!(plan.extension().evaluation_interval, Some(Interval::Time(_))) {
+            let text = "deployed peers have no common clock; give `evaluation.every` in rounds, or as a growth such as `3%`";
             return Err(Usage(text.to_owned()).into());
         }
         if plan.timing_only {

@@ -62,7 +62,7 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
     let written = scenario["evaluation"].take();
     let is_as_written = phase == Phase::Test && !rules.behaviour.has(Legacy::UncheckedSearch);
     let every = if is_as_written && candidate == BASELINE && own.every > 0 {
-        own.every.into()
+        task.scenario["evaluation"].get("every").cloned().unwrap_or(own.every.into())
     } else {
         written["every"].clone()
     };

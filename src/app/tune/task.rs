@@ -163,7 +163,8 @@ impl<'a> Task<'a> {
         let updates =
             policy.map_or(children, |it| if it.commits_several() { it.policy.updates(children) } else { 1 });
         let epochs = self.local_steps(plan) as f64 / self.epoch as f64 * updates as f64 / children as f64;
-        let own = Some(self.plan.evaluation.every).filter(|every| *every > 0);
+        let own = Some(self.plan.evaluation.every)
+            .filter(|every| *every > 0 && self.plan.extension().evaluation_interval.is_none());
         // Sites that are not given a version to train on must be sent it, so they are asked about once for each of their jobs.
         let least = if plan.extension().asks_sites && !self.rules.behaviour.has(Legacy::FreeSiteEvaluation) {
             children / updates.max(1)

@@ -125,3 +125,7 @@ features:
       normalized weights:
         excludes: [peers, any policy, client privacy, secure aggregation]
         sets: [tiers.TIER.aggregator=normalized]
+  - chance: 0.25
+    of:
+      evaluation by growth: {excludes: [sites + DP-SGD, early stopping], sets: ['evaluation.every=<3%|40%>']}
+      evaluation by duration: {excludes: [sites + DP-SGD, early stopping, peers], sets: ['evaluation.every=<2ms|25ms>']}

@@ -4,7 +4,7 @@ use super::{Plan, Target};
 use hcddl_cluster::device::Limits;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{HostId, NodeId};
-use hcddl_protocol::node::evaluation::Schedule;
+use hcddl_protocol::node::evaluation::{Interval, Schedule};
 use std::collections::BTreeSet;
 
 /// The memory that models may take while they wait to be evaluated.
@@ -14,6 +14,8 @@ const BACKLOG_BYTES: usize = 64 << 20;
 #[non_exhaustive]
 pub struct Extension {
     pub target: Option<Target>,
+    /// `evaluation.every`, unless it counts commits.
+    pub evaluation_interval: Option<Interval>,
     /// Whether the root asks its sites to evaluate.
     pub asks_sites: bool,
     pub behaviour: Behaviour,
@@ -97,6 +99,7 @@ impl Plan {
     pub fn evaluation_schedule(&self, params: usize) -> Schedule {
         Schedule {
             every: self.evaluation.every,
+            interval: self.extension().evaluation_interval,
             at_start: self.evaluation.at_start,
             // The version that the last round begins with.
             also: self
@@ -106,7 +109,9 @@ impl Plan {
                 .and_then(|rounds| rounds.checked_sub(1)),
             limit: self.reserved_evaluations(),
             backlog: (BACKLOG_BYTES / 4 / params.max(1)).clamp(2, 32),
-            never_skips: self.extension().is_synchronous,
+            // What is evaluated by the clock depends on timing anyway, and a pause would distort its times.
+            never_skips: self.extension().is_synchronous
+                && matches!(self.extension().evaluation_interval, None | Some(Interval::RoundGrowth(_))),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Keys that are newer than the closed struct of their section. A field here, with its default, is all that a new key needs:
 //! [`super::whole`] gives it to the schema, the reference, plan.yml, the recorded defaults and a study's identity.
 
+use super::every::Every;
 use crate::plan::extension::ThresholdMetric;
 use hcddl_domain::Span;
 use hcddl_domain::units::Duration;
@@ -47,6 +48,9 @@ pub(super) struct TrainingFile {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct EvaluationFile {
+    /// The distance between evaluations: commits of the global server (or peer rounds), a duration such as `30s`, or a growth
+    /// of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic evaluation. Studies default to a growth.
+    pub every: Option<Every>,
     /// Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's largest effect.
     /// 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the square root of the number of
     /// evaluations, divided by `training.privacy.epsilon` if that is set.

@@ -17,6 +17,7 @@ mod devices;
 pub mod draw;
 #[doc(hidden)]
 pub mod embedded;
+mod every;
 pub mod file;
 mod flower;
 mod graphs;

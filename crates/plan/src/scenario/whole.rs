@@ -15,6 +15,9 @@ use std::sync::LazyLock;
 
 static DEFAULTS: LazyLock<Value> = LazyLock::new(|| json!(AddedKeys::default()));
 
+/// A key that the closed struct has as a number. Only its text is added.
+const WIDENED: (Option<&str>, &str) = (Some("evaluation"), "every");
+
 /// Each added key with its section, which is `None` at the top level.
 fn keys<'a>() -> impl Iterator<Item = (Option<&'a str>, &'a str)> {
     DEFAULTS.as_object().into_iter().flatten().flat_map(|(name, value)| match value.as_object() {
@@ -41,10 +44,15 @@ fn overlay(mut scenario: Value, added: &Value) -> Value {
 impl Source {
     /// Takes the added keys out of a scenario. They are stored as they serialise, so that `60s` and `1min` give one digest.
     pub(super) fn take_added_keys(&mut self, scenario: &mut Value) -> Result<(), UserError> {
-        let taken = overlay(json!({}), scenario);
+        let mut taken = overlay(json!({}), scenario);
+        let is_closed =
+            get(&taken, WIDENED).and_then(Value::as_str).is_none_or(|text| text.parse::<u64>().is_ok());
+        if is_closed {
+            set(&mut taken, WIDENED, Value::Null);
+        }
         let typed = json!(self.typed::<AddedKeys>(taken.clone())?);
         self.added_keys = Value::Null;
-        for key @ (section, name) in keys() {
+        for key @ (section, name) in keys().filter(|key| *key != WIDENED || !is_closed) {
             let section =
                 section.into_iter().try_fold(&mut *scenario, |scenario, section| scenario.get_mut(section));
             section.and_then(|section| section.as_object_mut()?.shift_remove(name));
@@ -114,7 +122,7 @@ impl Written {
 pub(super) fn added_beside(path: &str) -> impl Iterator<Item = &str> {
     let own = path.rsplit_once('.').map(|(section, _)| section);
     keys()
-        .filter(move |(section, _)| *section == own)
+        .filter(move |key| key.0 == own && *key != WIDENED)
         .map(|(_, key)| key)
         .chain(own.is_none().then_some(flower::KEY))
 }
@@ -134,7 +142,11 @@ pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
             schema["$defs"][section] = definition.clone();
         }
         for (key, property) in definition["properties"].as_object().into_iter().flatten() {
-            schema["$defs"][section]["properties"][key] = property.clone();
+            let whole = &mut schema["$defs"][section]["properties"][key];
+            let closed = std::mem::replace(whole, property.clone());
+            if let Some(default) = closed.get("default") {
+                whole["default"] = default.clone();
+            }
         }
     }
     schema

@@ -2,6 +2,7 @@
 
 mod best;
 mod clients;
+mod due;
 mod results;
 mod sites;
 mod unfinished;
@@ -87,6 +88,8 @@ pub struct ProbeState {
     /// In a checkpoint, the evaluations that it did not wait for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     unfinished: Vec<Unfinished>,
+    #[serde(default)]
+    timer: due::Timer,
 }
 
 /// See the module.
@@ -278,9 +281,7 @@ impl<'a> Probe<'a> {
             }
         }
         self.state.evaluated = Some(version);
-        let account = view.account;
-        let joules = || account.joules(view.now);
-        let spent = self.sees_all.then(|| (account.client_fits, account.bytes_sent(), joules()));
+        let spent = self.spent_on(version, view.account, view.now);
         let extension = self.plan.extension();
         let kept = if extension.saves_own_models && extension.selection.keeps_best {
             self.state.kept.clone()
@@ -424,11 +425,6 @@ impl<'a> Probe<'a> {
         self.state.loss_sum = 0.0;
         self.state.loss_samples = 0;
         loss
-    }
-
-    /// Whether the carrier must begin the evaluation of a version.
-    pub fn is_due(&self, version: u64) -> bool {
-        !self.asks_sites && self.state.reached.is_none() && self.schedule.is_due(version)
     }
 }
 

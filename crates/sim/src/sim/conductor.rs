@@ -152,6 +152,11 @@ impl<R: Runner> Conductor<'_, R> {
                 continue;
             }
             if time > self.now {
+                if let Some(version) = self.probe.admit_deferred(time)
+                    && self.evaluate_deferred(version)
+                {
+                    break;
+                }
                 let next_frame = &self.schedule.next_frame;
                 if time.0 > next_frame.time.0 && self.core.account.events >= next_frame.events {
                     self.show_frame(time);

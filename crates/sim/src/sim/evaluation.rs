@@ -21,7 +21,7 @@ impl<R: Runner> Conductor<'_, R> {
 
     fn evaluate_commit(&mut self, node: NodeId, commit: &Commit) -> Option<Reason> {
         if self.plan.peers.is_none() {
-            if self.probe.is_due(commit.version.0) {
+            if self.probe.admit(commit.version, &self.core.account) {
                 let models = BTreeMap::from([(node, commit.model.clone())]);
                 return self.evaluate(commit.version, &models);
             }
@@ -32,7 +32,7 @@ impl<R: Runner> Conductor<'_, R> {
         self.probe.state.scored_peers.clear();
         // One that was started again may repeat rounds that the others had finished without it.
         let is_new = self.probe.state.evaluated.is_none_or(|last| round > last.0);
-        if is_new && self.probe.is_due(round) {
+        if is_new && self.probe.admit_round(commit.version, &self.core.account) {
             self.probe.state.rounds.entry(round).or_default().insert(node, commit.model.clone());
         }
         while let Some(round) = self.finished_round() {
@@ -44,6 +44,16 @@ impl<R: Runner> Conductor<'_, R> {
             }
         }
         None
+    }
+
+    /// Evaluates the root's model some time after its commit. Returns whether that ends the run.
+    pub(super) fn evaluate_deferred(&mut self, version: Version) -> bool {
+        let reason = self.evaluate_of(self.probe.state.committed, version, &self.last_models());
+        // A replay ends where its deployment ended.
+        if reason.is_some() && self.gate.is_none() {
+            self.finished = reason;
+        }
+        self.finished.is_some()
     }
 
     /// The first round that waits for an evaluation, if all peers that are there have finished it. One that was lost may have left

@@ -212,6 +212,7 @@ impl<'a> Books<'a> {
     /// Takes note of a commit.
     pub fn commit(&mut self, now: Time, commit: &Commit, top: bool, account: &mut Account) {
         let me = self.place.me;
+        self.evaluate_deferred(now, account);
         // Staleness of every server and peer is told, also below the root.
         let bytes_in = account.committed(me, commit, true, self.plan.peers.is_none());
         // Where several servers hold the model it is not put together for every version.

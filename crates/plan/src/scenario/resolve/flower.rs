@@ -13,6 +13,14 @@ pub(super) fn check(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
             return Err(cx.source.error(key, "does not apply to a Flower app", "", "remove it"));
         }
     }
+    if plan.extension().evaluation_interval.is_some() {
+        return Err(cx.source.error(
+            "evaluation.every",
+            "Flower evaluates after rounds",
+            "a number of rounds, such as `1`",
+            "",
+        ));
+    }
     check_topology(plan, file.num_supernodes, cx.source)?;
     check_server(plan, cx.source)
 }

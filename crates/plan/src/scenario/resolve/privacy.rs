@@ -65,6 +65,10 @@ fn noisy(
     privacy: Privacy,
     written: Option<f64>,
 ) -> Result<SiteScores, UserError> {
+    if plan.extension().evaluation_interval.is_some() {
+        let message = "private sites plan their budget for a known number of evaluations";
+        return Err(cx.source.error("evaluation.every", message, "a number of commits, such as `10`", ""));
+    }
     // Every evaluation and every statistic makes the others noisier, so only those that the scenario needs remain.
     let target = plan.target();
     let evaluation = &mut plan.evaluation;

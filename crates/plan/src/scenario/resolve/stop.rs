@@ -3,7 +3,9 @@
 use super::Resolver;
 use crate::plan::extension::Extension;
 use crate::plan::{EvaluationPlan, Expect, StopPlan};
+use crate::scenario::every::Every;
 use hcddl_domain::error::UserError;
+use hcddl_protocol::node::evaluation::Interval;
 use hcddl_protocol::topology::Topology;
 
 /// Rounds when a scenario says nothing about its end.
@@ -111,8 +113,13 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         let why = "it applies to the metric `clients` of a server's workers, which this run does not measure";
         cx.without_effect("evaluation.fine_tune", why);
     }
+    let interval = cx.source.added().evaluation.every.map(|every| match every {
+        Every::Duration(duration) => Interval::Time(duration.0),
+        Every::Percent(percent) if topology.is_peer_graph() => Interval::RoundGrowth(percent / 100.0),
+        Every::Percent(percent) => Interval::TimeGrowth(percent / 100.0),
+    });
     Ok(EvaluationPlan {
-        every: file.every,
+        every: if interval.is_some() { 1 } else { file.every },
         at_start: file.at_start,
         metrics: match learns_by_acting && is_default {
             true => vec!["reward".to_owned(), "loss".to_owned()],
@@ -128,6 +135,7 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
         on_validation: false,
         extension: Extension {
             target: cx.source.added().training.target.filter(|_| !cx.file.timing_only),
+            evaluation_interval: interval,
             ..Extension::default()
         },
         privacy: Default::default(),

@@ -105,6 +105,7 @@ fn type_name(root: &Value, property: &Value) -> String {
             "Amount" | "TopologyPlace" => return "component".to_owned(),
             name if name.starts_with("choice-of-") => return "component".to_owned(),
             "Duration" => return "duration".to_owned(),
+            "Every" => return "number, duration or percentage".to_owned(),
             "Rate" => return "bandwidth".to_owned(),
             "Bytes" => return "size".to_owned(),
             "LiarsFile" => return "text, list or number".to_owned(),

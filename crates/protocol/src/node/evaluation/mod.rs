@@ -6,12 +6,14 @@
 mod message;
 mod relay;
 mod root;
+mod schedule;
 mod server;
 mod site;
 
 pub use super::job::Evaluate;
 pub use message::{Notice, REQUEST, RESULT, report};
-pub use root::{RootConfig, Schedule};
+pub use root::RootConfig;
+pub use schedule::{Interval, Schedule};
 pub use server::{ENABLE, EvaluatingServer, Routes};
 pub use site::EvaluatingSite;
 

@@ -3,40 +3,14 @@
 use super::OWN;
 use super::message::{Notice, Request, RequestId};
 use super::relay::{Open, Relay};
+use super::schedule::Schedule;
 use crate::node::{Cx, Effect, Effects, Event, Metric, Reason};
-use hcddl_domain::{Params, Span, Token, Version};
+use hcddl_domain::{Params, Span, Time, Token, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// Fires once the carrier has had the chance to stop the run at the last result.
 pub(super) const JUDGED: Token = Token(OWN | 1);
-
-/// When a run evaluates, at the sites or elsewhere.
-#[derive(Clone, Copy, Debug)]
-pub struct Schedule {
-    pub every: u64,
-    pub at_start: bool,
-    /// One more version.
-    pub also: Option<u64>,
-    /// The evaluations that a privacy budget allows.
-    pub limit: Option<u64>,
-    /// How many evaluations can be unfinished. Each holds a model.
-    pub backlog: usize,
-    /// Whether a full backlog delays commits. Otherwise evaluations are skipped, which makes the results depend on timing.
-    pub never_skips: bool,
-}
-
-impl Schedule {
-    /// The counter of evaluations that a full backlog prevented.
-    pub const SKIPPED: &'static str = "skipped_evaluations";
-
-    #[must_use]
-    pub fn is_due(&self, version: u64) -> bool {
-        let spares_the_last = |limit: u64| version / self.every + u64::from(self.at_start) < limit;
-        self.every > 0 && version.is_multiple_of(self.every) && self.limit.is_none_or(spares_the_last)
-            || self.also == Some(version)
-    }
-}
 
 #[derive(Clone, Debug)]
 pub struct RootConfig {
@@ -63,6 +37,9 @@ pub(super) struct RootState {
     /// What this incarnation has yet to ask again; `None` once it has begun.
     pub inherited: Option<VecDeque<Open>>,
     pub unread_updates: u64,
+    /// For an interval of time.
+    #[serde(default)]
+    last_asked: Time,
 }
 
 pub(super) struct Root {
@@ -114,7 +91,7 @@ impl Root {
                 continue;
             }
             self.state.unevaluated = Some((commit.version, commit.model.clone()));
-            if !self.config.schedule.is_due(commit.version.0) {
+            if !self.config.schedule.admits(commit.version.0, cx.now, &mut self.state.last_asked) {
                 continue;
             }
             if self.config.schedule.never_skips || !self.is_full(relay) || end.is_some() {

@@ -22,9 +22,19 @@ impl Books<'_> {
 
     pub(super) fn evaluate_commit(&mut self, account: &mut Account) {
         self.probe.collect(&mut self.pool, &mut self.recorder, false);
-        if !self.probe.is_due(self.version.0) {
-            return;
+        if self.probe.admit(self.version, account) {
+            self.evaluate_if_room(account);
         }
+    }
+
+    /// The last chance for a version that a commit at `now` replaces.
+    pub(super) fn evaluate_deferred(&mut self, now: Time, account: &mut Account) {
+        if self.probe.admit_deferred(now) == Some(self.version) {
+            self.evaluate_if_room(account);
+        }
+    }
+
+    fn evaluate_if_room(&mut self, account: &mut Account) {
         let (is_full, began) = (self.probe.is_full(), Instant::now());
         if is_full && !self.probe.schedule.never_skips {
             return account.counted(Metric { name: Schedule::SKIPPED.into(), value: 1.0 });
