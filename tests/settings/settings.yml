@@ -186,6 +186,7 @@ groups:
     seeds.data: *seeds
     seeds.init: *seeds
     seeds.interleaving: *seeds
+    seeds.hardware: *seeds
     model: ['{name: mlp, hidden: <[5, 5]|[7, 7]>}']
     dataset: ['{name: digits, limit_test: 10, limit_train: <160|170>}']
     partition: ['{name: dirichlet, alpha: <1|5>}', iid]

@@ -129,3 +129,6 @@ features:
     of:
       evaluation by growth: {excludes: [sites + DP-SGD, early stopping], sets: ['evaluation.every=<3%|40%>']}
       evaluation by duration: {excludes: [sites + DP-SGD, early stopping, peers], sets: ['evaluation.every=<2ms|25ms>']}
+  - chance: 0.15
+    of:
+      hardware seed: {sets: ['devices.heterogeneity=uniform(1, 2)', seeds.hardware=7]}

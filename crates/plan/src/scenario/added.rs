@@ -15,6 +15,7 @@ pub(super) struct AddedKeys {
     pub evaluation: EvaluationFile,
     pub training: TrainingFile,
     pub deploy: DeployFile,
+    pub seeds: SeedsFile,
     /// A Python file, relative to the scenario, that registers your policies and other components. It is imported when a
     /// command is given the scenario, but never from a run's directory.
     pub python: Option<std::path::PathBuf>,
@@ -42,6 +43,14 @@ impl Default for DeployFile {
 pub(super) struct TrainingFile {
     /// Ends the run when any metric reaches a bound, as in `{metric: mae, at_most: 3}`. It replaces `target_accuracy`.
     pub target: Option<crate::plan::Target>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct SeedsFile {
+    /// Seed for the cluster itself: device speeds, listed devices, sites of a matrix and random stragglers. Default: the
+    /// interleaving seed.
+    pub hardware: Option<u64>,
 }
 
 /// Named as the closed struct, whose schema it extends.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields)]
 pub struct InjectionFile {
     /// The target: `all`, `lan` (links to workers and peers), `wan` (links between servers), a node (its links, or
-    /// the node itself for `slow_down`), `random(n)` (n workers or peers, sampled once with the interleaving seed),
+    /// the node itself for `slow_down`), `random(n)` (n workers or peers, sampled once with the hardware seed),
     /// or a link as `[a, b]`.
     #[serde(rename = "where")]
     pub place: PlaceFile,

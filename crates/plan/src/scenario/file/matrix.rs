@@ -36,6 +36,6 @@ pub enum MatrixByFile {
     Order,
     /// Each node is at the site with the same name.
     Name,
-    /// Sites are sampled with the interleaving seed, without replacement until all are used.
+    /// Sites are sampled with the hardware seed, without replacement until all are used.
     Random,
 }

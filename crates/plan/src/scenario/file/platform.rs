@@ -32,7 +32,7 @@ pub struct DeviceListFile {
     pub file: Option<String>,
     /// An inline list of devices.
     pub devices: Vec<ListedDeviceFile>,
-    /// How devices are assigned: in `order` (the default), or at `random` with the interleaving seed, without
+    /// How devices are assigned: in `order` (the default), or at `random` with the hardware seed, without
     /// replacement until all are used.
     pub by: Option<ListByFile>,
 }

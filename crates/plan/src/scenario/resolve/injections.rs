@@ -11,7 +11,7 @@ use hcddl_cluster::inject::{Amount, Bursts, Change, Direction, Injection, Place,
 use hcddl_cluster::net::Distribution;
 use hcddl_cluster::trace::Recorded;
 use hcddl_domain::error::UserError;
-use hcddl_domain::{Choice, NodeId, OptionError, Pick, Seeds, Stream, Time};
+use hcddl_domain::{Choice, NodeId, OptionError, Pick, Stream, Time};
 
 const ONE_OF: &str = "add, scale, replace, slow_down";
 
@@ -19,17 +19,15 @@ pub(super) fn resolve(
     cx: &Resolver<'_>,
     names: &Names<'_>,
     nodes: &[NodePlan],
-    seeds: Seeds,
 ) -> Result<Vec<Injection>, UserError> {
     let each = cx.file.injections.iter().enumerate();
-    each.map(|(i, written)| injection(cx, names, nodes, seeds, written, i)).collect()
+    each.map(|(i, written)| injection(cx, names, nodes, written, i)).collect()
 }
 
 fn injection(
     cx: &Resolver<'_>,
     names: &Names<'_>,
     nodes: &[NodePlan],
-    seeds: Seeds,
     written: &InjectionFile,
     index: usize,
 ) -> Result<Injection, UserError> {
@@ -42,7 +40,7 @@ fn injection(
     }
     let change = change(cx, written, &path)?;
     let slows = matches!(change, Change::SlowDown(_));
-    let place = place(cx, names, nodes, seeds, written, index, slows)?;
+    let place = place(cx, names, nodes, written, index, slows)?;
     let direction = direction(cx, nodes, written, &place, slows, &key("direction"))?;
     let bursts =
         written.bursts.as_ref().map(|bursts| self::bursts(cx, bursts, &key("bursts"))).transpose()?;
@@ -125,7 +123,6 @@ fn place(
     cx: &Resolver<'_>,
     names: &Names<'_>,
     nodes: &[NodePlan],
-    seeds: Seeds,
     written: &InjectionFile,
     index: usize,
     slows: bool,
@@ -166,7 +163,7 @@ fn place(
         _ => {}
     }
     if name.starts_with("random") {
-        return random(cx, nodes, seeds, name, index, &path).map(Place::Nodes);
+        return random(cx, nodes, name, index, &path).map(Place::Nodes);
     }
     names.find(cx.source, &path, name).map(|node| Place::Nodes(vec![node]))
 }
@@ -175,7 +172,6 @@ fn place(
 fn random(
     cx: &Resolver<'_>,
     nodes: &[NodePlan],
-    seeds: Seeds,
     name: &str,
     index: usize,
     path: &str,
@@ -192,7 +188,7 @@ fn random(
             "",
         ));
     };
-    Stream::new(seeds.interleaving, "stragglers", index as u64, 0).shuffle(&mut training);
+    Stream::new(cx.hardware_seed(), "stragglers", index as u64, 0).shuffle(&mut training);
     training.truncate(count);
     training.sort_unstable();
     Ok(training)

@@ -6,7 +6,7 @@ use crate::plan::NodePlan;
 use crate::scenario::file::{ListByFile, ListedDeviceFile};
 use hcddl_cluster::device::Profile;
 use hcddl_domain::error::UserError;
-use hcddl_domain::{Seeds, Span, units::Rate};
+use hcddl_domain::{Span, units::Rate};
 
 /// A gradient step on a sample takes so many times the forward pass: as in FedScale (`augmentation_factor` of its client,
 /// F. Lai et al.: FedScale, ICML 2022), and two products of the backward pass for each of the forward one.
@@ -21,7 +21,7 @@ pub(super) struct Listed<'a> {
 
 impl<'a> Listed<'a> {
     /// The list of the scenario, if there is one.
-    pub fn new(cx: &Resolver<'a>, seeds: &Seeds, nodes: &[NodePlan]) -> Result<Option<Self>, UserError> {
+    pub fn new(cx: &Resolver<'a>, nodes: &[NodePlan]) -> Result<Option<Self>, UserError> {
         let Some(file) = &cx.file.devices.list else { return Ok(None) };
         let path = "devices.list";
         let devices = &file.devices;
@@ -44,7 +44,7 @@ impl<'a> Listed<'a> {
         }
         let of = match by {
             ListByFile::Order => (0..training).collect(),
-            ListByFile::Random => random(seeds, devices.len(), training),
+            ListByFile::Random => random(cx.hardware_seed(), devices.len(), training),
         };
         Ok(Some(Self { devices, of }))
     }

@@ -8,7 +8,7 @@ use crate::plan::{NodePlan, Role};
 use hcddl_cluster::device::slowdown::Slowdown;
 use hcddl_cluster::device::{Limits, Profile};
 use hcddl_domain::error::UserError;
-use hcddl_domain::{HostId, Pick, Seeds, Stream};
+use hcddl_domain::{HostId, Pick, Stream};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -25,7 +25,6 @@ pub(super) struct Machine {
 pub(super) fn resolve(
     cx: &mut Resolver<'_>,
     names: &Names<'_>,
-    seeds: &Seeds,
     nodes: &mut [NodePlan],
     placed: Option<&Placed>,
 ) -> Result<Vec<Machine>, UserError> {
@@ -33,7 +32,7 @@ pub(super) fn resolve(
     if let Some(placed) = placed {
         host_of = (0..nodes.len()).map(|node| (node, placed.host(node))).collect();
     }
-    let listed = Listed::new(cx, seeds, nodes)?;
+    let listed = Listed::new(cx, nodes)?;
     let mut devices = Devices::default();
     check_devices(cx, names, &mut devices)?;
     // A machine is that of the node which its list names first.
@@ -65,7 +64,7 @@ pub(super) fn resolve(
             index_of.insert(name, node.host);
         }
     }
-    slowdowns(cx, names, seeds, nodes)?;
+    slowdowns(cx, names, nodes)?;
     Ok(machines)
 }
 
@@ -183,17 +182,13 @@ impl Devices {
     }
 }
 
-fn slowdowns(
-    cx: &mut Resolver<'_>,
-    names: &Names<'_>,
-    seeds: &Seeds,
-    nodes: &mut [NodePlan],
-) -> Result<(), UserError> {
+fn slowdowns(cx: &mut Resolver<'_>, names: &Names<'_>, nodes: &mut [NodePlan]) -> Result<(), UserError> {
     let file = &cx.file.devices;
     let (slowdown, _) = cx.build(&file.heterogeneity, "devices.heterogeneity")?;
+    let seed = cx.hardware_seed();
     for (i, node) in nodes.iter_mut().enumerate() {
         if node.role.trains() {
-            let mut stream = Stream::new(seeds.interleaving, "heterogeneity", i as u64, 0);
+            let mut stream = Stream::new(seed, "heterogeneity", i as u64, 0);
             node.slowdown = slowdown.draw(&mut stream);
         }
     }

@@ -9,7 +9,7 @@ use hcddl_cluster::net::latency::Constant;
 use hcddl_domain::error::UserError;
 use hcddl_domain::table::nearest;
 use hcddl_domain::units::{Duration, Rate};
-use hcddl_domain::{OptionError, Seeds, Span, Stream};
+use hcddl_domain::{OptionError, Span, Stream};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,6 @@ use std::sync::Arc;
 pub(super) fn apply(
     cx: &Resolver<'_>,
     names: &Names<'_>,
-    seeds: &Seeds,
     nodes: &mut [NodePlan],
     links: &mut Vec<LinkPlan>,
 ) -> Result<(), UserError> {
@@ -32,7 +31,7 @@ pub(super) fn apply(
         OptionError::check(rate.0 > 0.0, "", rate, "above 0")?;
         Ok(rate.0)
     };
-    let world = World { cx, names, seeds, nodes };
+    let world = World { cx, names, nodes };
     let latencies = matrix(&world, file.latencies.as_ref(), "latencies", latency)?;
     let rates = matrix(&world, file.rates.as_ref(), "rates", rate)?;
     if latencies.is_none() && rates.is_none() {
@@ -124,7 +123,6 @@ impl Made<'_> {
 pub(super) struct World<'a> {
     pub cx: &'a Resolver<'a>,
     pub names: &'a Names<'a>,
-    pub seeds: &'a Seeds,
     pub nodes: &'a [NodePlan],
 }
 
@@ -235,7 +233,7 @@ pub(super) fn places(
     path: &str,
     what: &str,
 ) -> Result<Vec<usize>, UserError> {
-    let World { cx, seeds, nodes, .. } = *world;
+    let World { cx, nodes, .. } = *world;
     let n = names.len();
     let place = |name: &str| names.iter().position(|place| place == name);
     let unknown = |path: &str, name: &str| {
@@ -262,7 +260,8 @@ pub(super) fn places(
         let next = "write `by: random`, or give every node a site with `assign`";
         return Err(cx.source.error(&path_of_by(cx, path), message, allowed, next));
     }
-    let drawn = if by == MatrixByFile::Random { random(seeds, n, nodes.len()) } else { Vec::new() };
+    let drawn =
+        if by == MatrixByFile::Random { random(cx.hardware_seed(), n, nodes.len()) } else { Vec::new() };
     (0..nodes.len())
         .map(|i| match (assigned.get(&i), by) {
             (Some(place), _) => Ok(*place),
@@ -282,14 +281,14 @@ fn path_of_by(cx: &Resolver<'_>, path: &str) -> String {
 }
 
 /// A place for each node, none twice before each was drawn once; the same for matrices of the same size.
-pub(super) fn random(seeds: &Seeds, places: usize, nodes: usize) -> Vec<usize> {
+pub(super) fn random(seed: u64, places: usize, nodes: usize) -> Vec<usize> {
     let mut drawn = Vec::with_capacity(nodes + places);
     for round in 0.. {
         if drawn.len() >= nodes {
             break;
         }
         let mut all: Vec<usize> = (0..places).collect();
-        Stream::new(seeds.interleaving, "places", places as u64, round).shuffle(&mut all);
+        Stream::new(seed, "places", places as u64, round).shuffle(&mut all);
         drawn.extend(all);
     }
     drawn

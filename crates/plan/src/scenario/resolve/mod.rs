@@ -6,6 +6,7 @@ mod deploy;
 mod evaluation;
 mod faults;
 mod flower;
+mod hardware;
 mod injections;
 mod learning;
 mod lines;
@@ -82,17 +83,17 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     let mut stop = stop::stop(&mut cx)?;
     let mut evaluation = stop::evaluation(&mut cx, &topology)?;
     let expect = stop::expect(&mut cx)?;
-    let placed = platform::read(&matrix::World { cx: &cx, names: &names, seeds: &seeds, nodes: &nodes })?;
-    let machines = machines::resolve(&mut cx, &names, &seeds, &mut nodes, placed.as_ref())?;
+    let placed = platform::read(&matrix::World { cx: &cx, names: &names, nodes: &nodes })?;
+    let machines = machines::resolve(&mut cx, &names, &mut nodes, placed.as_ref())?;
     evaluation.extension.limits = machines::limits(&machines);
-    let (network, hosts) = network::resolve(&mut cx, &names, &seeds, &mut nodes, machines, placed.as_ref())?;
+    let (network, hosts) = network::resolve(&mut cx, &names, &mut nodes, machines, placed.as_ref())?;
     let faults = faults::resolve(&mut cx, &names, &mut nodes)?;
     let schedule = schedule::resolve(&mut cx, written, &names, &nodes, &faults)?;
     schedule.iter().for_each(|schedule| schedule.shorten(&mut stop));
     let world = traces::World { names: &names, hosts: &hosts, network: &network, faults: &faults, seeds };
     let (traces, mut injections) = traces::resolve(&mut cx, &world, &mut nodes)?;
     // What is injected acts on top of recorded latencies.
-    injections.extend(injections::resolve(&cx, &names, &nodes, seeds)?);
+    injections.extend(injections::resolve(&cx, &names, &nodes)?);
     let deploy = deploy::resolve(&mut cx, &names)?;
     let mut plan = Plan {
         name: written.file.name.clone().unwrap_or_else(|| "scenario".to_owned()),
@@ -122,6 +123,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
     pause::complete(&mut cx, &mut plan);
+    hardware::complete(&mut cx, &mut plan)?;
     python::warn(&mut cx);
     let servers = servers::of(&cx, &plan)?;
     compatibility::check(&cx, &topology, &plan, &servers)?;

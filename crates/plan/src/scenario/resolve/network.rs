@@ -9,14 +9,13 @@ use crate::scenario::file::{LinkFile, MessageRuleFile};
 use hcddl_cluster::net::profile::LinkProfile;
 use hcddl_cluster::net::{Distribution, PortId};
 use hcddl_domain::error::UserError;
-use hcddl_domain::{HostId, NodeId, Pick, Seeds, Time, units::Rate};
+use hcddl_domain::{HostId, NodeId, Pick, Time, units::Rate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) fn resolve(
     cx: &mut Resolver<'_>,
     names: &Names<'_>,
-    seeds: &Seeds,
     nodes: &mut [NodePlan],
     machines: Vec<Machine>,
     placed: Option<&Placed>,
@@ -31,7 +30,7 @@ pub(super) fn resolve(
     net.lan_segment(cx);
     net.wan(cx, nodes)?;
     net.assign(nodes, &hosts);
-    matrix::apply(cx, names, seeds, nodes, &mut net.links)?;
+    matrix::apply(cx, names, nodes, &mut net.links)?;
     if let Some(placed) = placed {
         placed.apply(cx, nodes, &mut net)?;
     }
