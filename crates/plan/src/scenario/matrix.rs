@@ -1,6 +1,7 @@
 //! Matrices in text files, as measurements publish them: squares, and lists of pairs.
 
 mod layout;
+mod named;
 
 use super::table::{Lines, Problem, is_value, rate_unit, unit_of, with_unit};
 use hcddl_domain::OptionError;
@@ -27,6 +28,19 @@ pub(super) struct Told<'a> {
 pub(super) struct Matrix {
     pub names: Vec<String>,
     pub rows: Vec<Vec<Option<String>>>,
+}
+
+impl Matrix {
+    /// What was measured one way only counts for both.
+    fn mirrored(mut self) -> Self {
+        let count = self.names.len();
+        for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
+            if self.rows[from][to].is_none() {
+                self.rows[from][to] = self.rows[to][from].clone();
+            }
+        }
+        self
+    }
 }
 
 /// Reads one.
@@ -57,6 +71,9 @@ pub(super) fn read(text: &str, told: &Told<'_>) -> Result<Matrix, Problem> {
     if let (Some(from), Some(to)) = (place("source"), place("destination")) {
         let avg = place("avg").ok_or((lines.heading_line, "no column `avg`".to_owned()))?;
         return pairs(&lines, [from, to, avg], "avg", "ms", Some(true), told, true);
+    }
+    if let Some(matrix) = named::read(&lines, told)? {
+        return Ok(matrix);
     }
     let width = lines.rows().next().map_or(0, |(_, fields)| fields.len());
     let count = lines.rows().count();
@@ -199,10 +216,9 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
             return Err((*line, message));
         }
         let values = order.iter().enumerate().map(|(j, at)| match fields[skipped + at] {
-            field if i == j && is_blank(field) => Ok(None),
+            field if is_blank(field) => Ok(None),
             // A place's rate to itself is nothing that anybody measures.
             _ if i == j && told.of == Of::Rate => Ok(None),
-            "" => Err((*line, format!("column {}: no value between two sites", at + skipped + 1))),
             field => reader.value(*line, at + skipped + 1, field).map(Some),
         });
         matrix.rows.push(values.collect::<Result<_, _>>()?);
@@ -224,7 +240,7 @@ fn squares(lines: &Lines<'_>, told: &Told<'_>) -> Result<Matrix, Problem> {
         }
     }
     unique(&matrix.names).map_err(|problem| (lines.heading_line.max(1), problem))?;
-    Ok(matrix)
+    Ok(matrix.mirrored())
 }
 
 /// A list of pairs; of pairs that come several times the mean, where that is usual.
@@ -272,11 +288,10 @@ fn pairs(
             Of::Rate => Rate(mean).to_string(),
         }
     };
-    // What was measured one way only counts for both.
-    let of = |i: usize, j: usize| found.get(&(i, j)).or_else(|| found.get(&(j, i))).copied().map(shown);
+    let of = |i: usize, j: usize| found.get(&(i, j)).copied().map(shown);
     let n = names.len();
     let rows = (0..n).map(|i| (0..n).map(|j| of(i, j)).collect()).collect();
-    Ok(Matrix { names, rows })
+    Ok(Matrix { names, rows }.mirrored())
 }
 
 fn unique(names: &[String]) -> Result<(), String> {
@@ -308,6 +323,11 @@ mod tests {
     fn squares_and_pairs_are_read() {
         for (text, expected) in [
             ("rtt_ms,a,b\na,0,4\nb,6,0\n", "a b: 0ns 2ms / 3ms 0ns"),
+            ("rtt_ms,a,b\na,0,\nb,,0\n", "a b: 0ns - / - 0ns"),
+            (
+                "rtt_ms,a,b,c\na,,4,2\nb,6,,\nd,8,,N/A\n",
+                "a b d c: - 2ms 4ms 1ms / 3ms - - - / 4ms - - - / 1ms - - -",
+            ),
             ("latency_us;a;b\na;-;4\nb;6;\n", "a b: - 4us / 6us -"),
             ("rtt_ms,b,a\na,4,0\nb,0,6\n", "a b: 0ns 2ms / 3ms 0ns"),
             ("latency_ms,a,b\n0,4\n6,0\n", "a b: 0ns 4ms / 6ms 0ns"),
@@ -348,9 +368,7 @@ mod tests {
     fn mistakes_have_lines_and_columns() {
         for (text, line, part) in [
             ("rtt_ms,a,b\na,0,4\nb,6\n", 3, "1 values where the matrix has 2 lines"),
-            ("rtt_ms,a,b,c\na,0,4,1\nb,6,0,1\n", 2, "3 values where the matrix has 2 lines"),
             ("rtt_ms,a,b\na,0,-4\nb,6,0\n", 2, "column 3: the duration `-4ms` is negative"),
-            ("rtt_ms,a,b\na,0,\nb,,0\n", 2, "column 3: no value between two sites"),
             ("rtt_ms,a,a\na,0,1\na,6,0\n", 1, "two sites are named `a`"),
             ("rtt_ms,a,b\na,0,1\nc,6,0\n", 1, "`b` in the header but `c` in the first column"),
             ("rtt_parsec,a,b\na,0,1\nb,6,0\n", 2, "column 2: unknown unit `parsec`"),
