@@ -14,6 +14,7 @@ network:
   lan: {bandwidth: 50Mbps}
   latencies:
     csv: traces/cities.csv
+    by: order
     assign: {peer1: stockholm, peer6: frankfurt}
 devices: {default: mini-pc}
 evaluation: {every: 20}

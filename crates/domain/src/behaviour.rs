@@ -52,6 +52,10 @@ pub enum Legacy {
     OwnRoundTrips,
     /// A policy's `sgd` without a rate takes 0.1 of deltas and models too.
     OneDefaultRate,
+    /// Workers take the rows of a matrix in order, wherever their server is assigned.
+    ScatteredWorkers,
+    /// The runs of a study evaluate every ten commits by default.
+    StudiesCountCommits,
 }
 
 impl Legacy {
@@ -70,7 +74,10 @@ impl Legacy {
             | Self::SplitsByPosition
             | Self::UnsaltedNoise
             | Self::UncheckedSearch => Revision::THIRD,
-            Self::OwnRoundTrips | Self::OneDefaultRate => Revision::FOURTH,
+            Self::OwnRoundTrips
+            | Self::OneDefaultRate
+            | Self::ScatteredWorkers
+            | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }
 }

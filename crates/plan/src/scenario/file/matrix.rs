@@ -18,7 +18,8 @@ pub struct MatrixFile {
     pub unit: Option<String>,
     /// Whether latencies are round-trip times, which are halved. Required unless the header says `rtt` or `latency`.
     pub round_trip: Option<bool>,
-    /// How nodes that are not in `assign` are mapped to sites. Default: `order`, if there are enough sites.
+    /// How nodes that are not in `assign` are mapped to sites. Default: workers stay on the LAN of a server that is
+    /// assigned, and other nodes take the sites in `order`.
     pub by: Option<MatrixByFile>,
     /// Sites of individual nodes, by name or by index from 0.
     pub assign: BTreeMap<String, Value>,

@@ -2,10 +2,11 @@
 
 use super::Resolver;
 use super::names::{Names, some_of};
-use crate::plan::{LinkPlan, NodePlan};
+use crate::plan::{LinkPlan, NodePlan, Role};
 use crate::scenario::file::{MatrixByFile, MatrixFile};
 use crate::scenario::table::with_unit;
 use hcddl_cluster::net::latency::Constant;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_domain::table::nearest;
 use hcddl_domain::units::{Duration, Rate};
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 /// Gives every link the latency and the rate between the places of its ends, in each direction.
 pub(super) fn apply(
-    cx: &Resolver<'_>,
+    cx: &mut Resolver<'_>,
     names: &Names<'_>,
     nodes: &mut [NodePlan],
     links: &mut Vec<LinkPlan>,
@@ -37,6 +38,15 @@ pub(super) fn apply(
     if latencies.is_none() && rates.is_none() {
         return Ok(());
     }
+    cx.warnings.extend(
+        latencies
+            .as_ref()
+            .zip(file.latencies.as_ref())
+            .and_then(|(matrix, file)| matrix.warning(file, nodes)),
+    );
+    cx.warnings.extend(
+        rates.as_ref().zip(file.rates.as_ref()).and_then(|(matrix, file)| matrix.warning(file, nodes)),
+    );
     let mut made = Made { links, indices: BTreeMap::new() };
     for i in 0..nodes.len() {
         let between = |from: usize, to: usize| -> Result<Between, UserError> {
@@ -132,9 +142,34 @@ struct Matrix<T> {
     names: Vec<String>,
     rows: Vec<Vec<Option<T>>>,
     places: Vec<usize>,
+    follows: Followers,
 }
 
+/// Workers and their servers, by index.
+type Followers = BTreeMap<usize, usize>;
+
 impl<T: Copy> Matrix<T> {
+    /// Where nodes went by default, if that is unlikely to be meant.
+    fn warning(&self, file: &MatrixFile, nodes: &[NodePlan]) -> Option<String> {
+        let path = &self.path;
+        if self.follows.len() + 1 == nodes.len() {
+            return Some(format!(
+                "`{path}` has no effect: all workers stay at their server's site; list them in `assign`, or set `by`"
+            ));
+        }
+        let is_in_order = |index: &usize| {
+            !self.follows.contains_key(index) && !file.assign.contains_key(nodes[*index].name.as_str())
+        };
+        let is_tree = nodes.iter().any(|node| node.depth > 1);
+        let index = (0..nodes.len())
+            .rfind(is_in_order)
+            .filter(|_| file.by.is_none() && (is_tree || !file.assign.is_empty()))?;
+        Some(format!(
+            "`{path}`: nodes outside `assign` take the sites in order, so `{}` is at `{}`; workers stay with a server that is assigned, and `by: order` confirms the order",
+            nodes[index].name, self.names[self.places[index]]
+        ))
+    }
+
     /// The places of two nodes, in the order of the matrix.
     fn pair(&self, a: usize, b: usize) -> [String; 2] {
         let (a, b) = (self.places[a], self.places[b]);
@@ -149,6 +184,10 @@ impl<T: Copy> Matrix<T> {
         from: usize,
         to: usize,
     ) -> Result<Option<T>, UserError> {
+        // They are on their server's LAN, whatever the diagonal says.
+        if self.follows.get(&from) == Some(&to) || self.follows.get(&to) == Some(&from) {
+            return Ok(None);
+        }
         let (a, b) = (self.places[from], self.places[to]);
         let found = self.rows[a][b];
         if found.is_none() && a != b {
@@ -221,14 +260,35 @@ fn matrix<T>(
         };
         rows.push(row.iter().enumerate().map(cell).collect::<Result<_, _>>()?);
     }
-    let places = places(world, (file.by, &file.assign), &names, &path, "matrix")?;
-    Ok(Some(Matrix { path, names, rows, places }))
+    let follows = followers(world, file, &names);
+    let places = places(world, (file.by, &file.assign), &follows, &names, &path, "matrix")?;
+    Ok(Some(Matrix { path, names, rows, places, follows }))
+}
+
+/// The workers that nothing places, which stay with their server.
+fn followers(world: &World<'_>, file: &MatrixFile, sites: &[String]) -> Followers {
+    if world.cx.source.behaviour.has(Legacy::ScatteredWorkers) {
+        return Followers::new();
+    }
+    let server = |(index, node): (usize, &NodePlan)| {
+        let name = node.name.as_str();
+        let server =
+            node.parent.filter(|_| node.role == Role::Worker && !file.assign.contains_key(name))?.index();
+        let stays = match file.by {
+            None => file.assign.contains_key(world.nodes[server].name.as_str()),
+            Some(MatrixByFile::Name) => node.depth > 1 && !sites.iter().any(|site| site == name),
+            Some(MatrixByFile::Order | MatrixByFile::Random) => false,
+        };
+        stays.then_some((index, server))
+    };
+    world.nodes.iter().enumerate().filter_map(server).collect()
 }
 
 /// The place of each node, in a matrix or another thing that has places.
 pub(super) fn places(
     world: &World<'_>,
     (by, assign): (Option<MatrixByFile>, &BTreeMap<String, Value>),
+    follows: &Followers,
     names: &[String],
     path: &str,
     what: &str,
@@ -252,9 +312,9 @@ pub(super) fn places(
         let found = place(&text).or(number).ok_or_else(|| unknown(&path, &text))?;
         assigned.insert(id.index(), found);
     }
-    let left = nodes.len() - assigned.len();
+    let is_beyond = (n..nodes.len()).any(|i| !assigned.contains_key(&i) && !follows.contains_key(&i));
     let by = by.unwrap_or(MatrixByFile::Order);
-    if by == MatrixByFile::Order && left > 0 && nodes.len() > n {
+    if by == MatrixByFile::Order && is_beyond {
         let message = format!("a {what} of {n} sites for {} nodes", nodes.len());
         let allowed = format!("at most {n} nodes when they are assigned in order");
         let next = "write `by: random`, or give every node a site with `assign`";
@@ -263,6 +323,7 @@ pub(super) fn places(
     let drawn =
         if by == MatrixByFile::Random { random(cx.hardware_seed(), n, nodes.len()) } else { Vec::new() };
     (0..nodes.len())
+        .map(|i| follows.get(&i).copied().unwrap_or(i))
         .map(|i| match (assigned.get(&i), by) {
             (Some(place), _) => Ok(*place),
             (None, MatrixByFile::Order) => Ok(i),

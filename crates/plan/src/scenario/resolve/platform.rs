@@ -53,7 +53,7 @@ pub(super) fn read(world: &World<'_>) -> Result<Option<Placed>, UserError> {
         cx.source.error(&format!("{path}.xml"), format!("line {line} of it: {problem}"), allowed, "")
     })?;
     let names: Vec<String> = platform.hosts.iter().map(|host| host.name.clone()).collect();
-    let host_of = places(world, (file.by, &file.assign), &names, path, "platform")?;
+    let host_of = places(world, (file.by, &file.assign), &Default::default(), &names, path, "platform")?;
     Ok(Some(Placed { platform, host_of }))
 }
 
