@@ -5,10 +5,12 @@ use super::file::TraceRecordFile;
 use super::table::{Lines, Problem, rate_unit, unit_of, with_unit};
 use super::traces::{LATENCIES, ROUND_TRIPS, TIMES};
 use hcddl_domain::units::{Duration, Rate};
+use std::collections::BTreeMap;
 
 /// What a column holds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Quantity {
+    Client,
     Time,
     /// The key of a record that it becomes: `rate`, `up`, `down`.
     Rate(&'static str),
@@ -27,13 +29,43 @@ const RATES: [&str; 4] = ["rate", "bandwidth", "bw", "throughput"];
 const UPS: [&str; 4] = ["up", "uplink", "upload", "tx"];
 const DOWNS: [&str; 4] = ["down", "downlink", "download", "rx"];
 const STATES: [&str; 4] = ["available", "availability", "state", "online"];
-const ALLOWED: &str = "`time_s`, `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms`, `available`";
+const CLIENTS: [&str; 12] = [
+    "client",
+    "client_id",
+    "cid",
+    "id",
+    "node",
+    "node_id",
+    "worker",
+    "worker_id",
+    "device",
+    "device_id",
+    "host",
+    "peer",
+];
+const ALLOWED: &str =
+    "`time_s`, `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms`, `available`, `client`";
 
 /// Records as a scenario may write them, in order of time.
 ///
 /// # Errors
 /// The line and what is wrong with it: a column that is not known, no unit, no value, a time that does not grow.
 pub(super) fn records(text: &str) -> Result<impl Iterator<Item = Result<TraceRecordFile, Problem>>, Problem> {
+    Ok(rows(text)?.map(|row| Ok(row?.record)))
+}
+
+/// A record, and whose it is if a column says so.
+pub(super) struct Row<'a> {
+    pub client: Option<&'a str>,
+    pub record: TraceRecordFile,
+}
+
+pub(super) fn names_clients(text: &str) -> bool {
+    rows(text).is_ok_and(|mut rows| matches!(rows.next(), Some(Ok(Row { client: Some(_), .. }))))
+}
+
+/// As [`records`]. Times increase for each client by itself.
+pub(super) fn rows(text: &str) -> Result<impl Iterator<Item = Result<Row<'_>, Problem>>, Problem> {
     let lines = Lines::of(text)?;
     let Some(heading) = &lines.heading else {
         return Err((1, format!("expected a header such as `time_s,rate_mbit`; columns: {ALLOWED}")));
@@ -46,18 +78,19 @@ pub(super) fn records(text: &str) -> Result<impl Iterator<Item = Result<TraceRec
     if lines.rows().next().is_none() {
         return Err((lines.heading_line, "the file has a header but no records".to_owned()));
     }
-    let mut before: Option<Duration> = None;
+    let client_column = columns.iter().position(|column| column.quantity == Quantity::Client);
+    let mut before: BTreeMap<Option<&str>, Duration> = BTreeMap::new();
     Ok(lines.rows().map(move |(line, fields)| {
         let record = record(&columns, &fields).map_err(|problem| (line, problem))?;
         let at = record.at;
-        if let Some(before) = before.filter(|before| at <= *before) {
+        let client = client_column.map(|column| fields[column]);
+        if let Some(before) = before.insert(client, at).filter(|before| at <= *before) {
             return Err((
                 line,
                 format!("the time {at} does not follow {before} on the line before; times must increase"),
             ));
         }
-        before = Some(at);
-        Ok(record)
+        Ok(Row { client, record })
     }))
 }
 
@@ -72,6 +105,7 @@ fn column(name: &str) -> Result<Column<'_>, String> {
             .or_else(|| of(&LATENCIES, Quantity::Latency))
             .or_else(|| of(&ROUND_TRIPS, Quantity::RoundTrip))
             .or_else(|| of(&STATES, Quantity::Available))
+            .or_else(|| of(&CLIENTS, Quantity::Client))
     };
     if let Some(quantity) = known(name) {
         let unit = if name.eq_ignore_ascii_case("seconds") { "s" } else { "" };
@@ -80,7 +114,7 @@ fn column(name: &str) -> Result<Column<'_>, String> {
     let shown = name.escape_debug();
     let unknown = || format!("unknown column `{shown}`; allowed: {ALLOWED}");
     let (stem, unit) = unit_of(name).ok_or_else(unknown)?;
-    let quantity = known(stem).ok_or_else(unknown)?;
+    let quantity = known(stem).filter(|quantity| *quantity != Quantity::Client).ok_or_else(unknown)?;
     let (fits, unit, units) = match quantity {
         Quantity::Rate(_) => {
             let unit = rate_unit(unit);
@@ -132,6 +166,7 @@ fn record(columns: &[Column<'_>], fields: &[&str]) -> Result<TraceRecordFile, St
         // Through its canonical text, so that it has the same bits as in a stored list of records.
         let rate = || text.parse::<Rate>().and_then(|rate| rate.to_string().parse()).map(Some).map_err(wrong);
         match column.quantity {
+            Quantity::Client => {}
             Quantity::Time => record.at = duration()?,
             Quantity::Latency => record.latency = Some(duration()?),
             Quantity::RoundTrip => record.latency.insert(duration()?).0.0 /= 2,

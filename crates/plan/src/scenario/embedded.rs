@@ -57,6 +57,10 @@ impl Hasher {
         let rest = &json[values.byte_offset()..];
         // An entry of `traces` has both keys, an injection only one.
         if let Some(rest) = rest.strip_prefix(",\"records\":[]") {
+            // Records do not hold their clients, so such a trace counts as its text.
+            if columns::names_clients(&csv) {
+                return None;
+            }
             self.list("\"csv\":null,\"records\":[", columns::records(&csv).ok()?.flatten());
             return Some(rest);
         }

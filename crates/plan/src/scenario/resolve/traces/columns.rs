@@ -68,7 +68,12 @@ impl States {
 }
 
 /// What a trace says.
-pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, UserError> {
+pub(super) fn columns(
+    cx: &Resolver<'_>,
+    file: &TraceFile,
+    path: &str,
+    origin: Span,
+) -> Result<Columns, UserError> {
     let key = |name: &str| format!("{path}.{name}");
     if let Some(csv) = file.csv.as_ref().filter(|csv| !embedded::is_text(csv)) {
         let message = format!("the records in `{csv}` have not been read");
@@ -89,7 +94,7 @@ pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result
         let message = "this option applies only to records that repeat";
         return Err(cx.source.error(&key("random_start"), message, "with `repeat: true`", ""));
     }
-    let mut columns = recorded(cx, file, path)?;
+    let mut columns = recorded(cx, file, path, origin)?;
     let mut twice = None;
     for (name, pick, column) in [
         ("rate", &file.rate, &mut columns.rate),
@@ -123,13 +128,14 @@ pub(super) fn columns(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result
 /// A trace that begins later has times since 1970.
 const SINCE_1970: Span = Span(1_000_000_000 * 1_000_000_000);
 
+/// The time of the first record, if it counts from 1970. All such traces begin with the first of them.
+pub(super) fn unix_start(trace: &TraceFile) -> Option<Span> {
+    Some(embedded::records(trace).next()?.ok()?.at.0).filter(|first| *first >= SINCE_1970)
+}
+
 /// The columns of the records.
-fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str) -> Result<Columns, UserError> {
-    let first = |trace: &TraceFile| {
-        Some(embedded::records(trace).next()?.ok()?.at.0).filter(|first| *first >= SINCE_1970)
-    };
-    // All traces since 1970 begin with the first of them.
-    let start = first(file).and_then(|_| cx.file.traces.iter().filter_map(first).min()).unwrap_or(Span::ZERO);
+fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str, origin: Span) -> Result<Columns, UserError> {
+    let start = if unix_start(file).is_some() { origin } else { Span::ZERO };
     let [mut rate, mut up, mut down] = ["rate", "up", "down"].map(Column::new);
     let (mut latency, mut available) = (Column::new("latency"), Column::new("available"));
     for record in embedded::records(file) {

@@ -1,5 +1,6 @@
 //! What changes over time: whose, and from which records or generator.
 
+mod clients;
 mod columns;
 mod place;
 
@@ -33,9 +34,16 @@ pub(super) fn resolve(
     nodes: &mut [NodePlan],
 ) -> Result<(Vec<TracePlan>, Vec<Injection>), UserError> {
     let mut found = Found::default();
+    let mut files = Vec::new();
     for (i, file) in cx.file.traces.iter().enumerate() {
-        let columns = columns(cx, file, &format!("traces.{i}"))?;
-        found.entry(cx, world, nodes, (i, file), &columns)?;
+        files.extend(
+            clients::split(cx, world, nodes, file, &format!("traces.{i}"))?.into_iter().map(|file| (i, file)),
+        );
+    }
+    let origin = files.iter().filter_map(|(_, file)| columns::unix_start(file)).min().unwrap_or(Span::ZERO);
+    for (i, file) in files {
+        let columns = columns(cx, &file, &format!("traces.{i}"), origin)?;
+        found.entry(cx, world, nodes, (i, &file), &columns)?;
     }
     for trace in &found.traces {
         // Who is away when the run begins has not been there before.
