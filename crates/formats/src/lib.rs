@@ -1,6 +1,7 @@
 //! Readers of Parquet, workbooks, images, HDF5, NumPy arrays and pickles. A program that links this crate, as with
 //! `use hcddl_formats as _`, has them in every dataset of its registry.
 
+mod dictionary;
 mod durations;
 mod hdf5;
 mod images;
@@ -21,6 +22,7 @@ const READERS: Readers = Readers {
     image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
     floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),
     cifar_pickle: pickle::read,
+    dictionary_pickle: dictionary::read,
     tff: hdf5::read,
     npy_head: |mut from| npy::read(&mut from),
     npz: |path| Ok(Box::new(npz::Npz::open(path)?)),

@@ -9,18 +9,33 @@ use std::path::Path;
 
 const ALLOWED: &str = "a batch of CIFAR's Python version";
 
+/// `growth` is the memory that its values take, as a multiple of the file's size.
+pub(super) fn parse(
+    path: &Path,
+    options: DeOptions,
+    growth: u64,
+    allowed: &str,
+) -> Result<Value, OptionError> {
+    let bytes = path.metadata().map_or(0, |file| file.len());
+    hcddl_data::memory::ensure(bytes.saturating_mul(growth), &format!("`{}`", path.display()))?;
+    serde_pickle::value_from_reader(open(path)?, options.replace_unresolved_globals()).map_err(|error| {
+        let message = match error {
+            Error::Eval(ErrorCode::EOFWhileParsing, _) => "is truncated".to_owned(),
+            // The parser also says this of a nested container that is used twice.
+            Error::Syntax(ErrorCode::Recursive) => {
+                "uses one list or dictionary in several places; save a `copy.deepcopy` of each entry"
+                    .to_owned()
+            }
+            error => format!("is not a pickle: {}", hcddl_domain::text::in_cell(&error.to_string(), 100)),
+        };
+        wrong(path, &message, allowed)
+    })
+}
+
 /// Appends a batch, whose labels are stored under `key`.
 pub(super) fn read(path: &Path, key: &str, classes: u8, to: &mut Images) -> Result<(), OptionError> {
     let invalid = |message: String| wrong(path, &message, ALLOWED);
-    let bytes = path.metadata().map_or(0, |file| file.len());
-    hcddl_data::memory::ensure(bytes.saturating_mul(2), &format!("`{}`", path.display()))?;
-    let batch = serde_pickle::value_from_reader(open(path)?, DeOptions::new().replace_unresolved_globals());
-    let batch = batch.map_err(|error| match error {
-        Error::Eval(ErrorCode::EOFWhileParsing, _) => invalid("is truncated".to_owned()),
-        error => {
-            invalid(format!("is not a pickle: {}", hcddl_domain::text::in_cell(&error.to_string(), 100)))
-        }
-    })?;
+    let batch = parse(path, DeOptions::new(), 2, ALLOWED)?;
     let Some(Value::List(labels)) = entry(&batch, key) else {
         return Err(invalid(format!("has no list `{key}`")));
     };

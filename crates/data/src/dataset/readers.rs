@@ -25,6 +25,8 @@ pub struct Readers {
     pub floor_plan: fn(&Path) -> Opened<dyn Image>,
     /// Appends a batch of CIFAR's Python version.
     pub cifar_pickle: fn(&Path, labels: &str, classes: u8, &mut CifarImages) -> Result<(), OptionError>,
+    /// The entries of a pickled dictionary that have the lowest keys.
+    pub dictionary_pickle: fn(&Path, count: usize) -> Result<Entries, OptionError>,
     /// Visits each client of an HDF5 file of TensorFlow Federated, in the order of their names.
     pub tff: fn(&Path, images: &str, VisitClient<'_>) -> Result<(), OptionError>,
     pub npy_head: fn(&mut dyn Read) -> io::Result<NpyHead>,
@@ -41,6 +43,13 @@ impl Readers {
     pub(super) fn of(format: &str, path: &Path) -> Result<&'static Self, OptionError> {
         Self::linked(&format!("{format}, such as `{}`", path.display()))
     }
+}
+
+/// The beginning of a dictionary, as plain data.
+#[derive(Debug)]
+pub struct Entries {
+    pub first: serde_json::Map<String, serde_json::Value>,
+    pub total: usize,
 }
 
 /// An upright, opaque image.

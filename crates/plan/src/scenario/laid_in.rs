@@ -1,31 +1,43 @@
 //! Files that a scenario names, read and laid into what was written in their places: what `resolve` sees has no files.
 
+mod measurements;
+
 use super::load::read as text_of;
 use super::matrix::{self, Of, Told};
+use super::measured::Purpose;
+use super::measured::fedscale::Pickles;
 use super::platform::Platform;
 use super::table::Lines;
-use super::{Source, assignment, columns, device_table, devices, embedded, graphs, robots, traces};
+use super::{Source, assignment, device_table, embedded, graphs, robots, traces};
 use hcddl_domain::error::UserError;
+use measurements::Measurements;
 use serde_json::{Map, Value};
 use std::path::Path;
 
-/// Reads all of them.
+/// Reads all of them, and returns what the user should know about them.
 ///
 /// # Errors
 /// [`UserError`] when one cannot be read or is not understood.
-pub(super) fn read(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
+pub(super) fn read(
+    source: &Source,
+    value: &mut Value,
+    folder: &Path,
+    pickles: &Pickles,
+) -> Result<Vec<String>, UserError> {
+    let mut files = Measurements { source, folder, pickles, notes: Vec::new() };
     if let Some(topology) = value.get_mut("topology") {
         read_topology(source, topology, "topology", folder)?;
     }
     if value.pointer("/topology/along").is_some() {
         robots::read(source, value, folder)?;
     }
-    read_traces(source, value, folder)?;
+    files.traces(value)?;
     read_matrices(source, value, folder)?;
     read_mixing(source, value, folder)?;
     read_platform(source, value, folder)?;
-    read_devices(source, value, folder)?;
-    read_samples(source, value, "", folder)
+    files.devices(value)?;
+    read_samples(&mut files, value, "")?;
+    Ok(files.notes)
 }
 
 /// The text of a file that stands at a key path, in which there is `what`.
@@ -118,37 +130,6 @@ pub(super) fn read_topology(
     Ok(())
 }
 
-/// Replaces `csv: FILE` of each trace by the file's text.
-fn read_traces(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
-    let Some(Value::Array(traces)) = value.get_mut("traces") else { return Ok(()) };
-    for (i, trace) in traces.iter_mut().enumerate() {
-        let Some(map) = trace.as_object_mut() else { continue };
-        let Some(Value::String(name)) = map.get("csv") else { continue };
-        if embedded::is_text(name) {
-            continue;
-        }
-        let path = format!("traces.{i}.csv");
-        if map.contains_key("records") {
-            let message = "both a file and records are given";
-            return Err(source.error(&path, message, "`csv` or `records`", "leave one out"));
-        }
-        let text = text(source, &path, folder, name, "trace")?;
-        let checked =
-            columns::records(&text).and_then(|mut records| records.try_for_each(|record| record.map(drop)));
-        checked.map_err(|(line, problem)| {
-            let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
-            source.error(
-                &path,
-                message,
-                "",
-                "each line has a time and the value from then on, as in `1.5,20`",
-            )
-        })?;
-        map.insert("csv".to_owned(), text.into());
-    }
-    Ok(())
-}
-
 /// Replaces the name of a file with mixing weights by its rows.
 fn read_mixing(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
     let path = "peers.mixing";
@@ -234,35 +215,9 @@ fn read_platform(source: &Source, value: &mut Value, folder: &Path) -> Result<()
     Ok(())
 }
 
-/// Replaces the file of a list of devices by what it says.
-fn read_devices(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
-    let Some(Value::Object(map)) = value.get_mut("devices").and_then(|devices| devices.get_mut("list"))
-    else {
-        return Ok(());
-    };
-    let Some(Value::String(name)) = map.get("file") else { return Ok(()) };
-    let path = "devices.list.file";
-    if map.contains_key("devices") {
-        return Err(source.error(
-            path,
-            "both a file and devices are given",
-            "`file` or `devices`",
-            "leave one out",
-        ));
-    }
-    let text = text(source, path, folder, name, "devices")?;
-    let read = devices::read(&text).map_err(|(line, problem)| {
-        let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
-        let next = "a header gives the units: `device_id,compute_ms,bandwidth_kbps`";
-        source.error(path, message, "", next)
-    })?;
-    map.shift_remove("file");
-    map.insert("devices".to_owned(), read.into());
-    Ok(())
-}
-
 /// Replaces `csv: FILE` of a measured distribution, wherever one is written, by the file's samples.
-fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -> Result<(), UserError> {
+fn read_samples(files: &mut Measurements<'_>, value: &mut Value, path: &str) -> Result<(), UserError> {
+    let Measurements { source, folder, .. } = *files;
     let below = |key: &str| if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") };
     if path == "partition" {
         read_assignment(source, value, folder)?;
@@ -272,7 +227,7 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
             let Some(Value::String(name)) = map.get("csv") else { return Ok(()) };
             let path = below("csv");
             let file = folder.join(name);
-            let text = text(source, &path, folder, name, "samples")?;
+            let text = files.table(&path, name, Purpose::LatencySamples)?.csv;
             let samples = traces::samples(&text).map_err(|(line, problem)| {
                 let message = format!("line {line} of `{}`: {problem}", file.display());
                 let allowed = "a duration with its unit first on each line, as in `12.5ms`";
@@ -293,7 +248,7 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
                 return Ok(());
             }
             let (path, file) = (below("csv"), folder.join(name));
-            let text = text(source, &path, folder, name, "trace")?;
+            let text = files.table(&path, name, Purpose::LatencyTrace)?.csv;
             traces::records(&text).map_err(|(line, problem)| {
                 let message = format!("line {line} of `{}`: {problem}", file.display());
                 let allowed = "a time in seconds and a latency in milliseconds on each line, as in `1.5,20`";
@@ -321,12 +276,12 @@ fn read_samples(source: &Source, value: &mut Value, path: &str, folder: &Path) -
             device_table::open(Path::new(&source.file), value)
         }
         Value::Object(map) => {
-            map.iter_mut().try_for_each(|(key, value)| read_samples(source, value, &below(key), folder))
+            map.iter_mut().try_for_each(|(key, value)| read_samples(files, value, &below(key)))
         }
         Value::Array(items) => items
             .iter_mut()
             .enumerate()
-            .try_for_each(|(i, value)| read_samples(source, value, &below(&i.to_string()), folder)),
+            .try_for_each(|(i, value)| read_samples(files, value, &below(&i.to_string()))),
         _ => Ok(()),
     }
 }

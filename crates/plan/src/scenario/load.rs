@@ -3,6 +3,7 @@
 use super::compat::{self, Given};
 use super::data_files::{data_dir, forget_data_dir, own_files, sites_dir};
 use super::file::ScenarioFile;
+use super::measured::fedscale::Pickles;
 use super::{Source, Written, aliases, laid_in, schema};
 use crate::plan::schedule::ScheduleFile;
 use hcddl_domain::Pick;
@@ -14,6 +15,7 @@ use serde_json::Value;
 use std::cell::RefCell;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// Reads a scenario and the topology file that it names; makes its paths relative to the working directory.
 /// `sets` are `--set path=value` options.
@@ -36,6 +38,7 @@ pub struct Base {
     foreign: bool,
     /// What its reader should know.
     notes: Vec<String>,
+    pickles: Arc<Pickles>,
 }
 
 impl Base {
@@ -54,13 +57,14 @@ impl Base {
                 name: None,
                 foreign,
                 notes: Vec::new(),
+                pickles: Arc::default(),
             });
         }
         let (source, value) = compat::read(&path.display().to_string(), &read(path)?)?;
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         let name = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let foreign = compat::system_of(&value).is_some();
-        Ok(Self { source, value, folder, name, foreign, notes: Vec::new() })
+        Ok(Self { source, value, folder, name, foreign, notes: Vec::new(), pickles: Arc::default() })
     }
 
     /// The scenarios that a configuration of another system means, where they are several: each on its own.
@@ -81,6 +85,7 @@ impl Base {
                 name: Some(meant.name.clone()),
                 foreign: true,
                 notes,
+                pickles: Arc::default(),
             }
         };
         Ok((import.meant.len() > 1).then(|| import.meant.iter().map(part).collect()))
@@ -96,6 +101,7 @@ impl Base {
             name: Some(name.to_owned()),
             foreign: false,
             notes: Vec::new(),
+            pickles: Arc::default(),
         }
     }
 
@@ -119,13 +125,14 @@ impl Base {
         &self,
         change: impl FnOnce(&mut Source, &mut Value) -> Result<(), UserError>,
     ) -> Result<Written, UserError> {
-        let Self { source, value, folder, name, foreign, notes } = self.clone();
+        let Self { source, value, folder, name, foreign, mut notes, pickles } = self.clone();
         let mut elsewhere = None;
         let mut written = interpret(source, value, change, |source, value| {
             if foreign && !source.is_set("data_dir") {
                 elsewhere = forget_data_dir(value, &folder);
             }
-            laid_in::read(source, value, &folder)
+            notes.extend(laid_in::read(source, value, &folder, &pickles)?);
+            Ok(())
         })?;
         written.notes.extend(notes.into_iter().chain(elsewhere));
         let file = &mut written.file;

@@ -25,6 +25,7 @@ mod laid_in;
 mod learner;
 pub mod load;
 mod matrix;
+mod measured;
 mod platform;
 mod pretrained;
 mod resolve;

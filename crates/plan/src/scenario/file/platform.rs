@@ -26,7 +26,7 @@ pub struct PlatformFile {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeviceListFile {
-    /// A CSV file with a header, or a JSON list or map of records, relative to the scenario. Fields: `device_id`;
+    /// A CSV file with a header, a JSON list or map of records, or FedScale's pickle, relative to the scenario. Fields: `device_id`;
     /// `compute_ms` (per sample, FedScale's `computation`) or `gflops`; `bandwidth_kbps` (FedScale's
     /// `communication`), `rate_mbit`, `up_mbit` or `down_mbit`.
     pub file: Option<String>,

@@ -19,13 +19,14 @@ pub struct TraceFile {
     #[serde(default)]
     pub line: LineFile,
     /// A CSV file, relative to the scenario. It needs an increasing `time_s` column and at least one of `rate_mbit`,
-    /// `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down).
+    /// `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down). A column `client` gives
+    /// each node its own records. The output of `ping`, a Mahimahi trace and FedScale's availability pickle are read too.
     #[serde(default)]
     pub csv: Option<String>,
     /// Inline records. Each applies until the next, and the trace has no effect before the first.
     #[serde(default)]
     pub records: Vec<TraceRecordFile>,
-    /// Restart the trace at the time of its last record.
+    /// Restart the trace at the time of its last record. Files of Mahimahi and FedScale repeat unless this is `false`.
     #[serde(default)]
     pub repeat: bool,
     /// Start each node at a random offset in a repeating trace, sampled with the interleaving seed.
@@ -85,8 +86,7 @@ pub struct TraceRecordFile {
     /// Download bandwidth. Simulation only.
     #[serde(default)]
     pub down: Option<Rate>,
-    /// One-way latency of all links of the nodes, also injected in deployments. It delays messages; the ramp-up of
-    /// transfers still follows the link's own latency.
+    /// One-way latency of all links of the nodes, also injected in deployments.
     #[serde(default)]
     pub latency: Option<Duration>,
     /// Whether the nodes are available. Simulation only.
