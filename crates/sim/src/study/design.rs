@@ -9,6 +9,7 @@ use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
 use super::models::Pins;
 use super::trial::Trial;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{NodeId, Seeds};
 use hcddl_learn::{Learner, Split};
@@ -48,6 +49,8 @@ pub struct Study<'a> {
     pub written: StudyWritten,
     /// For each level combination, which learner it needs for a data seed.
     classes: Vec<u32>,
+    /// For each level combination, the default of `evaluation.every` in per cent.
+    growths: Vec<Option<f64>>,
     /// The classes whose frozen weights depend on the init seed too.
     seeded: BTreeSet<u32>,
     /// Defaults and data of each level combination, with the first seeds.
@@ -141,6 +144,7 @@ impl<'a> Study<'a> {
             digest: String::new(),
             warnings: Vec::new(),
             classes: Vec::new(),
+            growths: Vec::new(),
             seeded: BTreeSet::new(),
             inputs: Vec::new(),
             restored: Vec::new(),
@@ -165,6 +169,8 @@ impl<'a> Study<'a> {
         let (mut plans, mut refusal) = (Vec::new(), None);
         let (mut models, mut memory_bytes) = (self.models.clone(), 0);
         let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
+        let counts_commits = Behaviour::of(self.provenance.revision()).has(Legacy::StudiesCountCommits);
+        let mut growths = Vec::new();
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.unpinned(&cell)?;
@@ -175,6 +181,12 @@ impl<'a> Study<'a> {
                 models.resolve(&mut written).map_err(|error| self.at(&cell, error))?;
             }
             let plan = self.resolve(&cell, &mut written)?;
+            let growth = super::resolution::percent(&cell, &written, &plan, self.target_accuracy.is_some())
+                .filter(|_| !counts_commits);
+            if let Some(percent) = growth {
+                written.evaluate_by_growth(percent);
+            }
+            growths.push(growth);
             warnings.extend(plan.warnings.iter().cloned());
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
             timing_only &= plan.timing_only;
@@ -226,6 +238,7 @@ impl<'a> Study<'a> {
         }
         (self.timing_only, self.models, self.memory_bytes) = (timing_only, models, memory_bytes);
         (self.classes, self.seeded) = (classes, seeded);
+        self.growths = growths;
         self.warnings = warnings.into_iter().collect();
         (self.inputs, self.refusal) = (inputs, refusal);
         self.digest = self.digest_of(hasher);
@@ -327,6 +340,14 @@ impl<'a> Study<'a> {
     /// # Errors
     /// What the scenario's reader refuses, with the level that it comes from.
     pub fn scenario(&self, cell: &Cell<'_>) -> Result<Written, UserError> {
+        let mut written = self.pinned(cell)?;
+        if let Some(Some(percent)) = self.growths.get(cell.combination as usize) {
+            written.evaluate_by_growth(*percent);
+        }
+        Ok(written)
+    }
+
+    fn pinned(&self, cell: &Cell<'_>) -> Result<Written, UserError> {
         let mut written = self.unpinned(cell)?;
         self.models.apply(&mut written);
         Ok(written)

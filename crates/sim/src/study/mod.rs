@@ -23,6 +23,7 @@ pub mod merge;
 mod models;
 pub mod outcome;
 pub mod queue;
+mod resolution;
 mod rows;
 pub mod summary;
 pub mod tables;

@@ -139,7 +139,7 @@ impl<'a> Study<'a> {
         for index in 0..self.inputs.len() {
             let cell = self.cell(index as u64 * self.runs_of_combination());
             let resolved =
-                self.provenance.defaults(dir, index)?.resolve(&mut self.scenario(&cell)?, self.registry);
+                self.provenance.defaults(dir, index)?.resolve(&mut self.pinned(&cell)?, self.registry);
             let (plan, defaults) = resolved.map_err(|error| self.at(&cell, error))?;
             corrected.extend(corrections(self.provenance.revision(), &plan));
             restored.push(defaults);
@@ -182,7 +182,7 @@ impl<'a> Study<'a> {
         let mut hasher = Hasher::default();
         for index in 0..self.inputs.len() as u64 {
             let cell = self.cell(index * self.runs_of_combination());
-            let mut written = self.scenario(&cell)?;
+            let mut written = self.unpinned(&cell)?;
             // That release left the paths of data files as they were written.
             if let Some(data) = self.data_as_written(&cell) {
                 written.file.data = data.into();
