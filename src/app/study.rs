@@ -143,7 +143,7 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
         None => hcddl_sim::study::file::read(&options.file, &sets)?,
     };
     let out = options.out.clone().unwrap_or_else(|| default_dir(&written.name(), options.shard));
-    let study = Study::in_dir(written, engine, cx.registry, &out)?;
+    let study = Study::in_dir(written, engine, cx.registry, &out, Default::default())?;
     study.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
     Ok((study, out))
 }

@@ -103,7 +103,9 @@ impl Keys {
             let message = format!("a scenario has no key `{path}`");
             return Err(source.error(at, message, self.0.join(", "), next_step));
         }
-        if let Some((key, why)) = REFUSED.iter().find(|(key, _)| *key == first) {
+        if let Some((key, why)) =
+            REFUSED.iter().find(|(key, _)| *key == first && path != super::added::HARDWARE)
+        {
             return Err(source.error(at, format!("`{key}` cannot be an axis: {why}"), "", "leave it out"));
         }
         Ok(())

@@ -1,13 +1,16 @@
 //! The design of a study: how many runs there are, and the plan of each.
 
 pub(super) mod continued;
+#[doc(hidden)]
+pub mod stage;
 
 use super::StudyError;
-use super::axis::{Axis, Level, axes};
+use super::axis::{Axis, Level};
 use super::duplicates;
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::identity::{Contents, identity};
 use super::models::Pins;
+use super::outline::Outline;
 use super::trial::Trial;
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::error::UserError;
@@ -20,6 +23,7 @@ use hcddl_plan::scenario::embedded::Hasher;
 use hcddl_plan::scenario::{self, Written};
 use hcddl_runtime::record::provenance::{Inputs, Provenance, code_fingerprint, fingerprints_with_code};
 use serde_json::{Value, json};
+use stage::{Grid, Stage, Variant};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -47,6 +51,10 @@ pub struct Study<'a> {
     pub warnings: Vec<String>,
     /// What was read.
     pub written: StudyWritten,
+    #[doc(hidden)]
+    pub outline: Outline,
+    variant: Variant,
+    tuned: Vec<Axis>,
     /// For each level combination, which learner it needs for a data seed.
     classes: Vec<u32>,
     /// For each level combination, the default of `evaluation.every` in per cent.
@@ -106,7 +114,7 @@ impl<'a> Study<'a> {
         options: StudyOptions,
         registry: &'a Registry,
     ) -> Result<Self, StudyError> {
-        Self::with_models(written, options, registry, Pins::default())
+        Self::with_models(written, options, registry, Pins::default(), Variant::default())
     }
 
     fn with_models(
@@ -114,8 +122,9 @@ impl<'a> Study<'a> {
         options: StudyOptions,
         registry: &'a Registry,
         models: Pins,
+        variant: Variant,
     ) -> Result<Self, StudyError> {
-        let axes = axes(&written.source, &written.file, &written.sets)?;
+        let Grid { axes, tuned, seeds, trial, outline } = Grid::new(&written, &variant)?;
         let file = &written.file;
         if let Some(target) = file.target_accuracy
             && !(target > 0.0 && target <= 1.0)
@@ -125,7 +134,6 @@ impl<'a> Study<'a> {
             return Err(written.source.error("target_accuracy", message, "above 0, up to 1", next).into());
         }
         let levels: Vec<u64> = axes.iter().map(|axis| axis.levels.len() as u64).collect();
-        let seeds = &file.seeds;
         let seed_counts = [&seeds.data, &seeds.init, &seeds.interleaving].map(|list| list.0.len() as u64);
         let runs = levels.iter().chain(&seed_counts).try_fold(1u64, |runs, count| runs.checked_mul(*count));
         let runs = runs.filter(|runs| *runs <= options.runs_max);
@@ -136,7 +144,10 @@ impl<'a> Study<'a> {
             memory_bytes: 0,
             question: file.question.clone(),
             axes,
-            seeds: seeds.clone(),
+            seeds,
+            tuned,
+            outline,
+            variant,
             target_accuracy: file.target_accuracy,
             keep: file.keep.clone(),
             timing_only: options.timing_only,
@@ -151,7 +162,7 @@ impl<'a> Study<'a> {
             refusal: None,
             live: std::sync::OnceLock::new(),
             provenance: Provenance::current(),
-            trial: Trial::of(&written)?,
+            trial,
             rows: Default::default(),
             written,
             registry,
@@ -171,10 +182,14 @@ impl<'a> Study<'a> {
         let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
         let counts_commits = Behaviour::of(self.provenance.revision()).has(Legacy::StudiesCountCommits);
         let mut growths = Vec::new();
+        let mut draws_hardware = false;
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.unpinned(&cell)?;
             self.hash(&mut hasher, combination, &identity(&written, &mut contents));
+            if let Some(hosts) = &self.variant.hosts {
+                hasher.text(&json!([hosts, written.file.deploy]).to_string());
+            }
             if written.unpinned_model().is_some() {
                 // Mistakes are reported before a download begins.
                 self.plan_of(&cell, &written)?;
@@ -187,12 +202,16 @@ impl<'a> Study<'a> {
                 written.evaluate_by_growth(percent);
             }
             growths.push(growth);
-            warnings.extend(plan.warnings.iter().cloned());
+            // Other levels may draw hardware. If none does, the seeds are reported as duplicates.
+            warnings.extend(
+                plan.warnings.iter().filter(|warning| !warning.starts_with("`seeds.hardware`")).cloned(),
+            );
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
             timing_only &= plan.timing_only;
+            draws_hardware |= plan.extension().hardware_follows_interleaving;
             let next = known.len() as u32;
             let class = *known.entry(learner_class(&plan, &written)).or_insert(next);
-            if class == next && class > 0 && self.trial.is_some() {
+            if class == next && class > 0 && self.trial.is_some() && self.tuned.is_empty() {
                 // Trials differ in neither data nor model, and loading these for each would take much of the budget.
                 prints.extend(prints.first().cloned());
                 seeded.insert(class);
@@ -239,6 +258,7 @@ impl<'a> Study<'a> {
         (self.timing_only, self.models, self.memory_bytes) = (timing_only, models, memory_bytes);
         (self.classes, self.seeded) = (classes, seeded);
         self.growths = growths;
+        self.outline.hardware_follows_interleaving = draws_hardware;
         self.warnings = warnings.into_iter().collect();
         (self.inputs, self.refusal) = (inputs, refusal);
         self.digest = self.digest_of(hasher);
@@ -308,6 +328,7 @@ impl<'a> Study<'a> {
         let mut levels: Vec<&Level> =
             self.axes.iter().rev().map(|axis| &axis.levels[take(axis.levels.len())]).collect();
         levels.reverse();
+        levels.extend(self.chosen_levels(number));
         let combination = number / self.runs_of_combination();
         let seeds = if self.trial.is_some() { Seeds::all(data) } else { Seeds { data, init, interleaving } };
         Cell { combination, levels, seeds }
@@ -367,13 +388,24 @@ impl<'a> Study<'a> {
             if let Some(map) = value.as_object_mut() {
                 let Seeds { data, init, interleaving } = cell.seeds;
                 map.shift_remove("seed");
-                map.insert("seeds".into(), json!({"data": data, "init": init, "interleaving": interleaving}));
+                let hardware = map.get("seeds").and_then(|seeds| seeds.get("hardware")).cloned();
+                map.insert(
+                    "seeds".into(),
+                    json!({"data": data, "init": init, "interleaving": interleaving, "hardware": hardware}),
+                );
             }
             Ok(())
         });
         let mut written = written.map_err(|error| self.at(cell, error))?;
         written.keep_custom_names(self.registry);
         written.file.timing_only |= self.timing_only;
+        let training = &mut written.file.training;
+        let can_stop = (training.rounds.is_some() || training.max_time.is_some())
+            && !written.source.has("training.target");
+        if matches!(self.variant.stage, Stage::Tuning) && can_stop {
+            // A candidate is judged by its time to the target, so the rest of its run is of no use.
+            training.target_accuracy = training.target_accuracy.or(self.written.file.target_accuracy);
+        }
         Ok(written)
     }
 

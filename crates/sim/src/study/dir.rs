@@ -362,7 +362,7 @@ fn check_same(path: &Path, old: &StudyJson, new: &StudyJson) -> Result<(), Study
 
 /// Only copies that a killed process left may lie in a directory without study.json.
 fn check_empty(path: &Path) -> Result<(), StudyError> {
-    let own = [file::COPY, file::SCENARIO];
+    let own = [file::COPY, file::SCENARIO, super::design::stage::TUNING_DIR];
     for entry in fs::read_dir(path).map_err(StudyError::io("read", path))? {
         let name = entry.map_err(StudyError::io("read", path))?.file_name();
         let name = name.to_string_lossy();

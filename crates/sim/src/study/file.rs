@@ -166,10 +166,8 @@ pub fn parse(path: &Path, text: String, sets: &[String]) -> Result<StudyWritten,
     let cloned = |sets: Vec<&String>| -> Vec<String> { sets.into_iter().cloned().collect() };
     default_seeds(&mut value);
     source.apply_sets(&mut value, &cloned(own))?;
-    if let Some(keys) = value.as_object_mut() {
-        keys.shift_remove(super::trial::KEY);
-    }
-    let file: StudyFile = source.typed(value)?;
+    super::added::take(&source, &mut value)?;
+    let file: StudyFile = source.typed(value).map_err(super::added::offer)?;
     let (base, base_text) = base(path, &source, &file)?;
     Ok(StudyWritten { file, source, text, base, base_text, sets: cloned(others) })
 }

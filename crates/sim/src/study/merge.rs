@@ -47,6 +47,7 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
     if let Some(provenance) = provenance {
         replace(&out.join(provenance::FILE), hcddl_files::json(&provenance).as_bytes())?;
     }
+    super::outline::Outline::read(first, &json.axes)?.write(out)?;
     let mut from: BTreeMap<u64, (Finished, PathBuf)> = BTreeMap::new();
     merged.each(|finished| {
         from.insert(finished.run, (finished.timeless(), out.to_owned()));

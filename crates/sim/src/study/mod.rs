@@ -8,6 +8,8 @@
 //! numbers), so levels can be compared in pairs. A run is a pure function of its number in the study: threads, shards,
 //! kills and resumptions change no byte of a table, wall times apart.
 
+#[doc(hidden)]
+pub mod added;
 pub mod axis;
 pub mod design;
 pub mod dir;
@@ -22,9 +24,12 @@ pub mod memory;
 pub mod merge;
 mod models;
 pub mod outcome;
+#[doc(hidden)]
+pub mod outline;
 pub mod queue;
 mod resolution;
 mod rows;
+mod scale;
 pub mod summary;
 pub mod tables;
 #[doc(hidden)]

@@ -3,6 +3,7 @@
 use super::StudyError;
 use super::dir::StudyDir;
 use super::outcome::{Finished, Status};
+use super::outline::Outline;
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::Span;
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,9 +83,9 @@ pub fn quantile(values: &[f64], q: f64) -> Option<f64> {
 /// When the finished runs cannot be read.
 pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let json = &dir.json;
-    let each = [&json.seeds.data, &json.seeds.init, &json.seeds.interleaving];
-    let each: u64 = each.iter().map(|seeds| seeds.len() as u64).product();
-    let mut rows = vec![Row::default(); (json.runs / each.max(1)) as usize];
+    let outline = Outline::read(dir.path(), &json.axes)?;
+    let each = json.runs_of_setting();
+    let mut rows = vec![Row::default(); (json.runs / each) as usize];
     let mut targets = BTreeMap::new();
     dir.each(|finished| {
         targets.extend(finished.target().map(|target| (target.to_string(), target.metric.clone())));
@@ -103,7 +104,8 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let target = json.target_accuracy.map(|accuracy| accuracy.to_string()).or(own);
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
-    let mut header: Vec<String> = json.axes.iter().map(|axis| axis.name.clone()).collect();
+    let mut header: Vec<String> = json.setting_axes().iter().map(|axis| axis.name.clone()).collect();
+    header.extend(outline.tuned.keys().map(|axis| format!("best {axis}")));
     header.push("runs".to_owned());
     if !json.timing_only {
         header.extend([SCORES[score], "quartiles"].map(str::to_owned));
@@ -113,10 +115,11 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     }
     header.extend(names.iter().cloned());
     header.extend(epsilons.iter().map(|name| format!("largest {name}")));
-    header.push("virtual time".to_owned());
+    header.push(outline.clock().to_owned());
     table.set_header(&header);
     for (combination, row) in rows.iter().enumerate() {
         let mut cells = labels(dir, combination);
+        cells.extend(outline.chosen(combination));
         let time = measured(row, score, json.timing_only, target.is_some(), &mut cells);
         let median = |name: &String| row.measured.get(name).and_then(|values| quantile(values, 0.5));
         cells.extend(
@@ -126,7 +129,7 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
         cells.push(time);
         table.add_row(cells);
     }
-    for column in table.column_iter_mut().skip(json.axes.len()) {
+    for column in table.column_iter_mut().skip(json.setting_axes().len() + outline.tuned.len()) {
         column.set_cell_alignment(CellAlignment::Right);
     }
     let (done, runs) = (dir.finished(), json.runs);
@@ -142,7 +145,7 @@ fn labels(dir: &StudyDir, mut combination: usize) -> Vec<String> {
         combination /= axis.levels.len();
         label
     };
-    let mut labels: Vec<String> = dir.json.axes.iter().rev().map(take).collect();
+    let mut labels: Vec<String> = dir.json.setting_axes().iter().rev().map(take).collect();
     labels.reverse();
     labels
 }

@@ -3,6 +3,7 @@
 use super::StudyError;
 use super::dir::{StudyDir, StudyJson, file};
 use super::outcome::{Finished, Point};
+use super::outline::{Outline, TUNED_COLUMN};
 use csv::Writer;
 use hcddl_files::atomic::Replacement;
 use hcddl_plan::measure::outcome::TimeSplit;
@@ -78,6 +79,16 @@ pub(super) const RUNS: [&str; 36] = [
     "result.end",
 ];
 
+/// Columns of runs.csv that only a simulation knows.
+const UNMEASURED: [&str; 6] = [
+    "updates_to_target",
+    "bytes_to_target",
+    "energy_to_target_j",
+    "updates_lost",
+    "energy_marginal_j",
+    "worker_idle",
+];
+
 /// Columns of curves.csv.
 const CURVES: [&str; 9] =
     ["run", "version", "virtual_time_s", "updates", "bytes", "energy_j", "accuracy", "loss", "reward"];
@@ -95,8 +106,13 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
         measured.extend(finished.measured.into_keys());
         Ok(())
     })?;
+    let outline = Outline::read(path, &json.axes)?;
+    let tuned: Vec<String> = outline.tuned.keys().map(|axis| format!("{TUNED_COLUMN}{axis}")).collect();
+    let known = |(cell, column): (String, &&str)| {
+        if outline.is_deployed && UNMEASURED.contains(column) { String::new() } else { cell }
+    };
     let columns = ["run"].into_iter().chain(axes).chain(RUNS);
-    let columns: Vec<&str> = columns.chain(measured.iter().map(String::as_str)).collect();
+    let columns: Vec<&str> = columns.chain(measured.iter().chain(&tuned).map(String::as_str)).collect();
     let mut runs = Csv::create(path, file::RUNS, &columns)?;
     let mut curves = Csv::create(path, file::CURVES, &CURVES)?;
     let mut staleness = Csv::create(path, file::STALENESS, &["run", "node", "staleness", "count"])?;
@@ -116,9 +132,11 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
                 .or_else(|| terms.get(name).cloned())
                 .unwrap_or_default()
         };
-        runs.row(run_row(json, &finished).into_iter().chain(measured.iter().map(cell)))?;
+        let chosen = outline.chosen((finished.run / json.runs_of_setting()) as usize);
+        let fixed = run_row(json, &finished).into_iter().zip(&columns).map(known);
+        runs.row(fixed.chain(measured.iter().map(cell)).chain(chosen))?;
         for point in &finished.curve {
-            curves.row(curve_row(&run, point))?;
+            curves.row(curve_row(&run, point, outline.is_deployed))?;
         }
         for (node, value, count) in &finished.staleness {
             staleness.row([run.clone(), node.clone(), value.to_string(), count.to_string()])?;
@@ -211,15 +229,17 @@ fn run_row(json: &StudyJson, finished: &Finished) -> Vec<String> {
     cells
 }
 
-fn curve_row(run: &str, point: &Point) -> [String; 9] {
+fn curve_row(run: &str, point: &Point, is_deployed: bool) -> [String; 9] {
+    // A deployed server does not know what all nodes have spent so far.
+    let spent = |text: String| if is_deployed { String::new() } else { text };
     let number = |value: Option<f64>| value.map_or(String::new(), |value| value.to_string());
     [
         run.to_owned(),
         point.version.to_string(),
         seconds(point.at),
-        point.updates.to_string(),
-        point.bytes.to_string(),
-        point.energy_j.to_string(),
+        spent(point.updates.to_string()),
+        spent(point.bytes.to_string()),
+        spent(point.energy_j.to_string()),
         number(point.accuracy),
         number(point.loss),
         number(point.reward),

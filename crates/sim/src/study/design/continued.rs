@@ -39,8 +39,9 @@ impl<'a> Study<'a> {
         options: StudyOptions,
         registry: &'a Registry,
         dir: &Path,
+        variant: super::Variant,
     ) -> Result<Self, StudyError> {
-        let mut study = Self::with_models(written, options, registry, Pins::read(dir)?)?;
+        let mut study = Self::with_models(written, options, registry, Pins::read(dir)?, variant)?;
         study.continue_in(dir)?;
         Ok(study)
     }
@@ -77,6 +78,10 @@ impl<'a> Study<'a> {
 
     fn adopt(&mut self, dir: &Path) -> Result<(), StudyError> {
         let Some(json) = dir.is_dir().then(|| read_json(dir)).transpose()?.flatten() else { return Ok(()) };
+        if self.variant.hosts.is_some() && json.digest != self.digest {
+            // The digests of older releases know no hosts, and would pass simulated runs off as measured ones.
+            return Ok(());
+        }
         let digest = match provenance(dir)?.revision() <= Revision::FOURTH {
             true => self.digest_without_deploy_keys(dir)?,
             false => self.digest.clone(),
@@ -115,6 +120,7 @@ impl<'a> Study<'a> {
     /// A full disk.
     pub fn record(&self, dir: &StudyDir) -> Result<(), StudyError> {
         self.models.write(dir.path())?;
+        self.outline.write(dir.path())?;
         let text = hcddl_files::json(&self.provenance.clone().running(self.inputs.clone()));
         replace(&dir.path().join(provenance::FILE), text.as_bytes())
     }
