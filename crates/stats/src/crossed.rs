@@ -9,7 +9,7 @@
 //! teachers should know about the bootstrap, The American Statistician 69, 2015): by the factor by which Student's
 //! interval is wider than the normal one with n rather than n - 1, for the factor with the fewest levels.
 
-use super::quantile::{quantile, sorted};
+use super::quantile::{deviation, mean, quantile, sorted};
 use super::special::{normal_cdf, student_quantile};
 use super::{Interval, Resampling};
 use hcddl_domain::Stream;
@@ -25,9 +25,15 @@ impl Design {
     /// The design of these runs: of each, the seed of each factor (any numbers).
     #[must_use]
     pub fn new(seeds: &[[u64; 3]]) -> Self {
+        Self::with_factors(seeds)
+    }
+
+    /// As [`Design::new`], for any number of factors.
+    #[must_use]
+    pub fn with_factors<const N: usize>(seeds: &[[u64; N]]) -> Self {
         let mut levels = Vec::new();
         let mut runs = vec![Vec::new(); seeds.len()];
-        for factor in 0..3 {
+        for factor in 0..N {
             let mut known: Vec<u64> = seeds.iter().map(|seeds| seeds[factor]).collect();
             known.sort_unstable();
             known.dedup();
@@ -111,6 +117,30 @@ impl Design {
             return super::bootstrap::mean_interval(&known, how);
         }
         self.interval(how, |weights| weighted_mean(values, weights))
+    }
+
+    /// Half the width of Student's interval for the mean, with `tail` left out at each end. `None` when no factor is varied.
+    ///
+    /// Each factor adds the variance of its levels' means, with Satterthwaite's degrees of freedom. Unlike resampling, that keeps
+    /// its level with two or three seeds. Interactions count once for each of their factors, which errs on the wide side.
+    #[must_use]
+    pub fn student_margin(&self, values: &[f64], tail: f64) -> Option<f64> {
+        self.fewest()?;
+        let mut variance = 0.0;
+        let mut squares = 0.0;
+        for (factor, count) in self.levels.iter().enumerate().filter(|(_, count)| **count > 1) {
+            let mut groups = vec![Vec::new(); *count];
+            self.runs.iter().zip(values).for_each(|(run, value)| groups[run[factor]].push(*value));
+            let spread = deviation(&groups.iter().map(|group| mean(group)).collect::<Vec<_>>());
+            let own = spread * spread / *count as f64;
+            variance += own;
+            squares += own * own / (*count - 1) as f64;
+        }
+        Some(if squares > 0.0 {
+            student_quantile(1.0 - tail, variance * variance / squares) * variance.sqrt()
+        } else {
+            0.0
+        })
     }
 
     /// The interval of the median of one value for each run.

@@ -239,9 +239,9 @@ pub fn studies(a: &Study, b: &Study) -> Result<String, UserError> {
 
 /// Runs of a setting of each study with the same seeds.
 fn pairs_across(a: &Study, i: usize, b: &Study, j: usize) -> Vec<(usize, usize)> {
-    let of_b: BTreeMap<[u64; 3], usize> =
-        b.of_setting(j).into_iter().map(|run| (b.runs[run].seeds, run)).collect();
-    let pair = |run: usize| Some((run, *of_b.get(&a.runs[run].seeds)?));
+    let of_b: BTreeMap<[u64; 4], usize> =
+        b.of_setting(j).into_iter().map(|run| (b.runs[run].all_seeds(), run)).collect();
+    let pair = |run: usize| Some((run, *of_b.get(&a.runs[run].all_seeds())?));
     a.of_setting(i).into_iter().filter_map(pair).collect()
 }
 

@@ -4,8 +4,10 @@ use super::csv::Csv;
 use hcddl_domain::error::UserError;
 use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
-use hcddl_sim::study::dir::{StudyDir, file, read_json};
+use hcddl_sim::study::added::HARDWARE;
+use hcddl_sim::study::dir::{AxisJson, StudyDir, file, read_json};
 use hcddl_sim::study::outcome::Finished;
+use hcddl_sim::study::outline::{Outline, TUNED_COLUMN};
 use hcddl_stats::crossed::Design;
 use hcddl_stats::kaplan_meier::Outcome;
 use serde::Deserialize;
@@ -79,10 +81,17 @@ pub struct StudyRun {
     pub status: String,
     /// Digest of its final model.
     pub weight_digest: String,
+    hardware_seed: u64,
     values: BTreeMap<String, f64>,
 }
 
 impl StudyRun {
+    /// Data, init, interleaving and hardware. The last is 0 unless the study varies it.
+    pub(crate) fn all_seeds(&self) -> [u64; 4] {
+        let [data, init, interleaving] = self.seeds;
+        [data, init, interleaving, self.hardware_seed]
+    }
+
     /// A number of runs.csv; NaN when it is not known.
     #[must_use]
     pub fn value(&self, column: &str) -> f64 {
@@ -197,7 +206,15 @@ impl Study {
     pub fn read(dir: &Path) -> Result<Self, UserError> {
         super::check_format(dir)?;
         complete_tables(dir)?;
-        let head: Head = super::json(&dir.join(HEAD), NEXT_STEP)?;
+        let mut head: Head = super::json(&dir.join(HEAD), NEXT_STEP)?;
+        if let Some(axis) = head.axes.pop_if(|axis| axis.name == HARDWARE) {
+            head.seeds.insert(
+                "hardware".to_owned(),
+                axis.levels.iter().filter_map(|seed| seed.parse().ok()).collect(),
+            );
+        }
+        Outline::read(dir, &[])
+            .map_err(|error| UserError::in_file(&dir.display().to_string(), error.to_string(), ""))?;
         let settings = settings(&head.axes);
         let runs = runs(&Csv::read(&dir.join("runs.csv"), NEXT_STEP)?, &head)?;
         if runs.is_empty() {
@@ -230,6 +247,29 @@ impl Study {
         })
     }
 
+    /// This struct is closed, so the file is read again. [`Study::read`] has reported any damage.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outline(&self) -> Outline {
+        let axes = self
+            .head
+            .axes
+            .iter()
+            .map(|axis| AxisJson { name: axis.name.clone(), levels: axis.levels.clone() });
+        Outline::read(&self.dir, &axes.collect::<Vec<_>>()).unwrap_or_default()
+    }
+
+    /// The earliest time at which a run can have reached the target, as far as its evaluations tell.
+    pub(crate) fn earliest_target(&self, run: usize) -> f64 {
+        let version = self.runs[run].value("commits_to_target");
+        let before = self.curves[run].iter().rfind(|point| point.version < version);
+        if version > before.map_or(0.0, |point| point.version) + 1.0 {
+            before.map_or(0.0, |point| point.time)
+        } else {
+            self.runs[run].outcome().cost
+        }
+    }
+
     /// What a setting sets, by the whole names of the axes.
     #[must_use]
     pub fn keys(&self, setting: &Setting) -> BTreeMap<&str, &str> {
@@ -253,15 +293,20 @@ impl Study {
     /// Which seeds some runs share.
     #[must_use]
     pub fn design(&self, runs: &[usize]) -> Design {
+        if self.head.seeds.contains_key("hardware") {
+            return Design::with_factors(
+                &runs.iter().map(|run| self.runs[*run].all_seeds()).collect::<Vec<_>>(),
+            );
+        }
         Design::new(&runs.iter().map(|run| self.runs[*run].seeds).collect::<Vec<_>>())
     }
 
     /// Runs of two settings with the same seeds.
     #[must_use]
     pub fn pairs(&self, a: usize, b: usize) -> Vec<(usize, usize)> {
-        let of_b: BTreeMap<[u64; 3], usize> =
-            self.of_setting(b).into_iter().map(|run| (self.runs[run].seeds, run)).collect();
-        let pair = |run: usize| Some((run, *of_b.get(&self.runs[run].seeds)?));
+        let of_b: BTreeMap<[u64; 4], usize> =
+            self.of_setting(b).into_iter().map(|run| (self.runs[run].all_seeds(), run)).collect();
+        let pair = |run: usize| Some((run, *of_b.get(&self.runs[run].all_seeds())?));
         self.of_setting(a).into_iter().filter_map(pair).collect()
     }
 
@@ -337,6 +382,7 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
     ];
     let is_number = |name: &String| {
         !words.contains(&name.as_str())
+            && !name.starts_with(TUNED_COLUMN)
             && !seed_columns.contains(&name.as_str())
             && !head.axes.iter().any(|axis| axis.name == *name)
     };
@@ -368,6 +414,7 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
             number: csv.whole(row, number)?,
             setting,
             seeds,
+            hardware_seed: csv.find(HARDWARE).map_or(Ok(0), |column| csv.whole(row, column))?,
             status: csv.text(row, status).to_owned(),
             weight_digest: digest.map_or(String::new(), |column| csv.text(row, column).to_owned()),
             values,

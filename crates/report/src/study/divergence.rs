@@ -15,10 +15,10 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         return None;
     }
     let mut section = Section::new("Divergence between interleavings");
-    section.text(
-        "Runs of the same setting, data seed and init seed start from the same model on the same data. Only \
-         the timing of messages differs.",
-    );
+    section.text(format!(
+        "Runs of the same setting, data seed and init seed start from the same model on the same data. {}",
+        cx.mixed_seeds().unwrap_or("Only the timing of messages differs.")
+    ));
     growth(cx, &mut section);
     table(cx, &mut section, &groups);
     Some(section)
@@ -26,10 +26,10 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
 
 /// Runs of a setting that share data and init seed, where there are two or more.
 fn groups(cx: &Cx<'_>, setting: usize) -> Vec<Vec<usize>> {
-    let mut groups: BTreeMap<[u64; 2], Vec<usize>> = BTreeMap::new();
+    let mut groups: BTreeMap<[u64; 3], Vec<usize>> = BTreeMap::new();
     for run in cx.study.of_setting(setting) {
-        let [data, init, _] = cx.study.runs[run].seeds;
-        groups.entry([data, init]).or_default().push(run);
+        let [data, init, _, hardware] = cx.study.runs[run].all_seeds();
+        groups.entry([data, init, hardware]).or_default().push(run);
     }
     groups.into_values().filter(|runs| runs.len() > 1).collect()
 }
@@ -39,12 +39,15 @@ fn spread(cx: &Cx<'_>, setting: usize, y: fn(&Point) -> f64) -> Vec<(f64, f64)> 
     let mut by_version: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
     for group in groups(cx, setting) {
         let mut values: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
-        for point in group.iter().flat_map(|run| &cx.study.curves[*run]) {
+        for point in group.iter().flat_map(|run| {
+            cx.study.curves[*run].chunk_by(|a, b| a.version == b.version).filter_map(<[_]>::last)
+        }) {
             if !y(point).is_nan() {
                 values.entry(point.version as u64).or_default().push(y(point));
             }
         }
-        for (version, values) in values.into_iter().filter(|(_, values)| values.len() == group.len()) {
+        // Runs that are evaluated by time share only some of their versions.
+        for (version, values) in values.into_iter().filter(|(_, values)| values.len() > 1) {
             by_version.entry(version).or_default().push(deviation(&values));
         }
     }

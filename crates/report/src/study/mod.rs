@@ -12,6 +12,7 @@
 
 mod curves;
 mod divergence;
+mod layout;
 mod privacy;
 mod results;
 mod spent;
@@ -26,13 +27,17 @@ use super::figure::quantity::digits;
 use super::figure::{Key, Quantity};
 use super::page::{Part, Section};
 use super::read::Study;
-use super::read::study::{Point, short_names};
+use super::read::study::Point;
 use super::sheet::Sheet;
+use hcddl_sim::study::outline::Outline;
 use hcddl_stats::{Interval, Resampling};
+use layout::Layout;
 
 /// A study and what its sections share.
 pub(super) struct Cx<'a> {
     study: &'a Study,
+    outline: Outline,
+    layout: Layout,
     how: Resampling,
     carbon: &'a Carbon,
     /// Before the names of files, where a report has several parts.
@@ -49,13 +54,15 @@ const MEASURES: [Measure; 3] = [
     ("loss", Quantity::Plain, |point| point.loss),
 ];
 
-/// Settings that are drawn together: they differ in the last axis only.
+/// Settings that are drawn together: the methods under one condition.
 struct Facet {
     /// What they have in common; empty when there is one axis.
     label: String,
     /// Colour and position of each setting.
     settings: Vec<(usize, usize)>,
 }
+
+const SEEDS: [&str; 4] = ["data", "init", "interleaving", "hardware"];
 
 /// Levels of an axis that a figure can tell apart.
 const COLOURS: usize = 8;
@@ -72,7 +79,10 @@ pub fn part(
     validity: &[(String, String)],
     prefix: &str,
 ) -> (Part, Vec<Sheet>) {
-    let mut cx = Cx { study, how: Resampling::default(), carbon, prefix, sheets: Vec::new() };
+    let outline = study.outline();
+    let layout = Layout::of(study, &outline);
+    let mut cx =
+        Cx { study, outline, layout, how: Resampling::default(), carbon, prefix, sheets: Vec::new() };
     let mut sections = vec![results::section(&mut cx)];
     let others: [fn(&mut Cx<'_>) -> Option<Section>; 7] = [
         curves::section,
@@ -119,43 +129,46 @@ impl Cx<'_> {
         self.settings().into_iter().take(most).collect()
     }
 
-    /// Colour of a setting: the level of the last axis.
     fn colour(&self, setting: usize) -> usize {
-        self.study.settings[setting].levels.last().copied().unwrap_or(0)
+        self.layout.methods.of_setting[setting]
     }
 
     fn facets(&self) -> Vec<Facet> {
-        let mut facets: Vec<Facet> = Vec::new();
-        for setting in self.settings() {
-            let levels = &self.study.settings[setting].levels;
-            let common = &levels[..levels.len().saturating_sub(1)];
-            let colour = self.colour(setting);
-            if colour >= COLOURS {
-                continue;
+        let known = self.settings();
+        let facet = |(condition, label): (usize, &String)| {
+            let settings = self.layout.conditions.settings(condition).enumerate().take(COLOURS);
+            Facet {
+                label: label.clone(),
+                settings: settings.filter(|(_, setting)| known.contains(setting)).collect(),
             }
-            let fits =
-                |facet: &&mut Facet| self.study.settings[facet.settings[0].1].levels.starts_with(common);
-            if let Some(facet) = facets.iter_mut().find(fits) {
-                facet.settings.push((colour, setting));
-            } else if facets.len() < FACETS {
-                let names = short_names(&self.study.head.axes);
-                let parts = common
-                    .iter()
-                    .enumerate()
-                    .map(|(i, level)| format!("{} {}", names[i], self.study.head.axes[i].levels[*level]));
-                let label = parts.collect::<Vec<_>>().join(", ");
-                facets.push(Facet { label, settings: vec![(colour, setting)] });
-            }
-        }
-        facets
+        };
+        self.layout
+            .conditions
+            .labels
+            .iter()
+            .enumerate()
+            .map(facet)
+            .filter(|facet| !facet.settings.is_empty())
+            .take(FACETS)
+            .collect()
     }
 
     /// What the colours of facets stand for.
     fn keys(&self) -> Vec<Key> {
-        let Some(axis) = self.study.head.axes.last() else { return Vec::new() };
-        let name = short_names(&self.study.head.axes).pop().unwrap_or_default();
-        let key = |(series, level): (usize, &String)| Key { series, label: format!("{name} {level}") };
-        axis.levels.iter().take(COLOURS).enumerate().map(key).collect()
+        layout::keys(&self.layout.methods.labels)
+    }
+
+    /// Without a seed of its own, the hardware is drawn anew for each interleaving.
+    fn seed_name(&self, factor: usize) -> &'static str {
+        match SEEDS[factor] {
+            "interleaving" if self.outline.hardware_follows_interleaving => "interleaving and hardware",
+            name => name,
+        }
+    }
+
+    /// A sentence for where timing cannot be told from hardware, or nothing.
+    fn mixed_seeds(&self) -> Option<&'static str> {
+        self.outline.hardware_follows_interleaving.then_some("Each interleaving seed also draws other devices. Set `seeds.hardware` in the study to vary the order of events alone.")
     }
 
     /// What a figure with facets leaves out, as a sentence; empty when nothing.

@@ -39,7 +39,7 @@ fn columns(cx: &Cx<'_>) -> (Vec<String>, Vec<(Quantity, &'static str)>) {
         ("final accuracy", Quantity::Share, "accuracy"),
         ("final reward", Quantity::Plain, "reward"),
         ("final loss", Quantity::Plain, "loss"),
-        ("virtual time", Quantity::Seconds, "virtual_time_s"),
+        (cx.outline.clock(), Quantity::Seconds, "virtual_time_s"),
         ("energy", Quantity::Joules, "energy_j"),
     ];
     let known = |column: &str| cx.study.runs.iter().any(|run| !run.value(column).is_nan());
@@ -57,7 +57,7 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     for axis in &head.axes {
         say("varied", format!("{}: {}", axis.name, axis.levels.join(", ")));
     }
-    let seeds = ["data", "init", "interleaving"].iter().filter_map(|name| {
+    let seeds = super::SEEDS.iter().filter_map(|name| {
         let seeds = head.seeds.get(*name)?;
         Some(format!("{} {name}", seeds.len()))
     });

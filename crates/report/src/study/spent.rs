@@ -62,7 +62,7 @@ fn time(cx: &mut Cx<'_>, section: &mut Section) {
     let title = "how workers spend their time".to_owned();
     let drawing = Rows { title, x, rows, keys, thickness: 15.0 }.draw();
     let caption = format!(
-        "How training nodes spend virtual time, mean over nodes and runs. Sending: not computing, and a \
+        "How training nodes spend their time, mean over nodes and runs. Sending: not computing, and a \
          message from the node is in flight. Waiting: for a reply.{}",
         more(cx)
     );

@@ -55,7 +55,7 @@ fn distribution(cx: &Cx<'_>, section: &mut Section) {
         bands.extend(lines);
         panels.push(Panel {
             title: facet.label.clone(),
-            x: Axis::from_zero("virtual time", Quantity::Seconds),
+            x: Axis::from_zero(cx.outline.clock(), Quantity::Seconds),
             y: Axis::from_zero("runs that reached the target", Quantity::Share).between(0.0, 1.0),
             marks: bands,
         });
@@ -66,7 +66,7 @@ fn distribution(cx: &Cx<'_>, section: &mut Section) {
     let plot = Plot { title, panels, columns, keys: cx.keys(), height };
     let target = cx.study.target().unwrap_or_default();
     let caption = format!(
-        "Fraction of runs that have reached {target} over virtual time (Kaplan-Meier). A \
+        "Fraction of runs that have reached {target} over time (Kaplan-Meier). A \
          tick marks a censored run, which ended before the target; it counts as taking longer and is never \
          dropped. A curve ends once runs are censored and fewer than a fifth remain. Bands: pointwise 95 % \
          intervals.{}",
@@ -230,7 +230,8 @@ fn score(a: &Study, b: &Study, (of_a, of_b): (usize, usize), open: f64) -> f64 {
         Versus::Target => {
             let (x, y) = (x.outcome(), y.outcome());
             let found = cheaper(x, y);
-            if found == 0.5 && !(x.reached && y.reached) { open } else { found }
+            let is_too_coarse = a.earliest_target(of_a) < y.cost && b.earliest_target(of_b) < x.cost;
+            if is_too_coarse || found == 0.5 && !(x.reached && y.reached) { open } else { found }
         }
         Versus::Time => larger(y.value("virtual_time_s"), x.value("virtual_time_s")),
         Versus::Accuracy => larger(x.value("accuracy"), y.value("accuracy")),
@@ -325,7 +326,7 @@ fn comparison(cx: &mut Cx<'_>, section: &mut Section) {
         if all > COMPARED { format!(" The first {COMPARED} of {all} settings.") } else { String::new() };
     let caption = format!(
         "Probability that the row's setting {what} than the column's, over runs paired by seed, with its \
-         interval below. 0.5 means no difference. Ties and pairs that censoring leaves undecided count \
+         interval below. 0.5 means no difference. Ties and pairs that censoring or the evaluation interval leaves undecided count \
          half.{more}"
     );
     section.figure(&cx.name("a-beats-b"), drawing, caption);
