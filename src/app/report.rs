@@ -1,11 +1,13 @@
 //! Writes HTML reports.
 
 use crate::app::{Context, Error, Overrides, Usage, gallery, session};
+use anyhow::Context as _;
 use hcddl_plan::scenario::source::Source as YamlSource;
 use hcddl_report::carbon::Carbon;
 use hcddl_report::compose::Subject;
 use hcddl_report::page::{Report, files};
 use hcddl_report::read::Source;
+use hcddl_report::study::Answer;
 use hcddl_report::validity::{self, Calibrated};
 use hcddl_runtime::record::rundir::file;
 use std::path::{Path, PathBuf};
@@ -98,11 +100,30 @@ fn write(cx: &Context<'_>, options: &ReportOptions) -> anyhow::Result<files::Wri
         subjects.push(Subject { source, validity });
     }
     let report = Report::about(&subjects, &options.carbon)?;
+    let tables = answer_tables(&subjects);
     // Makes room for the files, of a long run.
     drop(subjects);
     let out = options.out.clone().unwrap_or_else(|| options.dirs[0].join("report"));
     cx.check_cancelled()?;
-    files::write(&report, &out)
+    let written = files::write(&report, &out)?;
+    for (name, text) in tables {
+        let path = out.join(name);
+        hcddl_files::atomic::refresh(&path, text.as_bytes())
+            .with_context(|| format!("cannot write `{}`", path.display()))?;
+    }
+    Ok(written)
+}
+
+/// Each study's table for a paper, by the name of its file.
+fn answer_tables(subjects: &[Subject]) -> Vec<(String, String)> {
+    let mut tables = Vec::new();
+    for (number, subject) in (1..).zip(subjects) {
+        let Source::Study(study) = &subject.source else { continue };
+        let stem = if subjects.len() > 1 { format!("{number}-answer") } else { "answer".to_owned() };
+        let answer = Answer::of(study);
+        tables.extend([(format!("{stem}.md"), answer.markdown()), (format!("{stem}.tex"), answer.latex())]);
+    }
+    tables
 }
 
 /// The validity card; without the scenario it says just that. What else the scenario tells of a run is added to it.

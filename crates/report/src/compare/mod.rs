@@ -6,7 +6,7 @@ mod why;
 use super::figure::Quantity;
 use super::read::commits::Commit;
 use super::read::{Run, Study};
-use super::study::{Versus, beats_across};
+use super::study::{Answer, Versus, beats_across};
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::error::UserError;
 use hcddl_plan::measure::record::Figure;
@@ -188,11 +188,28 @@ fn contributors(commit: &Commit<'_>) -> String {
     format!("{}{more}", names.join(", "))
 }
 
+/// The answers of a simulated and a deployed study, in this order, if these are one of each.
+#[doc(hidden)]
+#[must_use]
+pub fn simulated_and_measured<'a>(a: &'a Study, b: &'a Study) -> Option<[Answer<'a>; 2]> {
+    match (a.outline().is_deployed, b.outline().is_deployed) {
+        (false, true) => Some([a, b].map(Answer::of)),
+        (true, false) => Some([b, a].map(Answer::of)),
+        _ => None,
+    }
+}
+
 /// Two studies: setting by setting, with the same seeds.
 ///
 /// # Errors
 /// [`UserError`] when they have no setting and seeds in common.
 pub fn studies(a: &Study, b: &Study) -> Result<String, UserError> {
+    if let Some((sentences, found)) =
+        simulated_and_measured(a, b).and_then(|[simulated, measured]| simulated.against(&measured))
+    {
+        let header: Vec<&str> = found.header.iter().map(String::as_str).collect();
+        return Ok(format!("{}\n{}", sentences.join("\n"), table(&header, found.rows)));
+    }
     let how = Resampling::default();
     let versus = Versus::of(a, b);
     let (column, quantity) = versus.column();

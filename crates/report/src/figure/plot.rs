@@ -71,10 +71,18 @@ const GAP: f64 = 26.0;
 const LEFT: f64 = 62.0;
 const BELOW: f64 = 44.0;
 
+/// Draws on top of the panel with this index and these scales.
+type Overlay<'a> = &'a dyn Fn(&mut Canvas, usize, &Scale, &Scale);
+
 impl Plot {
     /// As SVG.
     #[must_use]
     pub fn draw(&self) -> Drawing {
+        self.draw_with(&[], &|_, _, _, _| {})
+    }
+
+    /// With these ticks on every x axis, and with what the closed [`Mark`] cannot show.
+    pub(crate) fn draw_with(&self, ticks: &[(f64, String)], overlay: Overlay<'_>) -> Drawing {
         let mut canvas = Canvas::default();
         let bars =
             self.panels.iter().flat_map(|panel| &panel.marks).any(|mark| matches!(mark, Mark::Bars(..)));
@@ -83,12 +91,13 @@ impl Plot {
         y += legend(&mut canvas, &self.keys, (LEFT, y, WIDTH), |_| sign) + 6.0;
         let columns = self.columns.clamp(1, self.panels.len().max(1));
         let cell = (WIDTH - GAP * (columns as f64 - 1.0)) / columns as f64;
-        for row in self.panels.chunks(columns) {
+        for (number, row) in self.panels.chunks(columns).enumerate() {
             let titled = row.iter().any(|panel| !panel.title.is_empty());
             let top = y + if titled { 22.0 } else { 6.0 };
             for (i, panel) in row.iter().enumerate() {
                 let left = i as f64 * (cell + GAP);
-                panel.draw(&mut canvas, (left, top, cell, self.height));
+                let scales = panel.draw(&mut canvas, (left, top, cell, self.height), ticks);
+                overlay(&mut canvas, number * columns + i, &scales.0, &scales.1);
             }
             y = top + self.height + BELOW + 8.0;
         }
@@ -113,7 +122,12 @@ impl Panel {
         ends
     }
 
-    fn draw(&self, canvas: &mut Canvas, (left, top, width, height): (f64, f64, f64, f64)) {
+    fn draw(
+        &self,
+        canvas: &mut Canvas,
+        (left, top, width, height): (f64, f64, f64, f64),
+        ticks: &[(f64, String)],
+    ) -> (Scale, Scale) {
         let (from, right, bottom) = (left + LEFT, left + width - 8.0, top + height);
         let (xs, ys) = self.ends();
         let x = Scale::new(&self.x, xs, (from, right));
@@ -124,7 +138,10 @@ impl Panel {
             canvas.text("m", from - 6.0, y.at(value) + 4.0, "end", &text);
         }
         let mut free_from = f64::NEG_INFINITY;
-        for (value, text) in x.ticks(((right - from) / 70.0) as usize) {
+        let room = 0.9 * (right - from) / ticks.len() as f64;
+        let own = ticks.iter().map(|(value, text)| (*value, shortened(text, 11.0, room.max(50.0))));
+        let ticks = if ticks.is_empty() { x.ticks(((right - from) / 70.0) as usize) } else { own.collect() };
+        for (value, text) in ticks {
             canvas.line("a", x.at(value), bottom, x.at(value), bottom + 4.0);
             let half = text_width(&text, 11.0) / 2.0;
             // Numbers of a logarithmic axis can come close to each other.
@@ -140,6 +157,7 @@ impl Panel {
         }
         canvas.text("m", 0.5 * (from + right), bottom + 34.0, "middle", &x.label(&self.x));
         canvas.text_upwards("m", left + 12.0, 0.5 * (top + bottom), &y.label(&self.y));
+        (x, y)
     }
 }
 

@@ -72,11 +72,18 @@ fn write_part(html: &mut String, i: usize, part: &Part, several: bool) {
     }
     for (j, section) in part.sections.iter().enumerate() {
         let id = anchor(i, j);
-        let _ = writeln!(html, "<section id=\"{id}\">\n<h2>{}</h2>", escaped(&section.title));
+        let is_folded = j > 0 && part.sections[0].title == super::ANSWER;
+        let heading = format!("<h2>{}</h2>", escaped(&section.title));
+        // A browser unfolds what a link leads into.
+        let _ = if is_folded {
+            writeln!(html, "<details><summary>{heading}</summary><section id=\"{id}\">")
+        } else {
+            writeln!(html, "<section id=\"{id}\">\n{heading}")
+        };
         for block in &section.blocks {
             write_block(html, block);
         }
-        html.push_str("</section>\n");
+        html.push_str(if is_folded { "</section></details>\n" } else { "</section>\n" });
     }
 }
 

@@ -6,6 +6,9 @@ pub mod html;
 use super::figure::Drawing;
 use super::sheet::Sheet;
 
+/// The title of a first section behind which all others are folded away.
+pub(crate) const ANSWER: &str = "Answer";
+
 /// Everything that a report holds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Report {

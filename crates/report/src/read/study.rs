@@ -82,6 +82,7 @@ pub struct StudyRun {
     /// Digest of its final model.
     pub weight_digest: String,
     hardware_seed: u64,
+    pub(crate) ended_by_rounds: bool,
     values: BTreeMap<String, f64>,
 }
 
@@ -416,6 +417,7 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
             seeds,
             hardware_seed: csv.find(HARDWARE).map_or(Ok(0), |column| csv.whole(row, column))?,
             status: csv.text(row, status).to_owned(),
+            ended_by_rounds: csv.find("reason").is_some_and(|column| csv.text(row, column) == "rounds"),
             weight_digest: digest.map_or(String::new(), |column| csv.text(row, column).to_owned()),
             values,
         });

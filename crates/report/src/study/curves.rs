@@ -33,7 +33,8 @@ struct Sampled {
     high: Vec<f64>,
 }
 
-pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
+/// The first measure over time goes into the `answer` too.
+pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> {
     let known = |y: fn(&Point) -> f64| cx.study.curves.iter().flatten().any(|point| !y(point).is_nan());
     let ys = cx.measures();
     if ys.is_empty() {
@@ -50,13 +51,14 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         if !known(against.of) {
             continue;
         }
+        let label = if against.file == "time" { cx.outline.clock() } else { against.label };
         let mut panels = Vec::new();
         for facet in cx.facets() {
             for (name, quantity, y) in &ys {
                 let mut marks = (Vec::new(), Vec::new());
                 for (colour, setting) in &facet.settings {
                     let sampled = sample(cx, *setting, against.of, *y);
-                    sheet.add(&cx.label(*setting), against.label, name, &sampled);
+                    sheet.add(&cx.label(*setting), label, name, &sampled);
                     let band = (0..sampled.x.len()).map(|i| (sampled.x[i], sampled.low[i], sampled.high[i]));
                     marks.0.push(Mark::StepBand(*colour, band.collect()));
                     let line = sampled.x.iter().copied().zip(sampled.median.iter().copied());
@@ -71,14 +73,21 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
                     if facet.label.is_empty() { String::new() } else { format!("{name}: {}", facet.label) };
                 panels.push(Panel {
                     title,
-                    x: Axis::from_zero(against.label, against.quantity),
+                    x: Axis::from_zero(label, against.quantity),
                     y: Axis { log, ..Axis::fitted(name, *quantity) },
                     marks: marks.0,
                 });
             }
         }
-        let title =
-            format!("{} against {}", ys.iter().map(|y| y.0).collect::<Vec<_>>().join(" and "), against.label);
+        let title = format!("{} against {}", ys.iter().map(|y| y.0).collect::<Vec<_>>().join(" and "), label);
+        if against.file == "time" {
+            let panels: Vec<Panel> = panels.iter().step_by(ys.len()).cloned().collect();
+            let title = format!("{} against {label}", ys[0].0);
+            let caption =
+                format!("The median {title}, with the 5th to 95th percentile of the runs.{}", cx.left_out());
+            let plot = Plot { title, panels, columns: 3, keys: cx.keys(), height: 210.0 };
+            answer.figure(&cx.name("answer-curves"), plot.draw(), caption);
+        }
         let plot = Plot { title: title.clone(), panels, columns: ys.len(), keys: cx.keys(), height: 230.0 };
         let name = cx.name(&format!("curves-{}", against.file));
         section.figure(&name, plot.draw(), caption(cx, against, &title));

@@ -2,6 +2,7 @@
 //!
 //! | file | section |
 //! |---|---|
+//! | `answer` | which method wins, and by how much |
 //! | `results` | what was asked; a row for each setting |
 //! | `curves` | accuracy and loss against time, updates, bytes, energy |
 //! | `target` | time to accuracy; how often A beats B |
@@ -10,6 +11,7 @@
 //! | `staleness` | staleness and participation |
 //! | `spent` | where time, bytes and energy went |
 
+mod answer;
 mod curves;
 mod divergence;
 mod layout;
@@ -20,6 +22,8 @@ mod staleness;
 mod target;
 mod variance;
 
+#[doc(hidden)]
+pub use answer::Answer;
 pub use target::{Versus, beats_across};
 
 use super::carbon::Carbon;
@@ -83,9 +87,11 @@ pub fn part(
     let layout = Layout::of(study, &outline);
     let mut cx =
         Cx { study, outline, layout, how: Resampling::default(), carbon, prefix, sheets: Vec::new() };
-    let mut sections = vec![results::section(&mut cx)];
-    let others: [fn(&mut Cx<'_>) -> Option<Section>; 7] = [
-        curves::section,
+    let mut answer = Answer::of(study).section(&cx.name("answer"));
+    let curves = curves::section(&mut cx, &mut answer);
+    let mut sections = vec![answer, results::section(&mut cx)];
+    sections.extend(curves);
+    let others: [fn(&mut Cx<'_>) -> Option<Section>; 6] = [
         target::section,
         variance::section,
         divergence::section,
@@ -94,7 +100,12 @@ pub fn part(
         spent::energy,
     ];
     sections.extend(others.into_iter().filter_map(|section| section(&mut cx)));
-    sections.push(super::validity::section(validity));
+    // A study records the card of its own runs. The caller's is that of the base scenario.
+    sections.push(super::validity::section(if cx.outline.validity.is_empty() {
+        validity
+    } else {
+        &cx.outline.validity
+    }));
     let about = study.head.question.clone().unwrap_or_default();
     (Part { title: study.head.name.clone(), about, sections }, cx.sheets)
 }

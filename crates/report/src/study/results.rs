@@ -111,7 +111,7 @@ fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, &str)]) {
         sheet = sheet.float(&format!("{column}_mean_low"), end(|i| i.low));
         sheet = sheet.float(&format!("{column}_mean_high"), end(|i| i.high));
     }
-    for (name, cells) in cx.epsilons() {
+    for (name, cells) in super::privacy::epsilons(cx.study) {
         sheet = sheet.text(&format!("{name}_max"), settings.iter().map(|setting| cells[*setting].clone()));
     }
     cx.sheet(sheet);
