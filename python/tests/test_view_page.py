@@ -167,7 +167,8 @@ def test_a_study_opens_with_its_winner_and_a_search_is_one_row(page, tmp_path):
     page.reload()
     expect(page.locator("tbody tr:visible")).to_have_count(2)
     page.get_by_role("link", name="rates").click()
-    expect(page.locator(".bottleneck")).to_contain_text("Best: bold, with a median accuracy")
+    expect(page.locator(".answer")).to_contain_text("bold wins")
+    expect(page.get_by_alt_text("final accuracy against optimizer")).to_have_js_property("naturalWidth", 880)
     expect(page.get_by_text("A line is the median of up to 3 seeds")).to_be_visible()
 
 

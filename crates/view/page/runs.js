@@ -6,7 +6,7 @@ import { Curves } from "./curves.js";
 import { differences } from "./differences.js";
 import { badge, card, h, setText, update } from "./dom.js";
 import { count } from "./format.js";
-import { levelsOf, ranked, winner } from "./seeds.js";
+import { levelsOf, ranked } from "./seeds.js";
 import { Table, labelOf } from "./table.js";
 
 export const runsPage = (study) => new RunsPage(study);
@@ -54,7 +54,8 @@ class RunsPage {
     const clear = h("button", { class: "push", onclick: () => this.#choose([]) }, "Clear selection");
     this.table = new Table(Boolean(study), this.chosen, toggle, [clear]);
     [this.title, this.about] = [h("div", { class: "bar title" }), h("p", { class: "muted" })];
-    this.winner = h("p", { class: "bottleneck", hidden: true });
+    this.verdict = h("div", { class: "answer", hidden: true });
+    this.answer = cachedPart("answer", study, (answer) => this.#showAnswer(answer));
     this.problem = h("p", { class: "problem", role: "alert" });
     this.keys = h("div", { class: "scroll", tabindex: 0 });
     this.differences = card("Scenario differences", [], this.keys);
@@ -64,7 +65,7 @@ class RunsPage {
       { class: "stack" },
       this.title,
       this.about,
-      this.winner,
+      this.verdict,
       this.problem,
       study ? [this.curves.element, this.table.element] : [this.table.element, this.curves.element],
       this.differences,
@@ -97,6 +98,7 @@ class RunsPage {
     this.#keep(wanted);
     this.#showTitle();
     this.table.show(runs, study ? variedKeys(runs) : null);
+    await this.answer.refresh(study?.stamp);
     await Promise.all(
       wanted.flatMap(({ id, stamp, started_unix_s, seeds = [] }) => {
         const own = this.chosen.get(id);
@@ -110,7 +112,7 @@ class RunsPage {
     this.drawn = stamps;
     const problemOf = (run) => run.curves.problem ?? run.scenario.problem;
     const problems = [...this.chosen.values()].filter(problemOf).map((run) => `${run.label}: ${problemOf(run)}`);
-    setText(this.problem, [study?.entry.problem, ...problems].filter(Boolean).join("\n"));
+    setText(this.problem, [study?.entry.problem, this.answer.problem, ...problems].filter(Boolean).join("\n"));
   }
 
   /** A run keeps its colour while others come and go. */
@@ -144,8 +146,17 @@ class RunsPage {
       ids.length && h("a", link, study ? "Full report" : "Full report of the selection"),
     );
     setText(this.about, about(this.listing));
-    setText(this.winner, study ? winner(this.listing) : "");
-    this.winner.hidden = !this.winner.textContent;
+  }
+
+  #showAnswer({ sentences, warnings, chart }) {
+    const src = `figure?${new URLSearchParams({ id: this.study })}`;
+    update(
+      this.verdict,
+      sentences.map((sentence) => h("p", {}, sentence)),
+      warnings.map((warning) => h("p", { class: "muted" }, `Warning: ${warning}.`)),
+      chart && h("img", { src, alt: `${chart.y_label} against ${chart.x_label}` }),
+    );
+    this.verdict.hidden = false;
   }
 
   redraw() {

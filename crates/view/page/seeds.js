@@ -1,21 +1,23 @@
-// A study's runs grouped by their levels: who won, and a band over the seeds.
-
-import { number, percent, plural, time } from "./format.js";
+// A study's runs grouped by their levels: their order, and a band over the seeds.
 
 const BAND_POINTS = 200;
 /** The first that any run has decides. `sign` makes lower better. */
 const MEASURES = [
-  { key: "time_to_target_s", name: "time to target", sign: 1, format: time },
-  { key: "accuracy", name: "accuracy", sign: -1, format: percent },
-  { key: "reward", name: "reward", sign: -1, format: number },
-  { key: "loss", name: "loss", sign: 1, format: number },
-  { key: "time_s", name: "time", sign: 1, format: time },
+  { key: "time_to_target_s", sign: 1 },
+  { key: "accuracy", sign: -1 },
+  { key: "reward", sign: -1 },
+  { key: "loss", sign: 1 },
+  { key: "time_s", sign: 1 },
 ];
 
 const ascending = (a, b) => (a > b) - (a < b);
 const median = (sorted) => (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
 
-export const levelsOf = (run, study) => (study.axes ?? []).map((axis) => run.settings[axis.name]).join(", ");
+export const levelsOf = (run, study) =>
+  (study.axes ?? [])
+    .filter((axis) => axis.name !== "seeds.hardware")
+    .map((axis) => run.settings[axis.name])
+    .join(", ");
 
 /** The groups, best first. A run that failed or missed the target counts as worst. */
 export function ranked({ runs, study }) {
@@ -26,21 +28,9 @@ export function ranked({ runs, study }) {
   for (const run of runs) byLevels.get(levelsOf(run, study)).push(run);
   const groups = [...byLevels].map(([label, runs]) => {
     const costs = runs.filter(hasEnded).map(cost).sort(ascending);
-    return { label, runs, costs, measure, cost: costs.length ? median(costs) : Infinity };
+    return { label, runs, cost: costs.length ? median(costs) : Infinity };
   });
   return groups.sort((a, b) => ascending(a.cost, b.cost));
-}
-
-export function winner(listing) {
-  const [best, next] = ranked(listing).filter((group) => group.costs.length);
-  if (!next) return "";
-  const { name, sign, format } = best.measure;
-  if (best.cost === Infinity) return `No setting has a ${name} on most of its seeds.`;
-  const value = (group) => (group.cost === Infinity ? "none" : format(sign * group.cost));
-  const soFar = listing.study.done < listing.study.planned ? " so far" : "";
-  const doubt = best.costs.at(-1) >= next.costs[0] ? " Their seeds overlap, so the order may be chance." : "";
-  const first = `Best${soFar}: ${best.label}, with a median ${name} of ${value(best)}`;
-  return `${first} over ${plural(best.costs.length, "seed")}. Next: ${next.label} (${value(next)}).${doubt}`;
 }
 
 /** The median, least and greatest of several lines. Each keeps its last value until its next, and after its end. */

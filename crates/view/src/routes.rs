@@ -58,6 +58,7 @@ pub fn router(site: Arc<Site>) -> Router {
     Router::new()
         .route("/api/{part}", get(api))
         .route("/report", get(report))
+        .route("/figure", get(figure))
         .fallback_service(get(asset))
         .layer(middleware::from_fn_with_state(Arc::clone(&site), guard))
         .with_state(site)
@@ -105,6 +106,18 @@ async fn report(State(site): State<Arc<Site>>, Query(fields): Query<Vec<(String,
         Ok(page) => ([(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)], Html(page)).into_response(),
         Err(error) => {
             (status_of(&error, StatusCode::CONFLICT), format!("no report: {error}\n")).into_response()
+        }
+    }
+}
+
+async fn figure(State(site): State<Arc<Site>>, Query(subject): Query<Subject>) -> Response {
+    match off_thread(Box::new(move || site.catalog.figure(&subject.id))).await {
+        Ok(svg) => {
+            ([(header::CONTENT_TYPE, "image/svg+xml"), (header::CONTENT_SECURITY_POLICY, REPORT_POLICY)], svg)
+                .into_response()
+        }
+        Err(error) => {
+            (status_of(&error, StatusCode::CONFLICT), format!("no figure: {error}\n")).into_response()
         }
     }
 }

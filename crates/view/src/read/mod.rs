@@ -2,6 +2,7 @@
 //!
 //! An id is a path relative to the served directory, which is `.` itself. Run 3 of a study is `STUDY/3`.
 
+mod answer;
 mod curves;
 mod diagnosis;
 mod entry;
@@ -39,6 +40,7 @@ pub enum Part {
     /// Nodes and history, rebuilt for a run without `live/`.
     Timeline,
     Diagnosis,
+    Answer,
 }
 
 /// The served directory, and what has been read of its growing files.
@@ -64,9 +66,14 @@ impl Catalog {
             Part::Nodes => self.run(id)?.live_file("nodes.json"),
             Part::History => self.run(id)?.live_file("history.json"),
             Part::Diagnosis => Ok(diagnosis::read(&self.folder(id)?)?.to_string()),
+            Part::Answer => Ok(answer::json(&self.folder(id)?)?.to_string()),
             Part::Hosts => self.run(id)?.hosts(),
             Part::Timeline => Ok(timeline::read(&self.folder(id)?)?.to_string()),
         }
+    }
+
+    pub fn figure(&self, id: &str) -> Result<String> {
+        answer::svg(&self.folder(id)?)
     }
 
     pub fn report(&self, ids: &[String]) -> Result<String> {

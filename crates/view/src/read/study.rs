@@ -79,7 +79,7 @@ impl<'a> Study<'a> {
             self.journal.runs.values().map(|(_, row)| row).chain(&running).map(String::as_str).collect();
         let study = json!({
             "entry": self.entry, "question": self.head["question"], "axes": self.head["axes"],
-            "planned": self.head["runs"], "done": self.journal.runs.len(),
+            "stamp": self.folder.stamp("study.json"), "planned": self.head["runs"], "done": self.journal.runs.len(),
         });
         format!(r#"{{"study":{study},"runs":[{}]}}"#, rows.join(","))
     }
