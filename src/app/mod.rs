@@ -72,7 +72,7 @@ mod view;
 
 pub use context::{CancelToken, Context};
 pub use doctor::{Diagnosis, DoctorOptions, SelfTest, doctor};
-pub use engine::{Engine, NodeOptions, RayOptions, SlurmOptions};
+pub use engine::{DeviceOptions, Engine, NodeOptions, RayOptions, SlurmOptions};
 pub(crate) use error::Usage;
 pub use error::{Error, ErrorKind};
 pub use export::{ExportFormat, ExportOptions, export};

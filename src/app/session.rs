@@ -69,6 +69,18 @@ pub fn of<'a>(base: &Base, overrides: &Overrides, cx: &'a Context<'a>) -> Result
     Ok(Session { plan, written, provenance: Provenance::current(), surveyed: OnceLock::new(), cx })
 }
 
+/// One run of a study.
+pub fn of_study_run<'a>(
+    study: &hcddl_sim::study::Study<'_>,
+    run: u64,
+    cx: &'a Context<'a>,
+) -> Result<Session<'a>, UserError> {
+    let cell = study.cell(run);
+    let written = study.scenario(&cell)?;
+    let plan = study.plan_of(&cell, &written)?;
+    Ok(Session { plan, written, provenance: Provenance::current(), surveyed: OnceLock::new(), cx })
+}
+
 /// A scenario with the options of the command line applied.
 fn written(base: &Base, overrides: &Overrides, cx: &Context<'_>) -> Result<Written, UserError> {
     let mut written = base.with(|source, value| source.apply_sets(value, &sets(overrides)))?;

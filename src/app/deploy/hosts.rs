@@ -19,12 +19,12 @@ pub enum Hosts {
 }
 
 impl Hosts {
-    pub(super) fn is_local(&self) -> bool {
+    pub(in crate::app) fn is_local(&self) -> bool {
         matches!(self, Self::Local)
     }
 
     /// The name of the source, its hosts in order, and warnings about it.
-    pub(super) fn pool(&self) -> anyhow::Result<Pool> {
+    pub(in crate::app) fn pool(&self) -> anyhow::Result<Pool> {
         match self {
             Self::Local => Ok(Pool::new("--local".to_owned(), vec![Host::here()])),
             Self::Join(JoinOptions { address, joined, .. }) => {

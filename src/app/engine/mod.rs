@@ -1,14 +1,16 @@
-//! Executes the runs of a study on this machine, on Ray or on Slurm.
+//! Executes the runs of a study on this machine, on Ray or on Slurm, or deploys them on `devices`.
 //!
 //! The submitting process loads every scenario and writes a `bundle`. The engine starts a `worker` on each node, which
 //! turns run numbers into results. Only the submitting process writes the study's tables.
 
 mod bundle;
+pub(super) mod devices;
 mod paths;
 mod ray;
 mod slurm;
 pub(crate) mod worker;
 
+pub use devices::DeviceOptions;
 pub use ray::RayOptions;
 pub use slurm::SlurmOptions;
 
@@ -24,7 +26,7 @@ use std::sync::mpsc::{Receiver, channel};
 /// How often a run is repeated after its worker has died.
 const RETRIES: u32 = 3;
 
-/// Where the runs of a study are executed. The results are the same everywhere.
+/// Where the runs of a study are executed. Simulated results are the same everywhere.
 ///
 /// ```
 /// use hcddl::app::{Engine, SlurmOptions, StudyOptions};
@@ -45,6 +47,8 @@ pub enum Engine {
     Ray(RayOptions),
     /// As a Slurm job array.
     Slurm(SlurmOptions),
+    /// As deployments, one after another, whose times are measured.
+    Devices(Box<DeviceOptions>),
 }
 
 /// What a run needs on a cluster's node.
@@ -106,7 +110,7 @@ impl Engine {
 
     pub(super) fn check(&self) -> Result<(), Usage> {
         match self {
-            Self::Local => Ok(()),
+            Self::Local | Self::Devices(_) => Ok(()),
             Self::Ray(options) => options.check(),
             Self::Slurm(options) => options.check(),
         }
@@ -129,6 +133,7 @@ impl Engine {
         work.runs.sort_by_cached_key(|run| (work.study.learner_key(&work.study.cell(*run)), *run));
         match self {
             Self::Local => queue::run(work.study, work.runs, work.parallel, &cx.token.0, sink),
+            Self::Devices(options) => devices::run(cx, options, work, sink),
             Self::Ray(options) => ray::run(cx, options, &work, sink),
             Self::Slurm(options) => slurm::run(cx, options, &work, sink),
         }

@@ -4,7 +4,7 @@ use super::design::{Cell, Study, predictions};
 use super::file::Keep;
 use super::learners::Learners;
 use super::live::LiveRun;
-use super::outcome::{Finished, ended, slim};
+use super::outcome::Finished;
 use super::trial::Trial;
 use super::watch::Watch;
 use crate::sim;
@@ -136,22 +136,10 @@ pub fn simulate(
         // Mended, it is made again when the study is continued.
         return Ok(None);
     }
-    let Some((status, reason)) = ended(&ran.summary.reason) else { return Ok(None) };
-    for name in super::trial::EPSILONS.into_iter().chain([hcddl_runtime::run::probe::FINAL_EVALUATION]) {
-        let value = ran.summary.metrics.get(name).filter(|value| value.is_finite());
-        watch.measured.extend(value.map(|value| (name.to_owned(), *value)));
-    }
     let model = ran.model.values().filter(|_| keep.contains(&Keep::Predictions));
-    Ok(Some(Finished {
-        run: number,
-        status,
-        reason,
+    Ok(watch.finish(number, &plan, ran.summary).map(|finished| Finished {
         predictions: model.map(|model| predictions(&learner, model)),
-        staleness: watch.staleness(&plan),
-        participation: watch.participation(&plan),
-        curve: watch.curve,
-        measured: watch.measured,
-        summary: Some(slim(ran.summary)),
         wall_time_s: started.elapsed().as_secs_f64(),
+        ..finished
     }))
 }

@@ -1,9 +1,9 @@
 //! The observer of a study's run: keeps evaluations and counts contributions, in memory.
 
 use super::live::LiveRun;
-use super::outcome::{Counted, Point};
+use super::outcome::{Counted, Finished, Point, ended, slim};
 use hcddl_domain::{NodeId, Time};
-use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
+use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ impl Observer for Watch {
         let before = row.version.0.saturating_sub(1);
         for contribution in &row.contributors {
             let staleness = before.saturating_sub(contribution.base.0);
-            *self.counts.entry((contribution.node, staleness)).or_insert(0) += 1;
+            self.count(contribution.node, staleness);
         }
     }
 
@@ -82,6 +82,34 @@ impl Observer for Watch {
 }
 
 impl Watch {
+    #[doc(hidden)]
+    pub fn count(&mut self, contributor: NodeId, staleness: u64) {
+        *self.counts.entry((contributor, staleness)).or_insert(0) += 1;
+    }
+
+    /// What remains of the run; `None` if it was interrupted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn finish(mut self, run: u64, plan: &Plan, summary: Summary) -> Option<Finished> {
+        let (status, reason) = ended(&summary.reason)?;
+        for name in super::trial::EPSILONS.into_iter().chain([hcddl_runtime::run::probe::FINAL_EVALUATION]) {
+            let value = summary.metrics.get(name).filter(|value| value.is_finite());
+            self.measured.extend(value.map(|value| (name.to_owned(), *value)));
+        }
+        Some(Finished {
+            run,
+            status,
+            reason,
+            predictions: None,
+            staleness: self.staleness(plan),
+            participation: self.participation(plan),
+            curve: self.curve,
+            measured: self.measured,
+            wall_time_s: summary.wall_time_s,
+            summary: Some(slim(summary)),
+        })
+    }
+
     /// Updates by contributor and staleness, by name.
     #[must_use]
     pub fn staleness(&self, plan: &Plan) -> Vec<(String, u64, u64)> {
