@@ -1,13 +1,20 @@
 //! Runs and merges studies.
 
-use crate::app::engine::{Engine, Work};
+mod card;
+mod tuning;
+
+use crate::app::engine::{Engine, Work, devices};
 use crate::app::error::check_threads;
 use crate::app::{Context, Ending, Error, Event, Overrides, Usage, session};
+use hcddl_report::study::Answer;
 use hcddl_sim::study::design::RUNS_MAX;
+use hcddl_sim::study::design::stage::{self, Stage, Variant};
 use hcddl_sim::study::dir::{StudyJson, default_dir, file};
+use hcddl_sim::study::file::StudyWritten;
 use hcddl_sim::study::outcome::Status;
 use hcddl_sim::study::{Study, StudyDir, merge, summary};
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
@@ -19,7 +26,7 @@ pub struct StudyOptions {
     pub file: PathBuf,
     /// The study as YAML. `file` is then not read: it names the study, and paths start from its folder.
     pub text: Option<String>,
-    /// The output directory; an unfinished study in it is continued. Default: `runs/<name>`.
+    /// The output directory; an unfinished study in it is continued. Default: `runs/<name>`, or on devices `runs/<name>-deployed`.
     pub out: Option<PathBuf>,
     /// The number of parallel runs; 0 for one per core, or for as many as the cluster allows.
     pub threads: usize,
@@ -66,7 +73,7 @@ pub struct StudyResult {
     pub ending: Ending,
     /// The number and the reason of each run that failed in this call.
     pub failed: Vec<(u64, String)>,
-    /// A summary for people, with a row for each combination of levels.
+    /// A summary for people: which method wins, and a row for each combination of levels.
     pub table: String,
 }
 
@@ -116,12 +123,20 @@ pub fn merge_studies(cx: &Context<'_>, shards: &[PathBuf], out: &Path) -> Result
             return Err(Usage("name at least one shard directory".to_owned()).into());
         }
         let table = summary::table(&merge::merge(shards, out)?)?;
-        Ok(StudyResult { dir: out.to_owned(), ending: Ending::Done, failed: Vec::new(), table })
+        Ok(answered(cx, StudyResult { dir: out.to_owned(), ending: Ending::Done, failed: Vec::new(), table }))
     })
 }
 
-/// Validates a study and finds its directory, without running it.
-pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Result<(Study<'a>, PathBuf)> {
+/// A study that is ready to run.
+struct Designed<'a> {
+    study: Study<'a>,
+    out: PathBuf,
+    /// The files and folders that its datasets read.
+    data: BTreeSet<PathBuf>,
+}
+
+/// Reads a study and finds its directory.
+fn read(options: &StudyOptions) -> anyhow::Result<(StudyWritten, PathBuf)> {
     check_threads(options.threads)?;
     options.engine.check()?;
     if let Some([index, count]) = options.shard
@@ -131,10 +146,6 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
             Usage(format!("shard: expected I of N with 1 <= I <= N, found {index} of {count}")).into()
         );
     }
-    let engine = hcddl_sim::study::design::StudyOptions {
-        timing_only: options.timing_only,
-        runs_max: options.max_runs,
-    };
     let dir = options.data_dir.as_ref().map(std::path::absolute).transpose()?;
     let dir = dir.map(|dir| format!("data_dir={}", serde_json::Value::from(dir.display().to_string())));
     let sets: Vec<String> = options.sets.iter().cloned().chain(dir).collect();
@@ -142,21 +153,101 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
         Some(text) => hcddl_sim::study::file::parse(&options.file, text.clone(), &sets)?,
         None => hcddl_sim::study::file::read(&options.file, &sets)?,
     };
-    let out = options.out.clone().unwrap_or_else(|| default_dir(&written.name(), options.shard));
-    let study = Study::in_dir(written, engine, cx.registry, &out, Default::default())?;
+    let name = written.name() + if matches!(options.engine, Engine::Devices(_)) { "-deployed" } else { "" };
+    Ok((written, options.out.clone().unwrap_or_else(|| default_dir(&name, options.shard))))
+}
+
+fn design_variant<'a>(
+    cx: &Context<'a>,
+    options: &StudyOptions,
+    written: StudyWritten,
+    out: &Path,
+    variant: Variant,
+) -> anyhow::Result<Designed<'a>> {
+    let limits = hcddl_sim::study::design::StudyOptions {
+        timing_only: options.timing_only,
+        runs_max: options.max_runs,
+    };
+    let (study, data) =
+        hcddl_learn::data::located::during(|| Study::in_dir(written, limits, cx.registry, out, variant));
+    Ok(Designed { study: study?, out: out.to_owned(), data })
+}
+
+/// The runs that give the results, as the engine will make them.
+fn design_final<'a>(
+    cx: &Context<'a>,
+    options: &StudyOptions,
+    mut written: StudyWritten,
+    out: &Path,
+    stage: Stage,
+) -> anyhow::Result<Designed<'a>> {
+    let Engine::Devices(engine) = &options.engine else {
+        return design_variant(cx, options, written, out, Variant { stage, hosts: None });
+    };
+    devices::emulate(engine, &mut written)?;
+    let designed =
+        design_variant(cx, options, written, out, Variant { stage, hosts: Some(engine.host_names()?) })?;
+    devices::check(&designed.study, options.threads)?;
+    Ok(designed)
+}
+
+fn advise(cx: &Context<'_>, study: &Study<'_>) {
     study.warnings.iter().for_each(|warning| cx.emit(Event::Advice(warning)));
-    Ok((study, out))
+}
+
+/// Validates a study without running it. Also returns the number of runs that tuning would take.
+pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Result<(Study<'a>, u64)> {
+    let (written, out) = read(options)?;
+    let trials =
+        if stage::is_tuned(&written)? { tuning::design(cx, options, &written, &out)?.study.runs } else { 0 };
+    let study = design_final(cx, options, written, &out, Stage::Tuned(Vec::new()))?.study;
+    advise(cx, &study);
+    Ok((study, trials))
 }
 
 fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> {
-    let (designed, data) = hcddl_learn::data::located::during(|| design(cx, options));
-    let (study, out) = designed?;
-    let base = base(&study, cx).unwrap_or_else(|| study.written.base_text.clone());
+    let (written, out) = read(options)?;
+    let mut choice = tuning::Choice { stage: Stage::Only, warnings: Vec::new() };
+    if stage::is_tuned(&written)? {
+        // Mistakes are reported before the tuning has taken its time.
+        design_final(cx, options, written.clone(), &out, Stage::Tuned(Vec::new()))?;
+        choice = match tuning::run(cx, options, &written, &out)? {
+            ControlFlow::Continue(choice) => choice,
+            ControlFlow::Break(result) => return Ok(result),
+        };
+    }
+    let mut designed = design_final(cx, options, written, &out, choice.stage)?;
+    advise(cx, &designed.study);
+    if designed.study.trial().is_some() {
+        return execute(cx, options, &designed);
+    }
+    designed.study.outline.notes = choice.warnings;
+    designed.study.outline.validity = card::of(&designed.study)?;
+    Ok(answered(cx, execute(cx, options, &designed)?))
+}
+
+/// Puts the answer between the title and the table.
+fn answered(cx: &Context<'_>, mut result: StudyResult) -> StudyResult {
+    // There is none before a run has ended.
+    let Ok(study) = hcddl_report::read::Study::read(&result.dir) else { return result };
+    let answer = Answer::of(&study);
+    answer.warnings().iter().for_each(|warning| cx.warn(warning));
+    let lines: Vec<String> =
+        answer.sentences().iter().map(|sentence| hcddl_domain::text::in_line(sentence)).collect();
+    if !lines.is_empty() {
+        result.table = result.table.replacen('\n', &format!("\n\n{}\n\n", lines.join("\n")), 1);
+    }
+    result
+}
+
+fn execute(cx: &Context<'_>, options: &StudyOptions, designed: &Designed<'_>) -> anyhow::Result<StudyResult> {
+    let Designed { study, out, data } = designed;
+    let base = base(study, cx).unwrap_or_else(|| study.written.base_text.clone());
     let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
-    let mut dir = StudyDir::open(&out, StudyJson::of(&study, options.shard), &copies)?;
+    let mut dir = StudyDir::open(out, StudyJson::of(study, options.shard), &copies)?;
     study.check_code(&dir)?.iter().for_each(|warning| cx.warn(warning));
     study.record(&dir)?;
-    let _live = study.show_live(&out);
+    let _live = study.show_live(out);
     let pending = dir.pending();
     let (all, left) = (dir.json.numbers().len() as u64, pending.len() as u64);
     cx.step("study directory", &out.display().to_string());
@@ -166,7 +257,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     cx.emit(Event::StudyStarted { runs: all, done: all - left });
     let interrupt = cx.interrupt();
     let (mut failed, mut warnings) = (Vec::new(), BTreeSet::new());
-    let work = Work { study: &study, dir: &out, runs: pending, parallel: options.threads, data };
+    let work = Work { study, dir: out, runs: pending, parallel: options.threads, data: data.clone() };
     let ran = options.engine.run(cx, work, &mut |finished| {
         dir.push(&finished)?;
         warnings.extend(finished.summary.iter().flat_map(|summary| summary.warnings().to_vec()));
@@ -182,14 +273,14 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     ran?;
     written?;
     warnings.iter().for_each(|warning| cx.warn(warning));
-    tell_failed(cx, &study, &failed);
-    super::collapse::of_study(&study, &dir)?.iter().for_each(|warning| cx.warn(warning));
+    tell_failed(cx, study, &failed);
+    super::collapse::of_study(study, &dir)?.iter().for_each(|warning| cx.warn(warning));
     let ending = match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {
         (true, _) => Ending::Interrupted,
         (false, true) => Ending::Done,
         (false, false) => Ending::Failed,
     };
-    Ok(StudyResult { dir: out, ending, failed, table: summary::table(&dir)? })
+    Ok(StudyResult { dir: out.clone(), ending, failed, table: summary::table(&dir)? })
 }
 
 /// The scenario that is varied, with its options and files, if it is one without any level.

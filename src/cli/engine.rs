@@ -1,7 +1,8 @@
 //! The flags that choose an engine, and the hidden command that its nodes run.
 
+use crate::app::deploy::{Hosts, InventoryOptions};
 use crate::app::engine::worker;
-use crate::app::{Engine, NodeOptions, RayOptions, SlurmOptions, Usage};
+use crate::app::{DeviceOptions, Engine, NodeOptions, RayOptions, SlurmOptions, Usage};
 use crate::cli::{Ending, interrupt, terminal};
 use clap::{Args, ValueEnum};
 use hcddl_plan::registry::Registry;
@@ -9,6 +10,8 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 
 const HEADING: &str = "Cluster";
+const DEVICES: &str = "Devices";
+const CLUSTER_FLAGS: [&str; 5] = ["on", "address", "cpus_per_run", "gpus_per_run", "sbatch"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Kind {
@@ -31,10 +34,10 @@ pub struct EngineArgs {
     /// GPUs to request for each run; Ray accepts a fraction [default: 0]
     #[arg(long, value_name = "N", help_heading = HEADING)]
     gpus_per_run: Option<f64>,
-    /// Send a further file or folder to Ray's nodes, for your Python code to read; repeatable
+    /// Send a further file or folder to Ray's nodes or the devices, for your Python code to read; repeatable
     #[arg(long, value_name = "PATH", help_heading = HEADING)]
     ship: Vec<PathBuf>,
-    /// The Python that has Ray [default: the one that this command is installed in, else python3]
+    /// The Python that has Ray, or the devices' [default: the one that this command is installed in, else python3]
     #[arg(long, value_name = "PROGRAM", help_heading = HEADING)]
     python: Option<PathBuf>,
     /// Pass one option to sbatch, as in --sbatch=--time=2:00:00; repeatable
@@ -81,6 +84,52 @@ impl EngineArgs {
             }
         }
         Ok(())
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct DeviceArgs {
+    /// Deploy each run on the hosts of this Ansible inventory, or on a list such as `pi1,pi2,`
+    #[arg(short, long, value_name = "INVENTORY", conflicts_with_all = CLUSTER_FLAGS, help_heading = DEVICES)]
+    inventory: Option<PathBuf>,
+    /// Deploy each run as processes on this machine, with the scenario's network and devices emulated
+    #[arg(long, conflicts_with_all = CLUSTER_FLAGS, conflicts_with_all = ["inventory", "python", "ship"], help_heading = DEVICES)]
+    local: bool,
+    /// Use only these comma-separated hosts and groups; a leading ! excludes one
+    #[arg(short, long, value_name = "HOSTS", requires = "inventory", help_heading = DEVICES)]
+    limit: Option<String>,
+    /// SSH user for hosts without `ansible_user`
+    #[arg(short, long, value_name = "USER", requires = "inventory", help_heading = DEVICES)]
+    user: Option<String>,
+    /// SSH key for hosts without `ansible_ssh_private_key_file`
+    #[arg(long, value_name = "FILE", requires = "inventory", help_heading = DEVICES)]
+    private_key: Option<PathBuf>,
+    /// Use this hcddl binary for devices of an architecture; repeatable
+    #[arg(long = "binary", value_name = "ARCH=PATH", requires = "inventory", help_heading = DEVICES)]
+    binaries: Vec<String>,
+    /// Create a cached virtual environment on each host from this pip requirements file
+    #[arg(long, value_name = "FILE", requires = "inventory", help_heading = DEVICES)]
+    requirements: Option<PathBuf>,
+}
+
+impl DeviceArgs {
+    /// The devices if any are named, or else the engine of the other flags.
+    pub fn parse(&self, cluster: &EngineArgs) -> anyhow::Result<Engine> {
+        let hosts = match &self.inventory {
+            Some(path) => Hosts::Inventory(InventoryOptions {
+                limit: self.limit.clone(),
+                user: self.user.clone(),
+                private_key: self.private_key.clone(),
+                ..InventoryOptions::new(path)
+            }),
+            None if self.local => Hosts::Local,
+            None => return Ok(cluster.parse()?),
+        };
+        let mut programs = super::deploy::programs(&self.binaries)?;
+        programs.python.interpreter = cluster.python.as_ref().map(|path| path.display().to_string());
+        programs.python.requirements = self.requirements.as_ref().map(std::path::absolute).transpose()?;
+        programs.python.files = cluster.ship.iter().map(std::path::absolute).collect::<Result<_, _>>()?;
+        Ok(Engine::Devices(Box::new(DeviceOptions::new(hosts, programs))))
     }
 }
 

@@ -1,7 +1,7 @@
 //! `hcddl study STUDY` and `hcddl study merge DIR...`
 
 use crate::app;
-use crate::cli::engine::EngineArgs;
+use crate::cli::engine::{DeviceArgs, EngineArgs};
 use crate::cli::terminal::Terminal;
 use crate::cli::{Ending, Usage, output};
 use clap::{Args, Subcommand};
@@ -54,6 +54,8 @@ pub(super) struct RunArgs {
     threads: u16,
     #[command(flatten)]
     engine: EngineArgs,
+    #[command(flatten)]
+    devices: DeviceArgs,
     /// Run shard I of N; combine shards with `hcddl study merge`
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<[u64; 2]>,
@@ -97,23 +99,30 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
     let done = match &args.action {
         Some(Action::Merge(args)) => app::merge_studies(cx, &args.parts, &args.out)?,
         None if args.run.dry_run => {
-            output::result(&plan(&app::design_study(cx, &options(&args.run)?)?.0))?;
+            let (study, trials) = app::design_study(cx, &options(&args.run)?)?;
+            output::result(&plan(&study, trials))?;
             return Ok(Ending::Done);
         }
-        None => app::study(cx, &options(&args.run)?)?,
+        None => {
+            let options = options(&args.run)?;
+            if matches!(options.engine, app::Engine::Devices(_)) && !args.run.quiet {
+                super::slow_build::note_measurement();
+            }
+            app::study(cx, &options)?
+        }
     };
     output::result(&done.table)?;
     Ok(done.ending)
 }
 
-fn options(args: &RunArgs) -> Result<app::StudyOptions, Usage> {
+fn options(args: &RunArgs) -> anyhow::Result<app::StudyOptions> {
     Ok(app::StudyOptions {
         text: None,
         file: args.file.clone().ok_or_else(|| Usage("name a study file".to_owned()))?,
         max_runs: if args.yes { u64::MAX } else { args.max_runs },
         out: args.out.clone(),
         threads: args.threads.into(),
-        engine: args.engine.parse()?,
+        engine: args.devices.parse(&args.engine)?,
         shard: args.shard,
         timing_only: args.timing_only,
         sets: args.sets.clone(),
@@ -122,14 +131,21 @@ fn options(args: &RunArgs) -> Result<app::StudyOptions, Usage> {
 }
 
 /// What a study would run.
-fn plan(study: &Study<'_>) -> String {
+fn plan(study: &Study<'_>, trials: u64) -> String {
     let mut text = format!("{}: {} runs\n", study.name, study.runs);
     if let Some(question) = &study.question {
         text.push_str(&format!("question: {}\n", question.trim()));
     }
-    for axis in &study.axes {
+    for axis in study.axes.iter().chain(study.tuned_axes()) {
         let labels: Vec<&str> = axis.levels.iter().map(|level| level.label.as_str()).collect();
         text.push_str(&format!("{}: {}\n", axis.name, labels.join(" | ")));
+    }
+    if trials > 0 {
+        let names: Vec<&str> = study.tuned_axes().iter().map(|axis| axis.name.as_str()).collect();
+        text.push_str(&format!("tuned: {}, in {trials} further runs\n", names.join(", ")));
+    }
+    if !study.outline.compared.is_empty() {
+        text.push_str(&format!("compared: {}\n", study.outline.compared.join(", ")));
     }
     let seeds = &study.seeds;
     for (name, list) in [("data", &seeds.data), ("init", &seeds.init), ("interleaving", &seeds.interleaving)]

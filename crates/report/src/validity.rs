@@ -84,6 +84,26 @@ pub fn deployed() -> Vec<(String, String)> {
     ]
 }
 
+/// As [`deployed`], with what a plan emulates.
+#[doc(hidden)]
+#[must_use]
+pub fn deployed_as(plan: &Plan) -> Vec<(String, String)> {
+    let emulated = [
+        (
+            plan.extension().emulates_network,
+            "network",
+            "the scenario's latency and bandwidth were added to the real network's, without packet loss, slow start or competition between receivers",
+        ),
+        (!plan.injections.is_empty(), "injections", "the nodes held back messages and results"),
+        (plan.deploy.settings.paced, "devices", "each job took at least the time of the scenario's device"),
+    ];
+    let facts = emulated
+        .into_iter()
+        .filter(|fact| fact.0)
+        .map(|(_, subject, text)| (subject.to_owned(), text.to_owned()));
+    deployed().into_iter().chain(facts).collect()
+}
+
 fn weak_network(plan: &Plan) -> Vec<String> {
     let network = &plan.network;
     let mut weak = Vec::new();

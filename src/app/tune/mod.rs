@@ -3,6 +3,7 @@
 //! In reading order: `task` holds what stays fixed and `space` what varies. `search` decides each stage from the `state`
 //! alone, and `stage` runs it as a study. `verdict` compares the winner with the user's scenario, and `report` shows that.
 
+pub(super) mod axis;
 mod details;
 mod options;
 mod ranking;

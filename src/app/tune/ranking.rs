@@ -26,11 +26,16 @@ impl Score {
             run.log_cost(objective) - other.map_or(0.0, |other| other.log_cost(objective))
         };
         let ratios: Vec<f64> = runs.iter().filter(|run| run.reached).map(relative).collect();
-        let count = runs.len().max(1) as f64;
+        Self::new(&ratios, &runs.iter().map(|run| run.best_score).collect::<Vec<_>>())
+    }
+
+    /// From the logarithmic costs of the runs that reached the target, and the scores of all runs.
+    pub fn new(log_costs: &[f64], scores: &[f64]) -> Self {
+        let count = scores.len().max(1) as f64;
         Self {
-            missed: 1.0 - ratios.len() as f64 / count,
-            log_ratio: if ratios.is_empty() { f64::MAX } else { mean(&ratios) + DOUBT / count },
-            error: 1.0 - runs.iter().map(|run| run.best_score).sum::<f64>() / count,
+            missed: 1.0 - log_costs.len() as f64 / count,
+            log_ratio: if log_costs.is_empty() { f64::MAX } else { mean(log_costs) + DOUBT / count },
+            error: 1.0 - scores.iter().sum::<f64>() / count,
         }
     }
 }

@@ -1,0 +1,66 @@
+//! The first stage of a study with a tuned axis.
+
+use super::{Designed, StudyOptions, StudyResult, design_variant, execute};
+use crate::app::tune::axis;
+use crate::app::{Context, Ending, Engine, Usage};
+use hcddl_sim::study::design::stage::{Stage, TUNING_DIR, Variant};
+use hcddl_sim::study::file::StudyWritten;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+pub(super) struct Choice {
+    pub stage: Stage,
+    pub warnings: Vec<String>,
+}
+
+pub(super) fn design<'a>(
+    cx: &Context<'a>,
+    options: &StudyOptions,
+    written: &StudyWritten,
+    out: &Path,
+) -> anyhow::Result<Designed<'a>> {
+    design_variant(
+        cx,
+        options,
+        written.clone(),
+        &out.join(TUNING_DIR),
+        Variant { stage: Stage::Tuning, hosts: None },
+    )
+}
+
+/// Breaks off with the trials' own result unless all of them have run: a gap would distort the choice.
+pub(super) fn run(
+    cx: &Context<'_>,
+    options: &StudyOptions,
+    written: &StudyWritten,
+    out: &Path,
+) -> anyhow::Result<ControlFlow<StudyResult, Choice>> {
+    if !out.join(TUNING_DIR).is_dir() && out.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(Usage(format!(
+            "`{}` is not empty and holds no tuned study; name another directory with --out",
+            out.display()
+        ))
+        .into());
+    }
+    // Every shard needs every choice. Devices would take long, and could choose otherwise than the simulation beside them.
+    let mut options = StudyOptions { shard: None, ..options.clone() };
+    if matches!(options.engine, Engine::Devices(_)) {
+        options.engine = Engine::Local;
+    }
+    let designed = design(cx, &options, written, out)?;
+    let study = &designed.study;
+    cx.step("tuning", &format!("{} simulated runs on {} other seeds", study.runs, study.runs_of_setting()));
+    let mut result = execute(cx, &options, &designed)?;
+    if result.ending != Ending::Done {
+        result.table.insert_str(0, "tuning of ");
+        return Ok(ControlFlow::Break(result));
+    }
+    let cell = study.cell(0);
+    let target = study.plan_of(&cell, &study.scenario(&cell)?)?.target();
+    let is_minimised =
+        study.target_accuracy.is_none() && target.is_some_and(|target| target.at_most.is_some());
+    let trials = hcddl_report::read::Study::read(&result.dir)?;
+    let chosen = axis::choose(&trials, study.tuned_axes(), is_minimised);
+    let warnings = axis::edges(&trials, study.tuned_axes(), &chosen);
+    Ok(ControlFlow::Continue(Choice { stage: Stage::Tuned(chosen), warnings }))
+}
