@@ -26,7 +26,7 @@ from ._commands import (
     study,
 )
 from ._deploy import deploy
-from ._engines import Ray, Slurm
+from ._engines import Devices, Ray, Slurm
 from ._errors import HcddlError, HcddlWarning, ScenarioError
 from ._examples import examples, init
 from ._extend import (
@@ -66,6 +66,7 @@ __all__ = [
     "Child",
     "ClientUpdate",
     "Codec",
+    "Devices",
     "Event",
     "Exploration",
     "HcddlError",

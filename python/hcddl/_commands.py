@@ -17,7 +17,7 @@ from typing import Any, TypeVar, Union
 import numpy as np
 
 from . import _extend, _hcddl, _view
-from ._engines import Ray, Slurm, encode
+from ._engines import Devices, Ray, Slurm, encode
 from ._errors import HcddlError, speaking_of_arguments, warn, with_arguments
 from ._extend import keep, named, release
 from ._results import Exploration, Kept, Run, Study
@@ -300,7 +300,7 @@ async def simulate_async(scenario: Source, **options: Any) -> Run:
 def study(
     file: Source,
     *,
-    on: str | Ray | Slurm | None = None,
+    on: str | Ray | Slurm | Devices | None = None,
     set: Mapping[str, Any] | None = None,
     threads: int = 0,
     out: str | os.PathLike | None = None,
@@ -318,6 +318,7 @@ def study(
     Args:
         file: The study: a path, YAML text or a dictionary. Paths in a text or dictionary start from the working directory.
         on: Where the runs are executed: "local" (the default), "ray", "slurm", or a `Ray` or `Slurm` with options.
+            `Devices` deploys them instead of simulating them.
         set: Overrides of scenario keys, or of `seeds`, `target_accuracy` and `keep` of the study.
         threads: Number of parallel runs; 0 for one per core, or for as many as the cluster allows.
         out: The output directory; an unfinished study there is resumed. Default: a temporary one.

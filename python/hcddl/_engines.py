@@ -45,13 +45,32 @@ class Slurm:
     gpus_per_run: int = 0
 
 
-def encode(on: str | Ray | Slurm | None, is_temporary: bool = False) -> str:
+@dataclass(frozen=True)
+class Devices:
+    """Deploys the runs of a study one after another, and measures their times.
+
+    Attributes:
+        inventory: An Ansible inventory, or hosts separated by commas. Default: processes on this machine.
+        python: The hosts' interpreter.
+        requirements: A pip requirements file, from which each host gets a virtual environment.
+    """
+
+    inventory: str | os.PathLike[str] | None = None
+    python: str | None = None
+    requirements: str | os.PathLike[str] | None = None
+
+
+def encode(on: str | Ray | Slurm | Devices | None, is_temporary: bool = False) -> str:
     """The JSON of `app::Engine`. `is_temporary` says that the user has named no output directory."""
     if on is None or on == "local":
         return json.dumps("local")
+    if isinstance(on, Devices):
+        if is_temporary:
+            raise HcddlError("a study on devices needs `out`, from which it continues and stops its nodes")
+        return json.dumps({"devices": vars(on)}, default=os.fspath)
     engine = Ray() if on == "ray" else Slurm() if on == "slurm" else on
     if not isinstance(engine, (Ray, Slurm)):
-        raise HcddlError(f'`on`: expected "local", "ray", "slurm", a hcddl.Ray or a hcddl.Slurm, found {on!r}')
+        raise HcddlError(f'`on`: expected "local", "ray", "slurm", or a hcddl.Ray, Slurm or Devices, found {on!r}')
     node = {name: _number(name, getattr(engine, name)) for name in ("cpus_per_run", "gpus_per_run")}
     if isinstance(engine, Ray):
         _refuse_second_instance(engine)

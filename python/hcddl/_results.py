@@ -23,7 +23,7 @@ import pyarrow.parquet
 from . import _unfinished
 from ._cells import has_labels, read_csv
 from ._errors import HcddlError, HcddlWarning
-from ._hcddl import format_problem, predict, report, run_record, run_state, trained_by
+from ._hcddl import format_problem, predict, report, run_record, run_state, study_answer, trained_by
 from ._predict import as_file, as_table, reads_documents
 from ._unfinished import cached_once_ended
 
@@ -392,6 +392,33 @@ class Study(_Directory):
     def curves(self) -> pa.Table:
         """A row for each evaluation of each run."""
         return _table(self.dir / "curves.csv")
+
+    def _answer(self) -> dict[str, Any]:
+        return json.loads(study_answer(self.dir))
+
+    @property
+    def answer(self) -> str:
+        """Which method wins under each condition and by how much, or that the runs cannot tell."""
+        answer = self._answer()
+        return "\n".join([*answer["sentences"], *(f"Warning: {warning}." for warning in answer["warnings"])])
+
+    def plot(self, width: float = 3.4) -> Any:
+        """The result against the study's numeric axis, with a line for each method, as a matplotlib figure.
+
+        Args:
+            width: In inches. The default fits one column of a two-column paper.
+        """
+        from ._study_plot import draw
+
+        return draw(self._answer()["chart"], width)
+
+    def to_markdown(self) -> str:
+        """The table of the answer, as Markdown."""
+        return self._answer()["markdown"]
+
+    def to_latex(self) -> str:
+        """The table of the answer, as a LaTeX `tabular`."""
+        return self._answer()["latex"]
 
     def statistics(self, name: str = "settings") -> pa.Table:
         """Numbers behind a figure of `hcddl report`, by its name: `settings` (means with intervals), `time-to-target`,

@@ -60,7 +60,7 @@ mod _hcddl {
     #[pymodule_export]
     use super::tune::tune;
     #[pymodule_export]
-    use super::unfinished::{run_record, run_state, summary_so_far};
+    use super::unfinished::{run_record, run_state, study_answer, summary_so_far};
     #[pymodule_export]
     use super::view::ViewServer;
     use pyo3::prelude::*;

@@ -28,3 +28,10 @@ pub fn summary_so_far(directory: PathBuf) -> PyResult<String> {
 pub fn run_record(directory: PathBuf) -> PyResult<String> {
     Ok(hcddl::report::read::run::record(&directory).map_err(raised)?.to_json().to_string())
 }
+
+/// The answer of a study with its chart and tables, as JSON.
+#[pyfunction]
+pub fn study_answer(directory: PathBuf) -> PyResult<String> {
+    let study = hcddl::report::read::Study::read(&directory).map_err(raised)?;
+    Ok(hcddl::report::study::Answer::of(&study).json().to_string())
+}
