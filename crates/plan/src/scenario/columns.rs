@@ -25,9 +25,9 @@ struct Column<'a> {
     unit: &'a str,
 }
 
-const RATES: [&str; 4] = ["rate", "bandwidth", "bw", "throughput"];
-const UPS: [&str; 4] = ["up", "uplink", "upload", "tx"];
-const DOWNS: [&str; 4] = ["down", "downlink", "download", "rx"];
+const RATES: [&str; 5] = ["goodput", "rate", "bandwidth", "bw", "throughput"];
+const UPS: [&str; 5] = ["up_goodput", "up", "uplink", "upload", "tx"];
+const DOWNS: [&str; 5] = ["down_goodput", "down", "downlink", "download", "rx"];
 const STATES: [&str; 4] = ["available", "availability", "state", "online"];
 const CLIENTS: [&str; 12] = [
     "client",
@@ -62,6 +62,15 @@ pub(super) struct Row<'a> {
 
 pub(super) fn names_clients(text: &str) -> bool {
     rows(text).is_ok_and(|mut rows| matches!(rows.next(), Some(Ok(Row { client: Some(_), .. }))))
+}
+
+/// Whether the bandwidths count the payload alone, without headers and framing.
+pub(super) fn has_goodput(text: &str) -> bool {
+    Lines::of(text).is_ok_and(|lines| lines.heading.into_iter().flatten().any(is_goodput))
+}
+
+fn is_goodput(column: &str) -> bool {
+    column.to_ascii_lowercase().contains("goodput")
 }
 
 /// As [`records`]. Times increase for each client by itself.
@@ -140,6 +149,12 @@ fn check(columns: &[Column<'_>]) -> Result<(), String> {
         if let Some(other) = columns[..i].iter().find(|other| key(other.quantity) == key(column.quantity)) {
             return Err(format!("the columns `{}` and `{}` set the same quantity", other.name, column.name));
         }
+    }
+    let rates = || {
+        columns.iter().filter(|column| matches!(column.quantity, Quantity::Rate(_))).map(|column| column.name)
+    };
+    if rates().any(is_goodput) && !rates().all(is_goodput) {
+        return Err("give both directions as goodput, or neither".to_owned());
     }
     let has_time = columns.iter().any(|column| column.quantity == Quantity::Time);
     if !has_time || columns.len() < 2 {

@@ -57,8 +57,8 @@ impl Hasher {
         let rest = &json[values.byte_offset()..];
         // An entry of `traces` has both keys, an injection only one.
         if let Some(rest) = rest.strip_prefix(",\"records\":[]") {
-            // Records do not hold their clients, so such a trace counts as its text.
-            if columns::names_clients(&csv) {
+            // Records hold neither of these facts, so such a trace counts as its text.
+            if columns::names_clients(&csv) || columns::has_goodput(&csv) {
                 return None;
             }
             self.list("\"csv\":null,\"records\":[", columns::records(&csv).ok()?.flatten());

@@ -3,10 +3,10 @@
 use super::Table;
 use crate::scenario::table::Problem;
 
-/// A packet of 1,500 bytes as an Ethernet frame, since a link's bandwidth includes the framing and the trace does not.
-const PACKET_BITS: f64 = 1538.0 * 8.0;
-/// Packets within this time become one bandwidth. Every change is an event, and a trace has up to a million lines.
-const WINDOW_MS: u64 = 10;
+/// What TCP carries in a packet of 1,500 bytes.
+const PACKET_BITS: f64 = 1448.0 * 8.0;
+/// Packets within this time become one bandwidth. Longer windows smooth away the waits of small messages.
+const WINDOW_MS: u64 = 2;
 
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
@@ -35,12 +35,12 @@ fn times(text: &str) -> Result<Vec<u64>, Problem> {
     Ok(times)
 }
 
-/// The column for the direction that a file's name gives, as in `lte.up` or `lte-downlink.txt`.
+/// The prefix of the column for the direction that a file's name gives, as in `lte.up` or `lte-downlink.txt`.
 fn direction(name: &str) -> Option<&'static str> {
     let name = name.rsplit('/').next()?.to_ascii_lowercase();
     name.rsplit(|c: char| !c.is_ascii_alphabetic()).find_map(|word| match word {
-        "up" | "uplink" => Some("up"),
-        "down" | "downlink" => Some("down"),
+        "up" | "uplink" => Some("up_"),
+        "down" | "downlink" => Some("down_"),
         _ => None,
     })
 }
@@ -55,7 +55,7 @@ pub(super) fn read(name: &str, text: &str) -> Result<Table, Problem> {
     times[..at_zero].fill(period);
     times.rotate_left(at_zero);
     let direction = direction(name);
-    let mut csv = format!("time_ms,{}_kbit\n", direction.unwrap_or("rate"));
+    let mut csv = format!("time_ms,{}goodput_kbit\n", direction.unwrap_or_default());
     let mut start = 0;
     let mut rest = &times[..];
     let mut kbit = 0.0;

@@ -36,6 +36,15 @@ impl Columns {
     }
 }
 
+/// How records are converted.
+#[derive(Clone, Copy)]
+pub(super) struct Reading {
+    /// The Unix time at which the run begins.
+    pub origin: Span,
+    /// The share of the link's bandwidth that the records count.
+    pub efficiency: f64,
+}
+
 /// Rates over time.
 pub(super) enum Rates {
     Recorded(Recorded<f64>),
@@ -72,7 +81,7 @@ pub(super) fn columns(
     cx: &Resolver<'_>,
     file: &TraceFile,
     path: &str,
-    origin: Span,
+    reading: Reading,
 ) -> Result<Columns, UserError> {
     let key = |name: &str| format!("{path}.{name}");
     if let Some(csv) = file.csv.as_ref().filter(|csv| !embedded::is_text(csv)) {
@@ -94,7 +103,7 @@ pub(super) fn columns(
         let message = "this option applies only to records that repeat";
         return Err(cx.source.error(&key("random_start"), message, "with `repeat: true`", ""));
     }
-    let mut columns = recorded(cx, file, path, origin)?;
+    let mut columns = recorded(cx, file, path, reading)?;
     let mut twice = None;
     for (name, pick, column) in [
         ("rate", &file.rate, &mut columns.rate),
@@ -134,8 +143,8 @@ pub(super) fn unix_start(trace: &TraceFile) -> Option<Span> {
 }
 
 /// The columns of the records.
-fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str, origin: Span) -> Result<Columns, UserError> {
-    let start = if unix_start(file).is_some() { origin } else { Span::ZERO };
+fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str, reading: Reading) -> Result<Columns, UserError> {
+    let start = if unix_start(file).is_some() { reading.origin } else { Span::ZERO };
     let [mut rate, mut up, mut down] = ["rate", "up", "down"].map(Column::new);
     let (mut latency, mut available) = (Column::new("latency"), Column::new("available"));
     for record in embedded::records(file) {
@@ -144,7 +153,7 @@ fn recorded(cx: &Resolver<'_>, file: &TraceFile, path: &str, origin: Span) -> Re
         })?;
         let at = Span(record.at.0.0.saturating_sub(start.0));
         for (column, value) in [(&mut rate, record.rate), (&mut up, record.up), (&mut down, record.down)] {
-            column.push(at, value.map(|rate| rate.0));
+            column.push(at, value.map(|rate| rate.0 / reading.efficiency));
         }
         latency.push(at, record.latency.map(|latency| latency.0));
         available.push(at, record.available);

@@ -8,7 +8,7 @@ use super::Resolver;
 use super::names::Names;
 use crate::plan::{Changing, Fault, FaultsPlan, Held, HostPlan, NetworkPlan, NodePlan, Role, TracePlan};
 use crate::scenario::file::TraceFile;
-use columns::{Columns, columns};
+use columns::{Columns, Reading, columns};
 use hcddl_cluster::inject::{Amount, Change, Injection, Place};
 use hcddl_cluster::net::PortId;
 use hcddl_cluster::trace::{Bandwidth, Recorded};
@@ -42,7 +42,11 @@ pub(super) fn resolve(
     }
     let origin = files.iter().filter_map(|(_, file)| columns::unix_start(file)).min().unwrap_or(Span::ZERO);
     for (i, file) in files {
-        let columns = columns(cx, &file, &format!("traces.{i}"), origin)?;
+        let path = format!("traces.{i}");
+        let has_goodput = cx.file.traces[i].csv.as_deref().is_some_and(crate::scenario::columns::has_goodput);
+        let efficiency =
+            if has_goodput { place(cx, world, nodes, &file, &path)?.efficiency(world, nodes) } else { 1.0 };
+        let columns = columns(cx, &file, &path, Reading { origin, efficiency })?;
         found.entry(cx, world, nodes, (i, &file), &columns)?;
     }
     for trace in &found.traces {

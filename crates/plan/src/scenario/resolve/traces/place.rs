@@ -18,6 +18,26 @@ pub(super) enum Where {
     Line(PortId, Option<Place>),
 }
 
+impl Where {
+    /// The share of payload on the first link that this concerns.
+    pub(super) fn efficiency(&self, world: &World<'_>, nodes: &[NodePlan]) -> f64 {
+        let links = &world.network.links;
+        let of_node = |id: &NodeId| {
+            let node = &nodes[id.index()];
+            let below = || node.children.first().map(|child| nodes[child.index()].link);
+            node.parent
+                .map(|_| node.link)
+                .or_else(below)
+                .or(node.neighbours.first().map(|neighbour| neighbour.link))
+        };
+        let link = match self {
+            Self::Nodes(chosen) => chosen.iter().find_map(of_node).map(|link| &links[usize::from(link)]),
+            Self::Line(port, _) => links.iter().rfind(|link| link.segments.contains(port)),
+        };
+        link.map_or(1.0, |link| link.efficiency)
+    }
+}
+
 /// Where a trace acts.
 pub(super) fn place(
     cx: &Resolver<'_>,
