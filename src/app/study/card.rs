@@ -15,7 +15,7 @@ pub(super) fn of(study: &Study<'_>) -> Result<Vec<(String, String)>, UserError> 
     for cell in &cells {
         let written = study.scenario(cell)?;
         let plan = study.plan_of(cell, &written)?;
-        let card = if study.outline.is_deployed {
+        let mut card = if study.outline.is_deployed {
             validity::deployed_as(&plan)
         } else {
             let mut sections =
@@ -23,6 +23,12 @@ pub(super) fn of(study: &Study<'_>) -> Result<Vec<(String, String)>, UserError> 
             remove_nulls(&mut sections);
             validity::card(&plan, Calibrated::of(&sections))
         };
+        // The plan only counts them, and they may be all that the levels differ in.
+        if let Some((_, text)) = card.iter_mut().find(|(subject, _)| subject == "injections") {
+            let mut injections = serde_json::json!(written.file.injections);
+            injections.as_array_mut().into_iter().flatten().for_each(remove_nulls);
+            *text = hcddl_domain::text::in_cell(&hcddl_sim::study::file::label(&injections), 300);
+        }
         for fact in card {
             if !subjects.contains(&fact.0) {
                 subjects.push(fact.0.clone());

@@ -32,7 +32,14 @@ impl Answer<'_> {
             None => self.measure().0.to_owned(),
         };
         let so_far = if self.study.head.complete { "" } else { " in the runs so far" };
-        let mut sentences = vec![format!("By the {what}{so_far}, with 95 % intervals:")];
+        let varied = self.study.head.seeds.iter().filter(|(_, seeds)| seeds.len() > 1);
+        let varied: Vec<String> = varied.map(|(name, seeds)| format!("{} {name}", seeds.len())).collect();
+        let basis = if varied.is_empty() {
+            "from one seed".to_owned()
+        } else {
+            format!("with 95 % intervals over {} seeds", varied.join(" x "))
+        };
+        let mut sentences = vec![format!("By the {what}{so_far}, {basis}:")];
         for verdict in &self.verdicts {
             sentences.push(match self.layout.conditions.labels[verdict.condition].as_str() {
                 "" => self.sentence(verdict),
