@@ -5,6 +5,7 @@ use hcddl::domain::{Choice, OptionError, Row, Tables, options};
 use hcddl::learn::data::ImageOptions;
 use hcddl::learn::data::{DataContext, DataSet};
 use hcddl::registry::Registry;
+use hcddl::study::design::stage::{Stage, Variant};
 use hcddl::study::design::{RUNS_MAX, StudyOptions};
 use hcddl::study::dir::StudyJson;
 use hcddl::study::outcome::Status;
@@ -272,7 +273,10 @@ fn every_ready_study_resolves() {
         let registry = Registry::default();
         let written = hcddl::study::file::read(&path, &[]).unwrap_or_else(|error| panic!("{error}"));
         let options = StudyOptions { timing_only: false, runs_max: 1000 };
-        let study = Study::new(written, options, &registry).unwrap_or_else(|error| panic!("{error}"));
+        // With the first level of a tuned axis.
+        let variant = Variant { stage: Stage::Tuned(Vec::new()), hosts: None };
+        let study = Study::in_dir(written, options, &registry, &folder.join("none"), variant)
+            .unwrap_or_else(|error| panic!("{error}"));
         assert!(study.warnings.is_empty(), "{}: {:?}", path.display(), study.warnings);
         assert!(study.question.is_some() && study.seeds.data.0.len() >= 3, "{}", path.display());
         let name = path.file_name().unwrap().to_string_lossy().into_owned();

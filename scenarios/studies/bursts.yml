@@ -13,8 +13,8 @@ scenario:
 
 axes:
   policy:
-    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
-    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
+    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5)}
+    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1)}
   # 50 ms on average over time and workers, except in the first level.
   injections:
     none: []

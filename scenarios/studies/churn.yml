@@ -13,9 +13,9 @@ scenario:
 
 axes:
   policy:
-    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
-    deadline: {tiers.global.policy: deadline(100ms), tiers.global.optimizer: sgd(0.5), evaluation.every: 2}
-    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
+    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5)}
+    deadline: {tiers.global.policy: deadline(100ms), tiers.global.optimizer: sgd(0.5)}
+    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1)}
   # A crash is detected after two seconds. A restarted worker has lost its state.
   faults:
     none: {}

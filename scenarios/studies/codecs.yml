@@ -10,7 +10,6 @@ scenario:
   tiers: {global: {policy: sync, optimizer: sgd(0.1)}}
   network: {lan: {latency: 5ms, bandwidth: 10Mbps}}
   devices: {workers: pi-4b, servers: pc}
-  evaluation: {every: 20}
 
 axes:
   network.lan.bandwidth:

@@ -10,7 +10,6 @@ scenario:
   training: {rounds: 4000, target_accuracy: 0.8, batch_size: 64}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 100ms}, servers: pc, slowdown: {worker3: 4, worker4: 4}}
-  evaluation: {every: 5}
 
 axes:
   algorithm:

@@ -15,7 +15,6 @@ scenario:
     lan: {profile: lan-gige}
     wan: {latency: 20ms, bandwidth: 50Mbps}
   devices: {default: pc}
-  evaluation: {every: 20}
 
 axes:
   way:
@@ -26,7 +25,6 @@ axes:
       tiers.local: {policy: 'hfa(20, 10)'}
       tiers.global: {policy: hfa}
       training.optimizer: {name: adam, learning_rate: 0.001}
-      evaluation.every: 1
     FP16: {tiers.global.compression: {up: fp16, down: fp16}}
     2-bit: {tiers.global.compression.up: two_bit(0.5)}
     Bi-Sparse: {tiers.global.compression.up: bi_sparse(0.01)}

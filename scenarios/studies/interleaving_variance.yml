@@ -11,7 +11,6 @@ scenario:
   tiers: {global: {policy: async}}
   network: {lan: {latency: 'shifted_exponential(5ms, 20ms)'}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
-  evaluation: {every: 50}
 
 axes:
   tiers.global.optimizer: [sgd(0.02), sgd(0.05), sgd(0.1), sgd(0.15), sgd(0.2)]

@@ -18,10 +18,9 @@ axes:
       training.local: {steps: 1}
       training.optimizer: {learning_rate: 0.4}  # applied to the mean of four, so equivalent to 0.1 each
       training.rounds: 200
-      evaluation.every: 4
-    ssp(3): {tiers.global.policy: ssp(3), tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
-    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1), evaluation.every: 16}
-    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), training.rounds: 100, evaluation.every: 2}
+    ssp(3): {tiers.global.policy: ssp(3), tiers.global.optimizer: sgd(0.1)}
+    async: {tiers.global.policy: async, tiers.global.optimizer: sgd(0.1)}
+    sync: {tiers.global.policy: sync, tiers.global.optimizer: sgd(0.5), training.rounds: 100}
   # One-way latency: half constant, half exponential.
   network.lan.latency:
     "0": 0ms

@@ -10,7 +10,6 @@ scenario:
   training: {rounds: 6000, max_time: 3min, target_accuracy: 0.9, batch_size: 8}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc, slowdown: {worker8: 100}}
-  evaluation: {every: 10}
 
 axes:
   tiers.global.policy:
@@ -18,7 +17,8 @@ axes:
     async: async
     rennala: rennala(8)
     ringmaster: ringmaster(16)
-  tiers.global.optimizer: [sgd(0.05), sgd(0.1), sgd(0.2), sgd(0.4), sgd(0.8)]
+  tiers.global.optimizer: [sgd(0.05), sgd(0.1), sgd(0.2), sgd(0.4), sgd(0.8), sgd(1.6)]
+tuned: [tiers.global.optimizer]
 
-seeds: {data: 3, init: 1, interleaving: 1}
+seeds: {data: 5, init: 1, interleaving: 1}
 target_accuracy: 0.9

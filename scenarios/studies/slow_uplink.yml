@@ -9,7 +9,6 @@ scenario:
   training: {rounds: 60, batch_size: 32, local: {epochs: 1}, optimizer: {learning_rate: 0.1}}
   tiers: {global: {policy: fedavg}}
   devices: {default: pi-4b}
-  evaluation: {every: 1}
 
 axes:
   shape:

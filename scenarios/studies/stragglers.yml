@@ -10,7 +10,6 @@ scenario:
   tiers: {global: {policy: sync, optimizer: sgd(0.5)}}
   network: {lan: {profile: lan-gige}}
   devices: {default: {name: fixed, step_time: 20ms}, servers: pc}
-  evaluation: {every: 2}
 
 axes:
   tiers.global.policy:
