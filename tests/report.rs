@@ -146,6 +146,7 @@ fn a_study_in_figures_tables_and_words() {
     assert_eq!(
         titles,
         [
+            "Answer",
             "Results",
             "Learning curves",
             "Time to accuracy",

@@ -24,9 +24,17 @@ pub fn check(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
         return Ok(false);
     }
     let [data, init, interleaving] = run.summary.seeds;
-    let seeds = format!("{{data: [{data}], init: [{init}], interleaving: [{interleaving}]}}");
+    let hardware = case
+        .sets
+        .iter()
+        .rev()
+        .find_map(|set| set.strip_prefix("seeds.hardware="))
+        .map_or(String::new(), |seed| format!(", hardware: [{seed}]"));
+    let seeds = format!("{{data: [{data}], init: [{init}], interleaving: [{interleaving}]{hardware}}}");
     fs::write(case.path("study.yml"), format!("{{scenario: scenario.yml, seeds: {seeds}}}"))?;
-    let sets: Vec<String> = case.sets.iter().filter(|set| !set.starts_with("seed")).cloned().collect();
+    // A study has a finer default, and would stop sooner at a target.
+    let mut sets = vec!["evaluation.every=10".to_owned()];
+    sets.extend(case.sets.iter().filter(|set| !set.starts_with("seed")).cloned());
     let expected = format!("{} {}", run.summary.trace_digest, run.summary.weight_digest);
     ensure!(digests(case, &sets, "study")? == expected, "the study's run is another one");
     for (index, removed) in sets.iter().enumerate() {
