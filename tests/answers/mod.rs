@@ -124,3 +124,10 @@ fn hardware_has_its_own_seed_and_share_of_the_variance() {
         .map(|out| BTreeSet::from_iter(column(&farms, &format!("{out}/runs.csv"), "trace_digest")));
     assert!(mixed.is_subset(&apart), "the default is the interleaving seed");
 }
+
+#[test]
+fn timing_only_runs_that_end_by_the_clock_are_compared_by_their_work() {
+    // Three workers take 100 steps a second and one takes 20. In rounds, all take 20.
+    let expected = ["By the time per gradient step", "fedbuff(2) wins. It is 4.0"];
+    run(&study(POLICIES, ""), "out", &["--timing-only", "--set=devices.servers=instant"], &expected);
+}

@@ -55,6 +55,8 @@ impl Contrast {
 pub(super) struct Judge<'a> {
     pub study: &'a Study,
     pub versus: Versus,
+    /// Timing-only runs that end by the clock all take the same time, and differ in the work that they do.
+    pub is_per_step: bool,
     /// The probability that a contrast's interval leaves out at each end.
     pub tail: f64,
     pub widening: f64,
@@ -64,14 +66,17 @@ impl Judge<'_> {
     fn cost(&self, index: usize) -> Cost {
         let run = &self.study.runs[index];
         let log = |seconds: f64| math::ln(seconds.max(1e-9));
-        let value = run.value(self.versus.column().0);
+        let steps = if self.is_per_step { run.value("gradient_steps") } else { 1.0 };
+        let value = run.value(self.versus.column().0) / steps;
         let outcome = run.outcome();
         match self.versus {
             Versus::Target if outcome.reached => {
                 Cost::Between(log(self.study.earliest_target(index)), log(outcome.cost))
             }
             Versus::Target if outcome.cost.is_finite() => Cost::Above(log(outcome.cost)),
-            Versus::Time if run.status == "finished" => Cost::Between(log(value), log(value)),
+            Versus::Time if run.status == "finished" && value.is_finite() => {
+                Cost::Between(log(value), log(value))
+            }
             Versus::Accuracy | Versus::Reward if value.is_finite() => Cost::Between(-value, -value),
             Versus::Loss if value.is_finite() => Cost::Between(value, value),
             _ => Cost::Never,

@@ -45,9 +45,12 @@ impl<'a> Answer<'a> {
         let outline = study.outline();
         let layout = Layout::of(study, &outline);
         let conditions = layout.conditions.labels.len();
+        let versus = Versus::of(study, study);
         let judge = Judge {
             study,
-            versus: Versus::of(study, study),
+            versus,
+            is_per_step: versus == Versus::Time
+                && study.runs.iter().any(|run| run.status == "finished" && !run.ended_by_rounds),
             // Otherwise equal methods would differ under some condition of most large studies (Bonferroni).
             tail: 0.025 / conditions as f64,
             widening: if outline.tuned.is_empty() { 1.0 } else { TUNING_VARIANCE.sqrt() },
@@ -87,6 +90,7 @@ impl<'a> Answer<'a> {
     fn measure(&self) -> (&'static str, Quantity) {
         match self.judge.versus {
             Versus::Target => ("time to target", Quantity::Seconds),
+            Versus::Time if self.judge.is_per_step => ("time per gradient step", Quantity::Seconds),
             Versus::Time => (self.outline.clock(), Quantity::Seconds),
             Versus::Accuracy => ("final accuracy", Quantity::Share),
             Versus::Reward => ("final reward", Quantity::Plain),
