@@ -43,7 +43,7 @@ pub struct ExploreArgs {
     /// Print explore.json to stdout instead of the table
     #[arg(long)]
     json: bool,
-    /// Hide the progress bar and notes
+    /// Hide the progress bar, notes, and warnings about the scenario
     #[arg(short, long)]
     quiet: bool,
 }

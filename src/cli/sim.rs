@@ -31,7 +31,7 @@ pub struct SimArgs {
     /// Print summary.json to stdout instead of the table
     #[arg(long)]
     json: bool,
-    /// Hide the progress bar and notes
+    /// Hide the progress bar, notes, and warnings about the scenario
     #[arg(short, long)]
     quiet: bool,
     /// Watch it live in a browser, as with `hcddl view`

@@ -77,7 +77,7 @@ pub(super) struct RunArgs {
     /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Hide the progress bar and notes
+    /// Hide the progress bar, notes, and warnings about the scenario
     #[arg(short, long)]
     quiet: bool,
     /// Watch it live in a browser, as with `hcddl view`

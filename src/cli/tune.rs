@@ -52,7 +52,7 @@ pub struct TuneArgs {
     /// `hcddl data fetch`]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Hide the progress bar and notes
+    /// Hide the progress bar, notes, and warnings about the scenario
     #[arg(short, long)]
     quiet: bool,
 }
