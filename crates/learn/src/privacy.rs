@@ -2,7 +2,7 @@
 //! takes each sample of a shard with the same probability, shortens its gradient to `clip`, and adds Gaussian noise to the sum, so
 //! that a model tells little about whether any one sample was there. [`hcddl_stats::privacy`] says how little.
 
-use super::batch::Batch;
+use super::batch::{Batch, Targets};
 use hcddl_domain::noise::Generator;
 use hcddl_kernels::loss::BatchLoss;
 use hcddl_kernels::{Isa, elementwise};
@@ -75,10 +75,13 @@ pub(super) struct Alone {
 impl Privacy {
     /// Writes the private mean gradient of a batch, which has `expected` units on average; `gradient` writes that of one sample.
     /// The gradient of a unit is the mean over its samples.
+    ///
+    /// One bound for all would undo the `class_weights` in the gradients. So a unit's bound grows with its weight, and the noise
+    /// covers the largest.
     pub(super) fn gradient(
         &self,
         isa: Isa,
-        (batch, units, expected): (&Batch, &BatchUnits, usize),
+        (batch, units, expected, class_weights): (&Batch, &BatchUnits, usize, &[f32]),
         alone: &mut Alone,
         generator: &mut Generator,
         out: &mut [f32],
@@ -89,6 +92,7 @@ impl Privacy {
         own.resize(out.len(), 0.0);
         out.fill(0.0);
         let share = 1.0 / expected as f64;
+        let largest_weight = class_weights.iter().copied().reduce(f32::max).map_or(1.0, f64::from);
         let mut next = 0;
         let mut of_next = |steps: usize, to: &mut [f32]| {
             batch.pick(next, sample);
@@ -99,23 +103,28 @@ impl Privacy {
             all.sum += loss.sum;
             all.correct += loss.correct;
             all.count += loss.count;
+            match (&sample.targets, class_weights) {
+                (Targets::Classes(classes), [_, ..]) => f64::from(class_weights[classes[0] as usize]),
+                _ => largest_weight,
+            }
         };
         for unit in units {
-            of_next(unit[0], own);
+            let mut weights = of_next(unit[0], own);
             for steps in &unit[1..] {
                 further.resize(out.len(), 0.0);
-                of_next(*steps, further);
+                weights += of_next(*steps, further);
                 elementwise::add_scaled(isa, own, 1.0, further);
             }
             if unit.len() > 1 {
                 elementwise::scale(isa, own, 1.0 / unit.len() as f32);
             }
             let norm = elementwise::sum_squares(isa, own).sqrt();
-            let factor = if norm > self.clip { self.clip / norm } else { 1.0 };
+            let bound = self.clip * (weights / unit.len() as f64);
+            let factor = if norm > bound { bound / norm } else { 1.0 };
             elementwise::add_scaled(isa, out, (share * factor) as f32, own);
         }
         if self.noise > 0.0 {
-            generator.add_gaussian(out, share * self.noise * self.clip);
+            generator.add_gaussian(out, share * self.noise * self.clip * largest_weight);
         }
         all
     }
@@ -141,7 +150,7 @@ mod tests {
         let isa = Isa::Portable;
         let loss = privacy.gradient(
             isa,
-            (&batch, &vec![vec![1]; batch.samples], 4),
+            (&batch, &vec![vec![1]; batch.samples], 4, &[]),
             &mut Alone::default(),
             &mut stream,
             &mut out,
@@ -149,6 +158,28 @@ mod tests {
         );
         assert!((out[0] - 0.15).abs() < 1e-6 && (out[1] - 0.325).abs() < 1e-6, "{out:?}");
         assert_eq!((loss.count, loss.mean()), (2, 1.0));
+    }
+
+    #[test]
+    fn the_noise_covers_the_heaviest_class_even_in_a_batch_without_it() {
+        let norm = |class: u32, noise: f64| {
+            let batch = Batch::of_classes(vec![0.0], vec![class]);
+            let mut out = vec![0.0; 10_000];
+            Privacy { noise, ..Privacy::default() }.gradient(
+                Isa::Portable,
+                (&batch, &vec![vec![1]], 1, &[0.5, 7.0]),
+                &mut Alone::default(),
+                &mut NoiseSource::default().fresh(Stream::new(1, "privacy", 0, 0)),
+                &mut out,
+                |_, to| {
+                    to.fill(1.0);
+                    BatchLoss::default()
+                },
+            );
+            elementwise::sum_squares(Isa::Portable, &out).sqrt()
+        };
+        assert!((norm(0, 0.0) - 0.5).abs() < 1e-3 && (norm(1, 0.0) - 7.0).abs() < 1e-3);
+        assert!((norm(0, 1.0) / 100.0 - 7.0).abs() < 0.2);
     }
 
     /// 600 samples a shard, batches of 6, sigma 1.1: what is spent at the last step that the budget allows is within it.

@@ -73,7 +73,8 @@ impl Engine {
                 let of_one = |one: &Batch, out: &mut [f32]| {
                     gradient(one, keys.next().expect("numbers do not end"), out)
                 };
-                let loss = privacy.gradient(isa, (&*batch, &units, expected), alone, &mut noise, out, of_one);
+                let drawn = (&*batch, &units, expected, &self.network.class_weights[..]);
+                let loss = privacy.gradient(isa, drawn, alone, &mut noise, out, of_one);
                 // How many there really were is private too.
                 return Ok(StepLoss { loss: loss.mean(), samples: expected as u64, empty: loss.count == 0 });
             }

@@ -15,6 +15,13 @@ struct Correction {
 
 const CORRECTIONS: &[Correction] = &[
     Correction {
+        until: Revision::FOURTH,
+        affects: |plan| {
+            plan.learning.rule.privacy.is_some() && plan.learning.data.options.contains_key("class_weights")
+        },
+        text: "class weights survive the clipping of DP-SGD",
+    },
+    Correction {
         until: Revision::THIRD,
         affects: |plan| plan.learning.learner.as_ref().is_some_and(|learner| learner.name != "quadratic"),
         text: "a Python learner's `flops` run at the device's measured rate, not its peak, and a `fit` with a loader \
