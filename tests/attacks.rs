@@ -174,11 +174,12 @@ fn no_job_begins_that_would_exceed_the_budget() {
         [("fedavg", "steps: 400"), ("hierfavg(400)", "steps: 1"), ("local_sgd(400)", "steps: 1")]
     {
         let case = inline(&format!(
-            "{PRIVATE}training: {{rounds: 9, batch: 48, local: {{{local}}}, privacy: {{noise: 1.0, epsilon: 3}}}}\n\
+            "{PRIVATE}training: {{rounds: 9, batch: 48, local: {{{local}}}, privacy: {{noise: 1.0, epsilon: 20}}}}\n\
              tiers: {{global: {{policy: '{policy}'}}}}\n"
         ));
         let summary = case.run_with(&direct()).summary;
-        assert_eq!((summary.reason, summary.gradient_steps), (Reason::Privacy, 0), "{}", case.line);
+        assert_eq!((summary.reason, summary.commits), (Reason::Privacy, 1), "{}", case.line);
+        assert!(summary.metrics["epsilon"] <= 20.0, "{}", case.line);
     }
 }
 

@@ -21,6 +21,7 @@ use hcddl::domain::{NodeId, Params, Stream};
 use hcddl::learn::capability::{Capabilities, CustomMetrics, DataFingerprint, ReportedSizes};
 use hcddl::learn::kernels::Isa;
 use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, Statistic, StepLoss, run, skipped};
+use hcddl::learn::privacy::Noise;
 use hcddl::learn::tally::Statistics;
 use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Operations, Split, Train, Trained, optimizer};
 use hcddl::measure::metrics::Values;
@@ -87,24 +88,12 @@ impl InPython {
         })
     }
 
-    fn fit(
-        &self,
-        node: NodeId,
-        job: &Train,
-        go_on: GoOn<'_>,
-        noise: &NoiseSource,
-    ) -> Result<Trained, String> {
+    fn fit(&self, node: NodeId, job: &Train, go_on: GoOn<'_>, noise: &Noise) -> Result<Trained, String> {
         let shard = self.shard(node).ok_or_else(|| format!("{node} trains nothing"))?;
         self.fit_shard(shard, job, go_on, noise)
     }
 
-    fn fit_shard(
-        &self,
-        shard: u32,
-        job: &Train,
-        go_on: GoOn<'_>,
-        noise: &NoiseSource,
-    ) -> Result<Trained, String> {
+    fn fit_shard(&self, shard: u32, job: &Train, go_on: GoOn<'_>, noise: &Noise) -> Result<Trained, String> {
         let mut job = job.clone();
         let before = state::detach(&mut job.opt);
         let doing = || format!("the learner `{}` kept the state of shard {shard}", self.name);
@@ -114,13 +103,13 @@ impl InPython {
             self.adapter.call_method1(
                 py,
                 intern!(py, "start"),
-                (shard, job.version, job.cursor, encoded, noise.is_secret()),
+                (shard, job.version, job.cursor, encoded, noise.source.is_secret()),
             )
         });
         let running = running.ok_or_else(|| self.failed())?;
         let mut trained = match self.gradients {
             true => self.steps(&running, shard, &job, go_on, noise)?,
-            false => self.whole(&running, shard, &job, noise)?,
+            false => self.whole(&running, shard, &job, &noise.source)?,
         };
         let after = self.failure.call(doing, |py| {
             if self.counts_work {
@@ -142,7 +131,7 @@ impl InPython {
         shard: u32,
         job: &Train,
         go_on: GoOn<'_>,
-        noise: &NoiseSource,
+        noise: &Noise,
     ) -> Result<Trained, String> {
         let of_all = || self.sizes.iter().map(|size| size.epoch).sum();
         let (epoch, statistics) =
@@ -152,9 +141,15 @@ impl InPython {
             let doing = || {
                 format!("the learner `{}` took the gradient of batch {cursor} of shard {shard}", self.name)
             };
-            let key = noise.fresh(Stream::new(self.seed, "batch", u64::from(shard), cursor)).word();
+            let key = noise.source.fresh(Stream::new(self.seed, "batch", u64::from(shard), cursor)).word();
             if let Some(privacy) = self.rule.privacy {
-                let step = private::Step { privacy, noise, shard, cursor, key };
+                let step = private::Step {
+                    privacy: noise.settings(privacy),
+                    noise: &noise.source,
+                    shard,
+                    cursor,
+                    key,
+                };
                 return self
                     .failure
                     .call(doing, |py| step.gradient(self, running.bind(py), at, out))
@@ -263,7 +258,7 @@ impl Learner for InPython {
     }
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        self.fit(node, job, go_on, &NoiseSource::default())
+        self.fit(node, job, go_on, &Noise::default())
     }
 
     fn evaluate(&self, model: &[f32], split: Split, _: usize) -> EvalPart {

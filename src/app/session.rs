@@ -179,9 +179,14 @@ impl Session<'_> {
     /// A missing or damaged file, too few samples, with the key concerned.
     pub fn learner(&self) -> Result<Arc<dyn Learner>, UserError> {
         let learner = self.written.learner(&self.plan, self.cx.registry)?;
-        let warnings = self.written.evaluation_warnings(&self.plan, learner.as_ref());
-        learner.notes().iter().chain(&warnings).for_each(|note| self.cx.warn(note));
+        learner.notes().iter().for_each(|note| self.cx.warn(note));
+        self.warn_about(learner.as_ref());
         Ok(learner)
+    }
+
+    /// Warns of the settings that a learner's data cannot serve.
+    pub fn warn_about(&self, learner: &dyn Learner) {
+        self.written.evaluation_warnings(&self.plan, learner).iter().for_each(|text| self.cx.warn(text));
     }
 
     /// As [`Session::learner`], but refuses a simulation that cannot fit in memory.

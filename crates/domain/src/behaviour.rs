@@ -56,6 +56,8 @@ pub enum Legacy {
     ScatteredWorkers,
     /// The runs of a study evaluate every ten commits by default.
     StudiesCountCommits,
+    /// A privacy budget leaves the noise multiplier at 1, and may allow no job.
+    UncalibratedNoise,
 }
 
 impl Legacy {
@@ -77,6 +79,7 @@ impl Legacy {
             Self::OwnRoundTrips
             | Self::OneDefaultRate
             | Self::ScatteredWorkers
+            | Self::UncalibratedNoise
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

@@ -271,6 +271,23 @@ pub trait PrivateTraining {
         go_on: GoOn<'_>,
         noise: &NoiseSource,
     ) -> Result<Trained, String>;
+
+    /// Whether [`PrivateTraining::train_calibrated`] obeys a node's own noise multiplier. Otherwise none is derived.
+    #[doc(hidden)]
+    fn takes_calibrated_noise(&self) -> bool {
+        false
+    }
+
+    #[doc(hidden)]
+    fn train_calibrated(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &crate::privacy::Noise,
+    ) -> Result<Trained, String> {
+        self.train_with_noise(node, job, go_on, &noise.source)
+    }
 }
 
 /// Shard sizes that are known only after training, as with Flower clients. [`Trained::samples`] then is the size of the

@@ -37,8 +37,8 @@ use super::tables::LearnError;
 use super::team::Sharing;
 use super::{Cost, EvalPart, GoOn, Learner, Operations, Split, optimizer};
 use crate::plan::LearningPlan;
+use crate::privacy::Noise;
 use hcddl_data::{DataSource, Partitioned};
-use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::operation::{Kind, Operation};
 use hcddl_domain::work::{Train, Trained};
 use hcddl_domain::{NodeId, OptionError, Seeds, Tables};
@@ -348,7 +348,7 @@ impl Learner for Engine {
     }
 
     fn train_while(&self, node: NodeId, job: &Train, go_on: GoOn<'_>) -> Result<Trained, String> {
-        self.fit(node, job, go_on, None, &NoiseSource::default())
+        self.fit(node, job, go_on, None, &Noise::default())
     }
 
     /// Fewer nodes than threads, and large steps: then a step is made by a team.

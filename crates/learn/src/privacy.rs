@@ -3,7 +3,7 @@
 //! that a model tells little about whether any one sample was there. [`hcddl_stats::privacy`] says how little.
 
 use super::batch::{Batch, Targets};
-use hcddl_domain::noise::Generator;
+use hcddl_domain::noise::{Generator, NoiseSource};
 use hcddl_kernels::loss::BatchLoss;
 use hcddl_kernels::{Isa, elementwise};
 use hcddl_stats::privacy::Accountant;
@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 pub struct Privacy {
     /// Per-sample gradients are clipped to this L2 norm (C).
     pub clip: f64,
-    /// Noise multiplier (sigma): the standard deviation of the noise on the gradient sum, divided by `clip`.
+    /// Noise multiplier (sigma): the standard deviation of the noise on the gradient sum, divided by `clip`. With
+    /// `epsilon` and a number of rounds, the default is the least that lets each node finish them.
     pub noise: f64,
     /// The delta of differential privacy. Choose it well below 1/N for N samples.
     pub delta: f64,
@@ -45,6 +46,22 @@ impl Privacy {
         let within =
             |budget| self.accountant.steps_within(budget, rate(batch, samples), self.noise, self.delta);
         self.epsilon.map(within)
+    }
+}
+
+/// The noise of one node's jobs.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Noise {
+    pub source: NoiseSource,
+    /// It replaces [`Privacy::noise`] if it was calibrated to a budget.
+    pub multiplier: Option<f64>,
+}
+
+impl Noise {
+    #[must_use]
+    pub fn settings(&self, written: Privacy) -> Privacy {
+        Privacy { noise: self.multiplier.unwrap_or(written.noise), ..written }
     }
 }
 
@@ -134,7 +151,6 @@ impl Privacy {
 mod tests {
     use super::*;
     use hcddl_domain::Stream;
-    use hcddl_domain::noise::NoiseSource;
 
     /// Gradients (3, 4) and (0, .5) under a clip of 1 and four samples expected: (.6, .8 + .5) / 4, and no noise.
     #[test]

@@ -86,6 +86,10 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
         say("attack", attack(plan, lie));
     }
     if let Some(Privacy { clip, noise, delta, epsilon, .. }) = plan.learning.rule.privacy {
+        let noise = plan
+            .privacy()
+            .calibrated_rounds
+            .map_or(noise.to_string(), |rounds| format!("calibrated for each node to {rounds} rounds"));
         let budget = epsilon.map_or(String::new(), |epsilon| format!(", until epsilon is {epsilon}"));
         say(
             "privacy",

@@ -21,6 +21,17 @@ pub enum Accountant {
     Pld,
 }
 
+/// What one node has released about its records in one run.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Mechanism {
+    pub sampling_rate: f64,
+    pub noise_multiplier: f64,
+    pub steps: u64,
+    /// The sum of 1 / noise² over its evaluations.
+    pub evaluation_precision: f64,
+}
+
 impl Accountant {
     /// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`.
     #[must_use]
@@ -39,6 +50,20 @@ impl Accountant {
             Self::Pld => pld::epsilon(rate, noise, steps, precision, delta),
             Self::Rdp => renyi_epsilon(&[(rate, noise, steps)], precision, delta),
         }
+    }
+
+    /// The least noise, within 0.1 %, at which so many steps keep to a budget. `None` if no noise is enough.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn noise_within(self, budget: f64, rate: f64, steps: u64, precision: f64, delta: f64) -> Option<f64> {
+        let fits = |noise: f64| self.composed(rate, noise, steps, precision, delta) <= budget;
+        let mut high = (0..20).map(|power| f64::from(1 << power)).find(|noise| fits(*noise))?;
+        let mut low = if high > 1.0 { high / 2.0 } else { 0.1 };
+        while high > 1.001 * low {
+            let middle = (low * high).sqrt();
+            if fits(middle) { high = middle } else { low = middle }
+        }
+        Some(high)
     }
 
     /// The most steps whose epsilon at `delta` stays within a budget.

@@ -6,7 +6,7 @@ use hcddl::domain::noise::NoiseSource;
 use hcddl::domain::{NodeId, Stream};
 use hcddl::learn::capability::PrivateTraining;
 use hcddl::learn::local::StepLoss;
-use hcddl::learn::privacy::{self, Privacy};
+use hcddl::learn::privacy::{self, Noise, Privacy};
 use hcddl::learn::{GoOn, Train, Trained};
 use numpy::PyArray1;
 use pyo3::intern;
@@ -62,9 +62,23 @@ impl PrivateTraining for InPython {
         go_on: GoOn<'_>,
         noise: &NoiseSource,
     ) -> Result<Trained, String> {
+        self.train_calibrated(node, job, go_on, &Noise { source: noise.clone(), multiplier: None })
+    }
+
+    fn takes_calibrated_noise(&self) -> bool {
+        true
+    }
+
+    fn train_calibrated(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &Noise,
+    ) -> Result<Trained, String> {
         let trained = self.fit(node, job, go_on, noise)?;
         // The loss has no noise, so it must not leave a device whose samples are protected.
-        let is_protected = noise.is_secret() && self.rule.privacy.is_some();
+        let is_protected = noise.source.is_secret() && self.rule.privacy.is_some();
         Ok(if is_protected { Trained { loss: f32::NAN, ..trained } } else { trained })
     }
 }

@@ -4,8 +4,8 @@ use super::InPython;
 use crate::cost;
 use hcddl::domain::NodeId;
 use hcddl::domain::digest::of_values;
-use hcddl::domain::noise::NoiseSource;
 use hcddl::learn::capability::{PooledTrainer, Scoring};
+use hcddl::learn::privacy::Noise;
 use hcddl::learn::tally::{Statistics, Tally, Task};
 use hcddl::learn::{EvalPart, Operations, Split};
 use hcddl::measure::metrics::Values;
@@ -140,6 +140,6 @@ impl Scoring for InPython {
 
     /// The shard after the last one holds the samples of all.
     fn pooled(&self) -> Option<PooledTrainer<'_>> {
-        Some(Box::new(|job| self.fit_shard(self.sizes.len() as u32, job, &|| true, &NoiseSource::default())))
+        Some(Box::new(|job| self.fit_shard(self.sizes.len() as u32, job, &|| true, &Noise::default())))
     }
 }

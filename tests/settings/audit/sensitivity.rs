@@ -50,7 +50,7 @@ impl<'a> Subject<'a> {
         learning.own.clear();
         (learning.batch, learning.rule.clip_norm) = (1000, None);
         learning.rule.privacy =
-            learning.rule.privacy.map(|privacy| Privacy { clip: CLIP, noise: 0.0, ..privacy });
+            learning.rule.privacy.map(|privacy| Privacy { clip: CLIP, noise: 0.0, epsilon: None, ..privacy });
         Ok(Self { case, written, plan, registry })
     }
 

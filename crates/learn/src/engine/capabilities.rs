@@ -6,6 +6,7 @@ use crate::capability::{
 };
 use crate::group::{Groups, Member};
 use crate::invert::{Effort, Inversion, Seen};
+use crate::privacy::Noise;
 use crate::slices::Slices;
 use crate::{GoOn, HalfSizes, Made, SliceSize, Split, Train, Trained};
 use hcddl_domain::NodeId;
@@ -19,7 +20,7 @@ impl Grouping for Engine {
     }
 
     fn train_in(&self, member: &Member, node: NodeId, job: &Train) -> Result<Trained, String> {
-        self.fit(node, job, &|| true, Some(member), &NoiseSource::default())
+        self.fit(node, job, &|| true, Some(member), &Noise::default())
     }
 }
 
@@ -71,9 +72,23 @@ impl PrivateTraining for Engine {
         go_on: GoOn<'_>,
         noise: &NoiseSource,
     ) -> Result<Trained, String> {
+        self.train_calibrated(node, job, go_on, &Noise { source: noise.clone(), multiplier: None })
+    }
+
+    fn takes_calibrated_noise(&self) -> bool {
+        true
+    }
+
+    fn train_calibrated(
+        &self,
+        node: NodeId,
+        job: &Train,
+        go_on: GoOn<'_>,
+        noise: &Noise,
+    ) -> Result<Trained, String> {
         let trained = self.fit(node, job, go_on, None, noise)?;
         // The loss has no noise, so it must not leave a device whose samples are protected.
-        let is_protected = noise.is_secret() && self.rule.privacy.is_some();
+        let is_protected = noise.source.is_secret() && self.rule.privacy.is_some();
         Ok(if is_protected { Trained { loss: f32::NAN, ..trained } } else { trained })
     }
 }

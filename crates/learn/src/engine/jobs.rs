@@ -4,6 +4,7 @@ use super::{Engine, WORK, Work};
 use crate::batch::Batch;
 use crate::group::{Asked, Groups, Joint, Member};
 use crate::local::{Site, StepLoss, run};
+use crate::privacy::Noise;
 use crate::team::{self, Sharing};
 use crate::{GoOn, Learner};
 use hcddl_data::DataSource;
@@ -26,12 +27,12 @@ impl Engine {
         job: &Train,
         go_on: GoOn<'_>,
         member: Option<&Member>,
-        source: &NoiseSource,
+        noise: &Noise,
     ) -> Result<Trained, String> {
         let Some(shard) = self.shard(node).filter(|(_, shard)| shard.local_size() > 0) else {
             return Err(format!("{node} holds no training samples"));
         };
-        self.fit_on(shard, job, go_on, member, source)
+        self.fit_on(shard, job, go_on, member, noise)
     }
 
     /// Runs a job on a source's samples, with the settings and random streams of shard `index`.
@@ -41,9 +42,10 @@ impl Engine {
         job: &Train,
         go_on: GoOn<'_>,
         member: Option<&Member>,
-        source: &NoiseSource,
+        noise: &Noise,
     ) -> Result<Trained, String> {
         let (mut work, mut sharing) = (WORK.take(), *self.sharing());
+        let source = &noise.source;
         let threads = sharing.threads();
         let Work { network, buffers, batch, image, alone, members } = &mut work;
         let isa = network.isa;
@@ -64,7 +66,7 @@ impl Engine {
                     self.network.gradient(network, at, batch, key, out)
                 })
             };
-            if let Some(privacy) = &self.rule.privacy {
+            if let Some(privacy) = self.rule.privacy.map(|written| noise.settings(written)) {
                 let mut noise =
                     source.fresh(Stream::new(self.data_seed, "privacy", u64::from(index), cursor));
                 let expected = self.batches[index as usize].min(shard.size());

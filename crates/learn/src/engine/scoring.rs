@@ -6,11 +6,11 @@ use crate::capability::{Excerpt, PooledTrainer, Scoring};
 use crate::data::Samples;
 use crate::data::table::log::LogTask;
 use crate::model::Output;
+use crate::privacy::Noise;
 use crate::tally::{ClippedSums, Statistics, Tally, Task};
 use crate::{Learner, Operations, Split};
 use hcddl_data::DataSource;
 use hcddl_domain::NodeId;
-use hcddl_domain::noise::NoiseSource;
 
 impl Engine {
     fn validation_of(&self, node: NodeId) -> Option<(&Samples, Vec<u32>)> {
@@ -210,6 +210,6 @@ impl Scoring for Engine {
 
     fn pooled(&self) -> Option<PooledTrainer<'_>> {
         let source = DataSource::pooled(&self.sources)?;
-        Some(Box::new(move |job| self.fit_on((0, &source), job, &|| true, None, &NoiseSource::default())))
+        Some(Box::new(move |job| self.fit_on((0, &source), job, &|| true, None, &Noise::default())))
     }
 }

@@ -9,7 +9,7 @@ mod relay;
 mod secure;
 mod split;
 
-use crate::plan::{LocalWork, NodePlan, Plan, Role, TierPlan};
+use crate::plan::{NodePlan, Plan, Role, TierPlan};
 use crate::registry::Registry;
 use crate::scheduled::Scheduled;
 use hcddl_domain::noise::NoiseSource;
@@ -217,17 +217,7 @@ impl<'a> Factory<'a> {
     /// Gradient steps of one job of a node.
     #[must_use]
     pub fn steps(&self, id: NodeId) -> u64 {
-        let learning = &self.plan.learning;
-        let server =
-            self.plan.nodes[id.index()].parent.and_then(|parent| self.plan.nodes[parent.index()].role.tier());
-        if let Some(steps) = server.and_then(|tier| self.plan.tiers[tier].steps) {
-            return steps;
-        }
-        let shard = self.plan.nodes[id.index()].shard;
-        match shard.map_or(learning.local, |shard| learning.local_of(shard)) {
-            LocalWork::Steps(steps) => steps,
-            LocalWork::Epochs(epochs) => epochs * self.learner.batches_per_epoch(id),
-        }
+        self.plan.job_steps(self.learner, id)
     }
 
     /// Training samples of a worker, or of all workers below a server.

@@ -2,6 +2,8 @@
 //! staleness, time, energy), [`metrics`] (the open set of figures that a scenario can ask for).
 
 pub mod account;
+#[doc(hidden)]
+pub mod calibration;
 pub mod evaluation;
 pub mod fairness;
 mod joules;

@@ -1,6 +1,7 @@
 //! How private a run is so far, and when its budget is spent.
 
 use super::account::Account;
+use super::calibration;
 use super::ledger::{Ledger, Spent};
 use super::metrics::{MetricView, Values};
 use super::outcome::{PrivacyTerms, Summary};
@@ -8,7 +9,7 @@ use crate::plan::{NodePlan, Plan};
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_learn::privacy::{Privacy, rate};
-use hcddl_stats::privacy::Accountant;
+use hcddl_stats::privacy::{Accountant, Mechanism};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -27,7 +28,7 @@ pub fn of_samples(
     learner: &dyn Learner,
     steps: impl Iterator<Item = (NodeId, u64)>,
 ) -> Option<f64> {
-    largest(plan, steps.map(|(node, steps)| Usage::of(learner, node, steps, 0)))
+    largest(plan, steps.map(|(node, steps)| Usage::of(plan, learner, node, steps, 0)))
 }
 
 /// What one node has done with its records under DP-SGD.
@@ -40,16 +41,26 @@ pub struct Usage {
     pub samples: usize,
     #[serde(default)]
     pub evaluations: u64,
+    /// Its own, if that was calibrated to the budget.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noise_multiplier: Option<f64>,
 }
 
 impl Usage {
-    pub fn of(learner: &dyn Learner, node: NodeId, steps: u64, evaluations: u64) -> Self {
-        Self { steps, batch_size: learner.batch_of(node), samples: learner.shard_len(node), evaluations }
+    pub fn of(plan: &Plan, learner: &dyn Learner, node: NodeId, steps: u64, evaluations: u64) -> Self {
+        Self {
+            steps,
+            batch_size: learner.batch_of(node),
+            samples: learner.shard_len(node),
+            evaluations,
+            noise_multiplier: calibration::multiplier(plan, learner, node),
+        }
     }
 
     /// What a run has counted of a node.
-    pub fn counted(learner: &dyn Learner, node: NodeId, account: &Account) -> Self {
+    pub fn counted(plan: &Plan, learner: &dyn Learner, node: NodeId, account: &Account) -> Self {
         Self::of(
+            plan,
             learner,
             node,
             account.batches[node.index()],
@@ -61,23 +72,35 @@ impl Usage {
 /// The largest epsilon of some nodes. Training and evaluation add up, since a record may be in both files.
 #[doc(hidden)]
 pub fn largest(plan: &Plan, nodes: impl Iterator<Item = Usage>) -> Option<f64> {
-    let Privacy { noise, delta, accountant, .. } = plan.learning.rule.privacy?;
-    // The most steps of nodes that are alike otherwise, since an accountant can take seconds.
-    let mut most: BTreeMap<(usize, usize, u64), u64> = BTreeMap::new();
-    for Usage { steps, batch_size, samples, evaluations } in nodes {
-        let entry = most.entry((batch_size, samples, evaluations)).or_default();
-        *entry = (*entry).max(steps);
-    }
-    let spent = most.into_iter().map(|((batch, samples, evaluations), steps)| {
+    let Privacy { delta, accountant, .. } = plan.learning.rule.privacy?;
+    let spent = mechanisms(plan, nodes).into_iter().map(|own| {
         accountant.composed(
-            rate(batch, samples),
-            noise,
-            steps,
-            plan.privacy().site_scores.precision(evaluations),
+            own.sampling_rate,
+            own.noise_multiplier,
+            own.steps,
+            own.evaluation_precision,
             delta,
         )
     });
     Some(spent.fold(0.0, f64::max))
+}
+
+/// Of nodes that are alike otherwise, only the one with the most steps remains, since an accountant can take seconds.
+fn mechanisms(plan: &Plan, nodes: impl Iterator<Item = Usage>) -> Vec<Mechanism> {
+    let Some(privacy) = plan.learning.rule.privacy else { return Vec::new() };
+    let mut most = BTreeMap::new();
+    for Usage { steps, batch_size, samples, evaluations, noise_multiplier } in nodes {
+        let own = most
+            .entry((batch_size, samples, evaluations, noise_multiplier.map(f64::to_bits)))
+            .or_insert(Mechanism {
+                sampling_rate: rate(batch_size, samples),
+                noise_multiplier: noise_multiplier.unwrap_or(privacy.noise),
+                steps,
+                evaluation_precision: plan.privacy().site_scores.precision(evaluations),
+            });
+        own.steps = own.steps.max(steps);
+    }
+    most.into_values().collect()
 }
 
 /// The same by the steps that a run has counted. A deployed server does not know those of its clients.
@@ -86,7 +109,7 @@ pub fn spent(plan: &Plan, learner: &dyn Learner, account: &Account) -> Option<f6
     let trained =
         || (0..).map(NodeId).zip(&account.batches).filter(|(_, steps)| **steps > 0).map(|(node, _)| node);
     let nodes = trained().chain(account.evaluations.keys().copied());
-    largest(plan, nodes.map(|node| Usage::counted(learner, node, account)))
+    largest(plan, nodes.map(|node| Usage::counted(plan, learner, node, account)))
         .filter(|_| account.commits == 0 || trained().next().is_some())
 }
 
@@ -166,14 +189,16 @@ impl Budget {
         let Some(own) = plan.learning.rule.privacy.filter(|own| own.epsilon.is_some()) else {
             return Self::default();
         };
-        let mut known: BTreeMap<(usize, usize), usize> = BTreeMap::new();
-        let reserved = plan.privacy().site_scores.precision(plan.reserved_evaluations().unwrap_or(0));
+        let mut known: BTreeMap<(usize, usize, u64), usize> = BTreeMap::new();
+        let reserved = calibration::reserved(plan);
         let mut budget = Self { reserved, ..Self::default() };
         for (i, _) in plan.nodes.iter().enumerate().filter(|(_, node)| node.shard.is_some()) {
             let node = NodeId(i as u32);
             let (batch, samples) = (learner.batch_of(node), learner.shard_len(node));
             let limits = &mut budget.limits;
-            let limit = *known.entry((batch, samples)).or_insert_with(|| {
+            let own =
+                Privacy { noise: calibration::multiplier(plan, learner, node).unwrap_or(own.noise), ..own };
+            let limit = *known.entry((batch, samples, own.noise.to_bits())).or_insert_with(|| {
                 let loose = Privacy { accountant: Accountant::Rdp, ..own };
                 let least = steps_within(loose, rate(batch, samples), reserved);
                 limits.push(Limit { own, batch, samples, least, most: OnceLock::new() });

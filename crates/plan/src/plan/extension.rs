@@ -1,9 +1,10 @@
 //! What a plan holds beyond its closed structs.
 
-use super::{Plan, Target};
+use super::{LocalWork, Plan, Target};
 use hcddl_cluster::device::Limits;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{HostId, NodeId};
+use hcddl_learn::Learner;
 use hcddl_protocol::node::evaluation::{Interval, Schedule};
 use std::collections::BTreeSet;
 
@@ -93,6 +94,19 @@ impl Plan {
             .last()
             .map(|(_, limits)| *limits)
             .unwrap_or_default()
+    }
+
+    /// The steps of a node's training job, unless its server's policy assigns others.
+    pub(crate) fn job_steps(&self, learner: &dyn Learner, id: NodeId) -> u64 {
+        let node = &self.nodes[id.index()];
+        let server = node.parent.and_then(|parent| self.nodes[parent.index()].role.tier());
+        if let Some(steps) = server.and_then(|tier| self.tiers[tier].steps) {
+            return steps;
+        }
+        match node.shard.map_or(self.learning.local, |shard| self.learning.local_of(shard)) {
+            LocalWork::Steps(steps) => steps,
+            LocalWork::Epochs(epochs) => epochs * learner.batches_per_epoch(id),
+        }
     }
 
     /// When a model with so many parameters is evaluated.

@@ -9,6 +9,8 @@ pub struct PrivacyPlan {
     pub site_scores: SiteScores,
     /// Whether the scenario writes `deploy.noise: secret` for a learner of the user's.
     pub has_secret_generators: bool,
+    /// The rounds for which each node's noise is calibrated to the budget, unless the scenario writes the noise.
+    pub calibrated_rounds: Option<u64>,
 }
 
 /// How the sites report their evaluations.

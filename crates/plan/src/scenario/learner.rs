@@ -1,6 +1,7 @@
 //! The learner of a scenario, its errors with file and line.
 
 mod abilities;
+mod budget;
 
 use super::Written;
 use crate::measure::evaluation::misfit;
@@ -20,12 +21,13 @@ use hcddl_learn::{DataSource, Learner};
 use std::sync::Arc;
 
 impl Written {
-    /// Warnings about keys of `evaluation` that this learner's data cannot serve.
+    /// Warnings about keys of `evaluation` that this learner's data cannot serve, and about a privacy budget that it outlasts.
     #[doc(hidden)]
     #[must_use]
     pub fn evaluation_warnings(&self, plan: &Plan, learner: &dyn Learner) -> Vec<String> {
         let mut warnings = Vec::from_iter(clients_warning(plan, learner));
         warnings.extend(selection_warnings(plan, learner));
+        warnings.extend(budget::early_end(plan, learner));
         if self.source.has("evaluation.best") && !learner.has_validation() {
             warnings.push("`evaluation.best` has no effect: the data has no validation split".to_owned());
         }
@@ -161,6 +163,7 @@ impl Written {
                 "remove it, or use `model` and `dataset`",
             ));
         }
+        self.check_budget(plan, learner)?;
         let is_private = |tier: &&TierPlan| tier.private.is_some() && !learner.statistics().is_empty();
         match plan.tiers.iter().find(is_private) {
             Some(tier) => {

@@ -32,6 +32,9 @@ pub struct Source {
     /// See [`super::whole`].
     #[serde(default, rename = "added")]
     pub(super) added_keys: Value,
+    /// Whether `training.privacy` has a budget and no noise multiplier, which its closed struct cannot say.
+    #[serde(default)]
+    pub(super) omits_noise: bool,
     /// Of the run that stored the scenario.
     #[serde(skip)]
     pub(super) behaviour: hcddl_domain::behaviour::Behaviour,

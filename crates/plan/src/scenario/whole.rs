@@ -7,6 +7,7 @@ use super::file::ScenarioFile;
 use super::flower::{self, FlowerFile};
 use super::{Source, Written};
 use hcddl_domain::error::UserError;
+use hcddl_learn::privacy::Privacy;
 use schemars::SchemaGenerator;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -44,6 +45,8 @@ fn overlay(mut scenario: Value, added: &Value) -> Value {
 impl Source {
     /// Takes the added keys out of a scenario. They are stored as they serialise, so that `60s` and `1min` give one digest.
     pub(super) fn take_added_keys(&mut self, scenario: &mut Value) -> Result<(), UserError> {
+        let privacy = &scenario["training"]["privacy"];
+        self.omits_noise = privacy["noise"].is_null() && !privacy["epsilon"].is_null();
         let mut taken = overlay(json!({}), scenario);
         let is_closed =
             get(&taken, WIDENED).and_then(Value::as_str).is_none_or(|text| text.parse::<u64>().is_ok());
@@ -70,6 +73,11 @@ impl Source {
         }
     }
 
+    /// A program may have set the noise since the scenario was read.
+    pub(super) fn leaves_noise_open(&self, file: &ScenarioFile) -> bool {
+        self.omits_noise && file.training.privacy.is_some_and(|own| own.noise == Privacy::default().noise)
+    }
+
     pub(super) fn added(&self) -> AddedKeys {
         AddedKeys::deserialize(overlay(json!({}), &self.added_keys))
             .expect("they were checked when they were taken")
@@ -89,13 +97,29 @@ impl Written {
     #[doc(hidden)]
     #[must_use]
     pub fn whole(&self, file: &ScenarioFile) -> Value {
-        let mut scenario = overlay(json!(file), &self.source.added_keys);
+        let mut scenario = self.joined(file);
         flower::put_back(&mut scenario);
         scenario
     }
 
+    fn joined(&self, file: &ScenarioFile) -> Value {
+        let mut scenario = overlay(json!(file), &self.source.added_keys);
+        if self.source.leaves_noise_open(file)
+            && let Some(Value::Object(privacy)) = scenario.pointer_mut("/training/privacy")
+        {
+            privacy.shift_remove("noise");
+        }
+        scenario
+    }
+
+    /// Keeps the default noise multiplier under any budget.
+    #[doc(hidden)]
+    pub fn fix_noise(&mut self) {
+        self.source.omits_noise = false;
+    }
+
     fn inlined(&self) -> Value {
-        let mut scenario = overlay(json!(self.file), &self.source.added_keys);
+        let mut scenario = self.joined(&self.file);
         if let Some((topology, _)) = &self.topology {
             scenario["topology"] = topology.clone();
         }

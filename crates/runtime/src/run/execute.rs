@@ -11,8 +11,11 @@ use hcddl_domain::work::{
 use hcddl_domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream};
 use hcddl_learn::capability::PrivateTraining;
 use hcddl_learn::group::{Groups, Member};
+use hcddl_learn::privacy::Noise;
 use hcddl_learn::{GoOn, Learner, Made};
 use hcddl_plan::factory::codecs;
+use hcddl_plan::measure::calibration::multiplier;
+use hcddl_plan::measure::evaluation::clients;
 use hcddl_plan::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_plan::registry::{Host, Registry};
 use hcddl_protocol::attack::Lie;
@@ -51,6 +54,8 @@ pub struct Tools {
     host: Option<Arc<dyn Host>>,
     /// Where DP-SGD draws from, on nodes that do not use the plain seeds.
     pub(super) noise: BTreeMap<NodeId, NoiseSource>,
+    /// The noise multipliers that were calibrated to a budget.
+    multipliers: Arc<BTreeMap<NodeId, f64>>,
     /// Whether `noise` applies whatever the learner says.
     trains_secretly: bool,
     pub evaluator: Evaluator,
@@ -83,6 +88,11 @@ impl Tools {
             }),
             lies: plan.attacks.as_slice().into(),
             batches: timed.map(|node| batch.min(learner.shard_len(NodeId(node))) as u32).collect(),
+            multipliers: Arc::new(
+                clients(plan)
+                    .filter_map(|node| Some((node, multiplier(plan, learner.as_ref(), node)?)))
+                    .collect(),
+            ),
             evaluator: Evaluator::new(plan, &learner),
             learner,
             statistics: statistics.into(),
@@ -95,10 +105,12 @@ impl Tools {
         })
     }
 
-    /// The learner and its source, if the jobs of a node do not draw from the plain seeds.
-    pub fn private_training(&self, node: NodeId) -> Option<(&dyn PrivateTraining, &NoiseSource)> {
-        let (noise, learner) = (self.noise.get(&node)?, self.learner.capabilities().private_training?);
-        (self.trains_secretly || learner.adds_own_noise()).then_some((learner, noise))
+    /// The learner and a node's noise, if that is not the plan's multiplier on the plain seeds.
+    fn private_training(&self, node: NodeId) -> Option<(&dyn PrivateTraining, Noise)> {
+        let multiplier = self.multipliers.get(&node).copied();
+        let source = self.noise.get(&node).cloned().or(multiplier.map(|_| NoiseSource::default()))?;
+        let learner = self.learner.capabilities().private_training?;
+        (self.trains_secretly || learner.adds_own_noise()).then_some((learner, Noise { source, multiplier }))
     }
 
     /// What broke in a thing of the host's: nothing that follows means anything.
@@ -176,7 +188,7 @@ impl Tools {
                 let train = |job: &Train| {
                     let privately = || {
                         self.private_training(node)
-                            .map(|(learner, noise)| learner.train_with_noise(node, job, go_on, noise))
+                            .map(|(learner, noise)| learner.train_calibrated(node, job, go_on, &noise))
                     };
                     privately().unwrap_or_else(|| {
                         let seeded = self.learner.train_while(node, job, go_on);

@@ -399,6 +399,9 @@ impl<'a> Study<'a> {
         let mut written = written.map_err(|error| self.at(cell, error))?;
         written.keep_custom_names(self.registry);
         written.file.timing_only |= self.timing_only;
+        if Behaviour::of(self.provenance.revision()).has(Legacy::UncalibratedNoise) {
+            written.fix_noise();
+        }
         let training = &mut written.file.training;
         let can_stop = (training.rounds.is_some() || training.max_time.is_some())
             && !written.source.has("training.target");

@@ -27,7 +27,7 @@ impl Survey<'_> {
         }
         federation.warnings.iter().chain(&self.other_order(&federation)).for_each(|warning| cx.warn(warning));
         // A model that does not fit the data must fail here, not on every node.
-        session.learner_of(&federation)?;
+        session.warn_about(session.learner_of(&federation)?.as_ref());
         let data_dirs = self.data_dirs().into_iter().flatten().collect();
         let text = SitesRecord { federation, data_dirs }.to_json();
         session.surveyed.get_or_init(|| (SitesRecord::FILE.to_owned(), text.into_bytes()));

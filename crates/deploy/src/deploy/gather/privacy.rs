@@ -159,7 +159,7 @@ fn report_records(
         let Some(NodeLedger::DpSgd { usage, seeded }) = ledger else {
             assumed.insert(
                 node,
-                learner.and_then(|learner| evidence.worst_case(node, Usage::of(learner, node, 0, 0))),
+                learner.and_then(|learner| evidence.worst_case(node, Usage::of(plan, learner, node, 0, 0))),
             );
             continue;
         };

@@ -62,7 +62,7 @@ pub fn admit(dir: &Path, host: &str, registry: &Registry) -> anyhow::Result<()> 
                 let steps =
                     Factory::new(&plan, registry, learner.as_ref(), Params::absent(learner.params_len()))
                         .steps(me);
-                let usage = Usage::of(learner.as_ref(), me, steps, 0);
+                let usage = Usage::of(&plan, learner.as_ref(), me, steps, 0);
                 let why = Charge { run: place.run_name(), plan: &plan, usage }.refusal(false)?;
                 Refusal::unless(why.is_none(), "budget", &why.unwrap_or_default())?;
             }

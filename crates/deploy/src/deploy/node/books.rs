@@ -144,7 +144,10 @@ impl<'a> Books<'a> {
         let me = self.place.me;
         let learner = self.tools.learner.as_ref();
         let asked = self.plan.evaluation.metrics.iter().any(|metric| metric == "epsilon");
-        let spent = privacy::largest(self.plan, [privacy::Usage::counted(learner, me, account)].into_iter());
+        let spent = privacy::largest(
+            self.plan,
+            [privacy::Usage::counted(self.plan, learner, me, account)].into_iter(),
+        );
         if let Some(spent) = spent.filter(|_| asked && self.plan.nodes[me.index()].shard.is_some()) {
             result.metrics.insert("epsilon".to_owned(), spent);
         }

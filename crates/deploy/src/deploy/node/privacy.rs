@@ -60,7 +60,7 @@ fn reconstruct<R: Runner>(place: &Place, core: &mut Core<'_, R>) -> anyhow::Resu
 pub(super) fn record<R: Runner>(place: &Place, core: &Core<'_, R>, work: &JobSpec) -> anyhow::Result<bool> {
     let written = match work {
         JobSpec::Work(Work::Train(train)) if core.plan.learning.rule.privacy.is_some() => {
-            let usage = Usage::of(core.tools.learner.as_ref(), place.me, train.steps, 0);
+            let usage = Usage::of(core.plan, core.tools.learner.as_ref(), place.me, train.steps, 0);
             if let Some(why) = (Charge { run: place.run_name(), plan: core.plan, usage }).refusal(true)? {
                 let text = format!("the site's rule `budget` ends the run: {why}");
                 tracing::warn!("{text}");
@@ -98,7 +98,7 @@ fn write<R: Runner>(place: &Place, core: &Core<'_, R>, next_steps: u64) -> anyho
     let ledger = match core.node(me).role.tier() {
         Some(_) => NodeLedger::Aggregator(core.account.ledgers.get(&me).cloned().unwrap_or_default()),
         None => {
-            let mut usage = Usage::counted(learner.as_ref(), me, &core.account);
+            let mut usage = Usage::counted(core.plan, learner.as_ref(), me, &core.account);
             usage.steps = usage.steps.saturating_add(next_steps);
             NodeLedger::DpSgd { usage, seeded: !core.factory.noise().is_secret() }
         }

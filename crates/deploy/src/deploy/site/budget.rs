@@ -81,7 +81,7 @@ impl Charge<'_> {
         ledger.add(Entry {
             run: self.run.to_owned(),
             sampling_rate: (self.usage.batch_size as f64 / self.usage.samples.max(1) as f64).min(1.0),
-            noise_multiplier: privacy.noise,
+            noise_multiplier: self.usage.noise_multiplier.unwrap_or(privacy.noise),
             steps: self.usage.steps,
             evaluation_precision: scores.precision(self.usage.evaluations),
         });

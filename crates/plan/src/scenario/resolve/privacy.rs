@@ -7,6 +7,7 @@ use crate::measure::evaluation::evaluates;
 use crate::measure::privacy::adds_noise;
 use crate::plan::privacy::SiteScores;
 use crate::plan::{NoiseMode, Plan};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_learn::privacy::Privacy;
 use hcddl_learn::protection::Protection;
@@ -24,6 +25,9 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     }
     let asks_for_secrecy = cx.source.has("deploy.noise") && plan.deploy.settings.noise == NoiseMode::Secret;
     plan.evaluation.privacy.has_secret_generators = asks_for_secrecy && plan.learning.learner.is_some();
+    let calibrates =
+        cx.source.leaves_noise_open(cx.file) && !cx.source.behaviour.has(Legacy::UncalibratedNoise);
+    plan.evaluation.privacy.calibrated_rounds = plan.stop.rounds.filter(|_| calibrates);
     plan.evaluation.privacy.site_scores = site_scores(cx, plan)?;
     Ok(())
 }

@@ -179,6 +179,7 @@ impl<'a> Study<'a> {
         for index in 0..self.inputs.len() as u64 {
             let mut written = self.unpinned(&self.cell(index * self.runs_of_combination()))?;
             written.file.deploy = DeployFile::default();
+            written.fix_noise();
             self.hash(&mut hasher, index, &identity(&written, &mut contents));
         }
         Ok(self.digest_of(hasher))
