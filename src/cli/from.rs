@@ -28,6 +28,8 @@ impl FromArgs {
 
     pub fn apply(&self, mut overrides: Overrides) -> anyhow::Result<Overrides> {
         if let Some(run) = &self.from {
+            // What the scenario declares was about another model.
+            overrides.sets.insert(0, "training.init_data=null".to_owned());
             overrides
                 .sets
                 .push(format!("training.init_from={}", serde_json::to_string(&std::path::absolute(run)?)?));

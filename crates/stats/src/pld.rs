@@ -17,10 +17,11 @@ const FAR: f64 = 12.0;
 /// ln of the probability that may lie outside the grid.
 const OUTSIDE: f64 = -40.0;
 
-/// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`, both above 0.
-/// A Gaussian mechanism of this `precision` on all samples comes on top.
-pub(super) fn epsilon(rate: f64, noise: f64, steps: u64, precision: f64, delta: f64) -> f64 {
-    let mut mechanisms = vec![(Step { rate, noise }, steps)];
+/// epsilon at `delta` of runs with their own sampling rate, noise and steps, all above 0. A Gaussian mechanism of this `precision`
+/// on all samples comes on top.
+pub(super) fn epsilon(runs: &[(f64, f64, u64)], precision: f64, delta: f64) -> f64 {
+    let mut mechanisms: Vec<_> =
+        runs.iter().map(|&(rate, noise, steps)| (Step { rate, noise }, steps)).collect();
     mechanisms.extend((precision > 0.0).then(|| (Step { rate: 1.0, noise: 1.0 / precision.sqrt() }, 1)));
     // A sample that is there in one of two sets of data may be so in the first or in the second.
     [true, false].map(|first| composed(&mechanisms, delta, first)).into_iter().fold(0.0, f64::max)
@@ -236,7 +237,7 @@ mod tests {
     use super::*;
 
     fn epsilon(rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
-        super::epsilon(rate, noise, steps, 0.0, delta)
+        super::epsilon(&[(rate, noise, steps)], 0.0, delta)
     }
 
     #[test]

@@ -32,7 +32,47 @@ pub struct Mechanism {
     pub evaluation_precision: f64,
 }
 
+impl Mechanism {
+    fn divergence(&self, order: f64) -> f64 {
+        let training = match self.steps {
+            0 => 0.0,
+            _ if self.noise_multiplier <= 0.0 => f64::INFINITY,
+            steps => steps as f64 * renyi(self.sampling_rate, self.noise_multiplier, order),
+        };
+        training + order * self.evaluation_precision / 2.0
+    }
+
+    /// A mechanism that reveals at least as much as either.
+    fn bounding(self, other: Self) -> Self {
+        Self {
+            sampling_rate: self.sampling_rate.max(other.sampling_rate),
+            noise_multiplier: self.noise_multiplier.min(other.noise_multiplier),
+            steps: self.steps.max(other.steps),
+            evaluation_precision: self.evaluation_precision.max(other.evaluation_precision),
+        }
+    }
+}
+
 impl Accountant {
+    /// The epsilon of runs one after the other. In each, a record is at any one of the nodes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn chained(self, runs: &[&[Mechanism]], delta: f64) -> f64 {
+        let by_renyi = of_renyi(delta, |order| {
+            runs.iter().map(|nodes| nodes.iter().map(|node| node.divergence(order)).fold(0.0, f64::max)).sum()
+        });
+        let bounds = runs.iter().filter_map(|nodes| nodes.iter().copied().reduce(Mechanism::bounding));
+        let trained: Vec<_> = bounds
+            .clone()
+            .filter(|run| run.steps > 0)
+            .map(|run| (run.sampling_rate, run.noise_multiplier, run.steps))
+            .collect();
+        if self == Self::Rdp || by_renyi.is_infinite() || trained.is_empty() {
+            return by_renyi;
+        }
+        pld::epsilon(&trained, bounds.map(|run| run.evaluation_precision).sum(), delta).min(by_renyi)
+    }
+
     /// epsilon at `delta` after so many steps, each with a part `rate` of the samples and noise of deviation `noise`.
     #[must_use]
     pub fn epsilon(self, rate: f64, noise: f64, steps: u64, delta: f64) -> f64 {
@@ -47,7 +87,7 @@ impl Accountant {
         match self {
             _ if steps == 0 || rate == 0.0 => gaussian_epsilon(1.0, precision, delta),
             _ if noise <= 0.0 => f64::INFINITY,
-            Self::Pld => pld::epsilon(rate, noise, steps, precision, delta),
+            Self::Pld => pld::epsilon(&[(rate, noise, steps)], precision, delta),
             Self::Rdp => renyi_epsilon(&[(rate, noise, steps)], precision, delta),
         }
     }
@@ -153,10 +193,17 @@ pub fn renyi_epsilon(runs: &[(f64, f64, u64)], precision: f64, delta: f64) -> f6
     if runs.clone().any(|(_, noise, _)| *noise <= 0.0) {
         return f64::INFINITY;
     }
-    let at = |order: f64| {
+    of_renyi(delta, |order| {
         let each = runs.clone().map(|(rate, noise, steps)| *steps as f64 * renyi(*rate, *noise, order));
-        let renyi = each.sum::<f64>() + order * precision / 2.0;
-        renyi - (math::ln(delta) + math::ln(order)) / (order - 1.0) + math::ln((order - 1.0) / order)
+        each.sum::<f64>() + order * precision / 2.0
+    })
+}
+
+/// The best epsilon that the divergences of all orders give.
+fn of_renyi(delta: f64, divergence: impl Fn(f64) -> f64) -> f64 {
+    let at = |order: f64| {
+        divergence(order) - (math::ln(delta) + math::ln(order)) / (order - 1.0)
+            + math::ln((order - 1.0) / order)
     };
     orders().map(at).filter(|epsilon| !epsilon.is_nan()).fold(f64::INFINITY, f64::min).max(0.0)
 }

@@ -6,6 +6,7 @@ pub mod account;
 pub mod calibration;
 pub mod evaluation;
 pub mod fairness;
+pub(crate) mod history;
 mod joules;
 #[doc(hidden)]
 pub mod ledger;

@@ -106,11 +106,31 @@ fn mechanisms(plan: &Plan, nodes: impl Iterator<Item = Usage>) -> Vec<Mechanism>
 /// The same by the steps that a run has counted. A deployed server does not know those of its clients.
 #[must_use]
 pub fn spent(plan: &Plan, learner: &dyn Learner, account: &Account) -> Option<f64> {
+    largest(plan, counted(plan, learner, account)?.into_iter())
+}
+
+/// What the nodes have done under DP-SGD, if this account knows.
+#[doc(hidden)]
+#[must_use]
+pub fn counted(plan: &Plan, learner: &dyn Learner, account: &Account) -> Option<Vec<Usage>> {
+    plan.learning.rule.privacy?;
     let trained =
         || (0..).map(NodeId).zip(&account.batches).filter(|(_, steps)| **steps > 0).map(|(node, _)| node);
     let nodes = trained().chain(account.evaluations.keys().copied());
-    largest(plan, nodes.map(|node| Usage::counted(plan, learner, node, account)))
-        .filter(|_| account.commits == 0 || trained().next().is_some())
+    (account.commits == 0 || trained().next().is_some())
+        .then(|| nodes.map(|node| Usage::counted(plan, learner, node, account)).collect())
+}
+
+/// The epsilon of the model and its terms, from the run's own epsilon and, if that is known, what its nodes did.
+fn of_model(
+    plan: &Plan,
+    epsilon: f64,
+    nodes: Option<&[Usage]>,
+    is_secret: bool,
+) -> Option<(f64, PrivacyTerms)> {
+    let mut terms = PrivacyTerms::of_records(plan, plan.learning.rule.privacy?.delta, is_secret);
+    let nodes = nodes.map(|nodes| mechanisms(plan, nodes.iter().copied()));
+    Some((terms.compose(plan, "epsilon", epsilon, nodes), terms))
 }
 
 fn of_clients(ledgers: &BTreeMap<NodeId, Ledger>) -> Option<Spent> {
@@ -122,16 +142,28 @@ pub(super) fn epsilon(view: &MetricView<'_>) -> Values {
     let (plan, account) = (view.plan, view.account);
     // The first evaluation names the columns of metrics.csv, and may precede the first release.
     let is_early = account.commits == 0 && plan.tiers.iter().any(|tier| tier.private.is_some());
-    let clients = of_clients(&account.ledgers).map(|spent| spent.epsilon).or(is_early.then_some(0.0));
-    let both = [("epsilon", spent(plan, view.learner, account)), ("epsilon_clients", clients)];
+    let clients = of_clients(&account.ledgers)
+        .map(|spent| {
+            PrivacyTerms::of_clients(plan, spent, 0).compose(plan, "epsilon_clients", spent.epsilon, None)
+        })
+        .or(is_early.then_some(0.0));
+    let records = counted(plan, view.learner, account)
+        .and_then(|nodes| of_model(plan, largest(plan, nodes.iter().copied())?, Some(&nodes), false));
+    let both = [("epsilon", records.map(|(epsilon, _)| epsilon)), ("epsilon_clients", clients)];
     both.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
 
 /// Adds the epsilon of DP-SGD to a summary, whether or not the scenario asks for the metric.
 #[doc(hidden)]
-pub fn report_samples(summary: &mut Summary, plan: &Plan, epsilon: f64, is_secret: bool) {
-    if let Some(privacy) = plan.learning.rule.privacy {
-        report(summary, "epsilon", epsilon, PrivacyTerms::of_records(plan, privacy.delta, is_secret));
+pub fn report_samples(
+    summary: &mut Summary,
+    plan: &Plan,
+    epsilon: f64,
+    nodes: Option<&[Usage]>,
+    is_secret: bool,
+) {
+    if let Some(model) = of_model(plan, epsilon, nodes, is_secret) {
+        report(summary, "epsilon", epsilon, model);
     }
 }
 
@@ -143,13 +175,14 @@ pub fn report_clients(summary: &mut Summary, plan: &Plan, ledgers: &BTreeMap<Nod
         let mut above = std::iter::successors(node.parent, |server| plan.nodes[server.index()].parent);
         node.shard.is_some() && !above.any(|server| ledgers.contains_key(&server))
     };
-    let terms = PrivacyTerms::of_clients(plan, spent, plan.nodes.iter().filter(is_uncovered).count());
-    report(summary, "epsilon_clients", spent.epsilon, terms);
+    let mut terms = PrivacyTerms::of_clients(plan, spent, plan.nodes.iter().filter(is_uncovered).count());
+    let epsilon = terms.compose(plan, "epsilon_clients", spent.epsilon, None);
+    report(summary, "epsilon_clients", spent.epsilon, (epsilon, terms));
 }
 
-fn report(summary: &mut Summary, name: &str, epsilon: f64, terms: PrivacyTerms) {
+fn report(summary: &mut Summary, name: &str, of_run: f64, (epsilon, terms): (f64, PrivacyTerms)) {
     // Clipping without noise is used as a defence, and claims no privacy.
-    if epsilon.is_infinite() && !summary.metrics.contains_key(name) {
+    if of_run.is_infinite() && !summary.metrics.contains_key(name) {
         return;
     }
     summary.metrics.insert(name.to_owned(), epsilon);

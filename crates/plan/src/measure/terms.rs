@@ -1,5 +1,6 @@
 //! What is said beside an epsilon.
 
+use super::history::Spending;
 use super::ledger::Spent;
 use super::outcome::Summary;
 use crate::plan::Plan;
@@ -34,6 +35,12 @@ pub struct PrivacyTerms {
     /// Whether the run began under 0.2.0 or earlier, where some epsilons were too low.
     #[serde(default = "yes")]
     pub may_be_too_low: bool,
+    /// The runs behind the model, with its own last.
+    #[serde(default)]
+    pub(super) history: Vec<Spending>,
+    /// How many of them the epsilon covers.
+    #[serde(default)]
+    pub(super) composed_runs: usize,
 }
 
 fn yes() -> bool {
@@ -86,7 +93,6 @@ impl PrivacyTerms {
             ("columns and classes", true),
             ("timing", true),
             ("errors", true),
-            ("the initial model (add its epsilon)", learning.init_from.is_some()),
             ("owners", learning.sites.is_none() && learning.partition.name == "natural"),
             ("test and validation scores", reveals_scores && has_scores),
             (
@@ -106,6 +112,8 @@ impl PrivacyTerms {
                 .map(|(what, _)| what.to_owned())
                 .collect(),
             charged_in_full: Vec::new(),
+            history: Vec::new(),
+            composed_runs: 1,
             may_be_too_low: plan.behaviour().has(Legacy::SplitsByPosition),
         }
     }
@@ -116,6 +124,7 @@ impl PrivacyTerms {
         let noise = if self.secret_noise { "secret noise" } else { "no guarantee: the noise is seeded" };
         let mut phrases =
             vec![format!("at delta {:e}", self.delta), self.neighbouring_relation.clone(), noise.to_owned()];
+        phrases.extend(self.history_phrases());
         if self.clients_not_covered > 0 {
             phrases.push(format!("clients not covered: {}", self.clients_not_covered));
         }

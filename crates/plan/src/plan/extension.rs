@@ -33,6 +33,7 @@ pub struct Extension {
     /// How long a server waits for workers. Runs of 0.2.0 never pause.
     pub max_pause: Option<hcddl_domain::Span>,
     pub emulates_network: bool,
+    pub initial_model: Option<super::privacy::InitialModel>,
     /// Whether another interleaving seed would also draw other devices.
     pub hardware_follows_interleaving: bool,
     /// Where the policies of a test report.

@@ -13,6 +13,29 @@ pub struct PrivacyPlan {
     pub calibrated_rounds: Option<u64>,
 }
 
+/// How the data of an initial model relates to that of a private run.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub enum InitialData {
+    /// It may be about the same people, so the epsilons compose.
+    #[default]
+    Private,
+    /// It needs no protection.
+    Public,
+    /// It is about other people.
+    Disjoint,
+}
+
+/// What a private run knows of the model that it starts from.
+#[derive(Clone, Debug, PartialEq)]
+pub struct InitialModel {
+    pub data: InitialData,
+    /// That entry of its metadata, or null.
+    pub privacy: serde_json::Value,
+}
+
 /// How the sites report their evaluations.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum SiteScores {

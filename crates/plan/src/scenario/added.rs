@@ -3,6 +3,7 @@
 
 use super::every::Every;
 use crate::plan::extension::ThresholdMetric;
+use crate::plan::privacy::InitialData;
 use hcddl_domain::Span;
 use hcddl_domain::units::Duration;
 use schemars::JsonSchema;
@@ -43,6 +44,9 @@ impl Default for DeployFile {
 pub(super) struct TrainingFile {
     /// Ends the run when any metric reaches a bound, as in `{metric: mae, at_most: 3}`. It replaces `target_accuracy`.
     pub target: Option<crate::plan::Target>,
+    /// Under differential privacy, what the model of `init_from` was trained on. `--from` resets it.
+    #[schemars(with = "Option<InitialData>")]
+    pub init_data: InitialData,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

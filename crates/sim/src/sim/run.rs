@@ -405,9 +405,10 @@ impl<'a, R: Runner> Conductor<'a, R> {
             .chain(self.weights.warnings(self.plan))
             .for_each(|text| summary.warn(text));
         // Jobs after the last evaluation count too.
-        let spent = privacy::spent(self.plan, self.core.tools.learner.as_ref(), &self.core.account);
-        if let Some(epsilon) = spent {
-            privacy::report_samples(&mut summary, self.plan, epsilon, false);
+        if let Some(nodes) = privacy::counted(self.plan, self.core.tools.learner.as_ref(), &self.core.account)
+            && let Some(epsilon) = privacy::largest(self.plan, nodes.iter().copied())
+        {
+            privacy::report_samples(&mut summary, self.plan, epsilon, Some(&nodes), false);
         }
         privacy::report_clients(&mut summary, self.plan, &self.core.account.ledgers);
         let best = self.probe.state.best.take().map(|(_, model)| model);

@@ -168,6 +168,7 @@ fn report_records(
         assumed.extend((!evidence.is_final(node)).then(|| (node, evidence.worst_case(node, usage))));
     }
     let bounded: Option<Vec<Usage>> = assumed.values().copied().collect();
+    let nodes = bounded.as_ref().map(|bounded| [&bounded[..], &counted].concat());
     // Each node enforces the budget itself.
     let worst = bounded
         .and_then(|all| privacy::largest(plan, all.into_iter()))
@@ -176,13 +177,14 @@ fn report_records(
         .fold(f64::INFINITY, f64::min);
     let known = privacy::largest(plan, counted.into_iter())
         .into_iter()
-        .chain(summary.metrics.get("epsilon").copied());
+        // That metric may include the initial model already.
+        .chain(summary.metrics.get("epsilon").copied().filter(|_| plan.extension().initial_model.is_none()));
     let epsilon = known.fold(worst, f64::max);
     if settings.noise > 0.0 {
         // An infinite epsilon is reported only if the metric is there.
         summary.metrics.insert("epsilon".to_owned(), epsilon);
     }
-    privacy::report_samples(summary, plan, epsilon, is_secret);
+    privacy::report_samples(summary, plan, epsilon, nodes.as_deref(), is_secret);
     assumed.into_keys().collect()
 }
 

@@ -4,13 +4,15 @@
 
 use super::Resolver;
 use crate::measure::evaluation::evaluates;
+use crate::measure::history;
 use crate::measure::privacy::adds_noise;
-use crate::plan::privacy::SiteScores;
+use crate::plan::privacy::{InitialData, InitialModel, SiteScores};
 use crate::plan::{NoiseMode, Plan};
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_learn::privacy::Privacy;
 use hcddl_learn::protection::Protection;
+use hcddl_learn::safetensors::{PRIVACY, header};
 use hcddl_stats::privacy::gaussian_epsilon;
 
 const KEY: &str = "evaluation.noise_multiplier";
@@ -29,7 +31,21 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
         cx.source.leaves_noise_open(cx.file) && !cx.source.behaviour.has(Legacy::UncalibratedNoise);
     plan.evaluation.privacy.calibrated_rounds = plan.stop.rounds.filter(|_| calibrates);
     plan.evaluation.privacy.site_scores = site_scores(cx, plan)?;
+    plan.evaluation.extension.initial_model = initial_model(cx, plan);
+    cx.warnings.extend(history::warning(plan));
     Ok(())
+}
+
+fn initial_model(cx: &mut Resolver<'_>, plan: &Plan) -> Option<InitialModel> {
+    let data = cx.source.added().training.init_data;
+    let Some(path) = plan.learning.init_from.as_ref().filter(|_| adds_noise(plan)) else {
+        if data != InitialData::default() {
+            cx.without_effect("training.init_data", "it needs `init_from` and differential privacy");
+        }
+        return None;
+    };
+    let label = header(path).and_then(|header| header["__metadata__"][PRIVACY].as_str()?.parse().ok());
+    Some(InitialModel { data, privacy: label.unwrap_or_default() })
 }
 
 fn protection(plan: &Plan) -> Option<Protection> {
