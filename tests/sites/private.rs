@@ -29,8 +29,11 @@ fn scores_are_noisy_and_charged_unless_declared_public() {
     assert_eq!(metric(&noisy, "epsilon"), Accountant::Rdp.composed(0.25, 1.0, 16, 2.0 / 9.0, 1e-5));
     assert_eq!([&exact, &noisy].map(|run| run["privacy"].to_string().contains("scores")), [true, false]);
     farms.run(&["sim", "exact/plan.yml", "--out", "again"], true, &["public: test and validation scores"]);
-    let said =
-        farms.run(&["sim", "noisy/plan.yml", "--set=training.target_accuracy=0.9"], true, &["by chance"]);
+    let said = farms.run(
+        &["sim", "noisy/plan.yml", "--set=training.target_accuracy=0.9"],
+        true,
+        &["by three of its standard deviations"],
+    );
     assert!(said.lines().any(|line| line.contains("west") && line.contains('±')), "{said}");
 
     let clients = ["check", "s.yml", SCHEMA, "--set=tiers.global.aggregator=dp_fedavg"];
@@ -55,9 +58,9 @@ fn the_noise_on_a_score_has_the_stated_size_and_no_bias() {
     let still = "--set=training={rounds: 400, local: {steps: 1}, optimizer: {learning_rate: 1.0e-12}, privacy: {noise: 1}}";
     let exact = metric(&farms.private("sim", "exact", &[still, EXACT]), "loss");
     let noisy = farms.private("sim", "noisy", &[still, "--set=evaluation={every: 1, noise_multiplier: 0.5}"]);
-    // Two sites with two sums each, 20 test rows, and a loss between 0 and ln 3 + 3.
+    // Two sites with three statistics each, 20 test rows, and a loss between 0 and ln 3 + 3.
     let stated = metric(&noisy, "loss_noise_std");
-    assert!((stated - 0.5 * 2.0 * 2.0493 / 20.0).abs() < 1e-4, "{stated}");
+    assert!((stated - 0.5 * 6f64.sqrt() * 2.0493 / 20.0).abs() < 1e-4, "{stated}");
     let table = fs::read_to_string(farms.path("noisy/metrics.csv")).unwrap();
     let errors: Vec<f64> = hcddl_files::columns::read(&table, ["loss"])
         .map(|[loss]| (loss.parse::<f64>().unwrap() - exact) / stated)

@@ -56,6 +56,8 @@ pub enum Legacy {
     ScatteredWorkers,
     /// The runs of a study evaluate every ten commits by default.
     StudiesCountCommits,
+    /// Private sites count no classes unless a metric needs them.
+    NoisyScoresWithoutClasses,
     /// A privacy budget leaves the noise multiplier at 1, and may allow no job.
     UncalibratedNoise,
 }
@@ -79,6 +81,7 @@ impl Legacy {
             Self::OwnRoundTrips
             | Self::OneDefaultRate
             | Self::ScatteredWorkers
+            | Self::NoisyScoresWithoutClasses
             | Self::UncalibratedNoise
             | Self::StudiesCountCommits => Revision::FOURTH,
         }

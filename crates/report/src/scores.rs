@@ -12,6 +12,9 @@ const OF_LOGS: [&str; 4] = ["mae_no_change", "coverage", "alarm_rate", "false_al
 /// Larger confusion matrices are left to summary.json.
 const CLASSES_SHOWN: usize = 20;
 
+/// Rules that count the classes, and thresholds from the sites' validation samples, would have no noise.
+const PRIVATE_REMEDY: &str = "a rare class needs a written weight, as in `dataset.class_weights: {rare: 5}`";
+
 /// A table whose first column holds names.
 pub(crate) struct Grid {
     pub caption: String,
@@ -72,10 +75,16 @@ pub(crate) fn context(summary: &Summary, metric: &str) -> String {
 /// Warnings about a model that never predicts some class, or that is no better than a constant.
 #[must_use]
 pub fn doubts(summary: &Summary) -> Vec<String> {
-    let Some(details) =
-        summary.evaluation.as_ref().filter(|details| !details.is_noisy && !details.are_own_models)
-    else {
+    let Some(details) = summary.evaluation.as_ref().filter(|details| !details.are_own_models) else {
         return Vec::new();
+    };
+    if details.is_noisy {
+        return Vec::from_iter(of_noisy_scores(summary, details));
+    }
+    let remedy = if summary.privacy.is_empty() {
+        "add such samples, or see `dataset.class_weights` and `evaluation.threshold`"
+    } else {
+        PRIVATE_REMEDY
     };
     let matrix = &details.confusion_matrix;
     let is_ignored = |class: usize| {
@@ -89,9 +98,8 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
         .filter(|(class, _)| is_ignored(*class))
         .map(|(_, name)| name)
         .collect();
-    let ignored = (!ignored.is_empty()).then(|| {
-        format!("the model never predicts {} on the test samples; add such samples, or see `dataset.class_weights` and `evaluation.threshold`", listed(&ignored, 5))
-    });
+    let ignored = (!ignored.is_empty())
+        .then(|| format!("the model never predicts {} on the test samples; {remedy}", listed(&ignored, 5)));
     // With a rare class, a useful model may be less accurate than a constant.
     let trivial = ["auroc", "r2", "balanced_accuracy"].into_iter().find_map(|metric| {
         let (score, trivial) = (summary.metrics.get(metric)?, details.trivial.get(metric)?);
@@ -109,6 +117,28 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
         .chain(trivial)
         .chain(details.quantile.into_iter().flat_map(|share| of_log(&summary.metrics, share)))
         .collect()
+}
+
+fn of_noisy_scores(summary: &Summary, details: &EvaluationSummary) -> Option<String> {
+    let metric = ["auroc", "r2", "balanced_accuracy", "accuracy"]
+        .into_iter()
+        .find(|metric| details.trivial.contains_key(*metric))?;
+    let score = summary.metrics.get(metric)?;
+    // The trivial accuracy has noise too.
+    let deviations = if metric == "accuracy" { 4.0 } else { 2.0 };
+    let least = score - deviations * summary.metrics.get(&format!("{metric}_noise_std"))?;
+    let remedy = if metric == "accuracy" {
+        format!("{PRIVATE_REMEDY}, and the metric `auroc`")
+    } else {
+        "more rows or a larger budget would tell".to_owned()
+    };
+    (least <= details.trivial[metric]).then(|| {
+        format!(
+            "the model may be no better than a constant prediction: {metric} {score:.3}{}{}; {remedy}",
+            noise(&summary.metrics, metric),
+            context(summary, metric)
+        )
+    })
 }
 
 /// Warnings about a forecast that a naive one beats, and about a threshold that does not hold on the test windows.

@@ -170,6 +170,50 @@ impl ClippedSums {
     }
 }
 
+impl Tally {
+    /// Estimates the standard deviation of the privacy noise on a metric, by moving each sum by its own.
+    #[doc(hidden)]
+    pub fn noise_on(&self, classes: usize, metric: impl Fn(&Self) -> Option<f64>) -> Option<f64> {
+        self.noise()?;
+        let value = metric(self)?;
+        let deviation = self.variances[1].sqrt() / ACCURACY.radius();
+        let variance = |change: &dyn Fn(&mut Self)| {
+            let mut moved = self.clone();
+            change(&mut moved);
+            metric(&moved).map_or(0.0, |other| (other - value) * (other - value))
+        };
+        // Counts are whole, so the effect of a whole step is scaled.
+        let of_count = |deviation: f64, count: &dyn Fn(&mut Self) -> &mut u64| {
+            let step = deviation.ceil();
+            let share = deviation / step;
+            share * share * variance(&|tally| *count(tally) = count(tally).saturating_add(step as u64))
+        };
+        let mut total = 0.0;
+        for truth in 0..classes {
+            // One wrong prediction stands for all, which keeps many classes affordable.
+            for (predicted, cells) in [(truth, 1), ((truth + 1) % classes, classes - 1)] {
+                let key = (truth * CLASSES_MAX + predicted) as u32;
+                total += cells as f64 * of_count(deviation, &|tally| tally.confusion.entry(key).or_default());
+            }
+        }
+        let of_bin = deviation * (scored(classes).len() as f64).sqrt();
+        for (key, side) in self.histograms.keys().flat_map(|key| [(*key, 0), (*key, 1)]) {
+            total += of_count(of_bin, &|tally| &mut tally.histograms.entry(key).or_default()[side]);
+        }
+        let of_residual = deviation * ((self.residuals.len() * RESIDUAL_RANGES.len()) as f64).sqrt();
+        for (at, own) in self.residuals.iter().enumerate() {
+            // The schema's scale is about that of the targets.
+            let scale = (own.target_scatter.max(own.squared) / own.count).sqrt();
+            let [absolute, squared, _, scatter] =
+                RESIDUAL_RANGES.map(|range| of_residual * range.radius() * scale);
+            total += variance(&|tally| tally.residuals[at].absolute += absolute);
+            total += variance(&|tally| tally.residuals[at].squared += squared * scale);
+            total += variance(&|tally| tally.residuals[at].target_scatter += scatter * scale);
+        }
+        Some(total.sqrt())
+    }
+}
+
 /// The classes that have a histogram.
 fn scored(classes: usize) -> std::ops::Range<usize> {
     usize::from(classes == 2)..classes

@@ -13,6 +13,7 @@ pub use {
 use super::metrics::{Metric, Values};
 use crate::plan::Plan;
 use crate::plan::extension::ThresholdMetric;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Table, Version};
 use hcddl_learn::tally::{CLASSES_MAX, Statistics, Tally, Task};
 use hcddl_learn::{EvalPart, Learner};
@@ -32,6 +33,8 @@ pub const WORST_SITE: &str = "worst_site_";
 /// In front of a metric, it names the score of the peers' own models.
 #[doc(hidden)]
 pub const OWN: &str = "own_";
+/// Private sites count so many classes for the trivial score. Noise would drown the cells of more.
+const NOISY_CLASSES_MAX: usize = 10;
 /// With more sites, per-site values are in the summary but not in metrics.csv.
 const SITE_COLUMNS_MAX: usize = 100;
 
@@ -197,6 +200,9 @@ impl<'a> Scorer<'a> {
     /// The least that must be collected for the metrics.
     pub fn statistics(&self) -> Statistics {
         let mut wanted = self.validation_statistics();
+        wanted.confusion = self.plan.privacy().site_scores.multiplier().is_some()
+            && (2..=NOISY_CLASSES_MAX).contains(&self.classes())
+            && !self.plan.behaviour().has(Legacy::NoisyScoresWithoutClasses);
         for metric in &self.metrics {
             match *metric {
                 "auroc" => wanted.histograms = true,
@@ -243,7 +249,7 @@ impl<'a> Scorer<'a> {
         // Without a single anomaly, F1 would be 0 for any detector.
         let has_none = matches!(self.task, Some(Task::Anomalies { .. })) && tally.auroc().is_none();
         for metric in self.metrics.iter().filter(|_| !loss_sum.is_nan() && !has_none) {
-            let value = match *metric {
+            let score = |tally: &Tally| match *metric {
                 "auroc" => tally.auroc(),
                 "f1" => tally.f1(self.classes()),
                 "balanced_accuracy" => tally.balanced_accuracy(),
@@ -251,7 +257,12 @@ impl<'a> Scorer<'a> {
                 "r2" => tally.r2(),
                 _ => None,
             };
-            values.extend(value.map(|value| ((*metric).to_owned(), value)));
+            values.extend(score(&tally).map(|value| ((*metric).to_owned(), value)));
+            values.extend(
+                tally
+                    .noise_on(self.classes(), score)
+                    .map(|deviation| (format!("{metric}_noise_std"), deviation)),
+            );
         }
         values
     }
@@ -334,14 +345,12 @@ impl<'a> Scorer<'a> {
         for (metric, value) in
             summary.sites.iter().flat_map(|site| &site.metrics).filter(|_| summary.missing.is_empty())
         {
-            if !metric.ends_with("_noise_std") {
-                let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
-                *worst = if metric == "loss" || metric.starts_with("mae") || metric.ends_with("alarm_rate") {
-                    worst.max(*value)
-                } else {
-                    worst.min(*value)
-                };
-            }
+            let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
+            let is_cost = metric == "loss"
+                || metric.starts_with("mae")
+                || metric.ends_with("alarm_rate")
+                || metric.ends_with("_noise_std");
+            *worst = if is_cost { worst.max(*value) } else { worst.min(*value) };
         }
         for (prefix, tally) in [("", test), ("val_", validation)] {
             if tally.sums().count > 0 {

@@ -3,6 +3,7 @@
 use super::Plan;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// A bound on any metric.
@@ -57,6 +58,23 @@ impl Target {
     #[must_use]
     pub fn margin(&self, value: f64) -> f64 {
         if self.at_least.is_some() { value - self.bound() } else { self.bound() - value }
+    }
+
+    /// The metric among these values, made worse by as much as privacy noise can explain.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn assured(&self, values: &BTreeMap<String, f64>) -> Option<f64> {
+        let noise = self.noise_margin(values);
+        Some(values.get(&self.metric)? + if self.at_least.is_some() { -noise } else { noise })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn noise_margin(&self, values: &BTreeMap<String, f64>) -> f64 {
+        /// A run has many evaluations, and noise exceeds this at one in 700.
+        const DEVIATIONS: f64 = 3.0;
+        let (name, site) = self.metric.split_at(self.metric.find('[').unwrap_or(self.metric.len()));
+        values.get(&format!("{name}_noise_std{site}")).map_or(0.0, |deviation| DEVIATIONS * deviation)
     }
 
     /// Extends or ends a streak of evaluations that meet the bound. Returns its first once it is long enough.

@@ -117,6 +117,10 @@ impl Finished {
                 hcddl_domain::Span::from_seconds(self.target().and(self.summary.as_ref())?.time_to_target_s?);
             return self.curve.iter().min_by_key(|point| point.at.0.abs_diff(time.0));
         };
+        let target = target
+            + self.summary.as_ref().map_or(0.0, |summary| {
+                hcddl_plan::plan::Target::accuracy(target).noise_margin(&summary.metrics)
+            });
         self.curve.iter().find(|point| point.accuracy.is_some_and(|accuracy| accuracy >= target))
     }
 

@@ -132,7 +132,7 @@ impl Observer for Pruner<'_> {
     fn evaluation(&mut self, row: &EvaluationRow) {
         self.watch.evaluation(row);
         if let Some(target) = &self.target {
-            let value = row.values.get(&target.metric).copied().filter(|value| value.is_finite());
+            let value = target.assured(&row.values).filter(|value| value.is_finite());
             self.is_holding = value.is_some_and(|value| target.margin(value) >= 0.0);
             self.best = self
                 .best

@@ -149,8 +149,7 @@ impl EvaluationSummary {
             }
         }
         if self.is_noisy {
-            let text = "the scores have privacy noise, whose standard deviation follows ±; metrics other than \
-                        accuracy and loss are noisier, and large losses and errors are clipped";
+            let text = "the scores have privacy noise, whose standard deviation follows ±; large losses and errors are clipped";
             caveats.push(text.to_owned());
         }
         if self.version.0 < commits && !self.is_best {

@@ -16,6 +16,11 @@ struct Correction {
 const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::FOURTH,
+        affects: |plan| plan.privacy().site_scores.multiplier().is_some() && plan.target().is_some(),
+        text: "the privacy noise on a score reaches no target",
+    },
+    Correction {
+        until: Revision::FOURTH,
         affects: |plan| {
             plan.learning.rule.privacy.is_some() && plan.learning.data.options.contains_key("class_weights")
         },

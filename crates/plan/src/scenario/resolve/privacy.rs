@@ -121,7 +121,7 @@ fn noisy(
     }
     if target.is_some() {
         cx.warnings
-            .push("the sites' scores have privacy noise, so the target may be reached by chance".to_owned());
+            .push("the sites' scores have privacy noise, so they must pass the target by three of its standard deviations".to_owned());
     }
     Ok(SiteScores::Noisy { multiplier, evaluations })
 }

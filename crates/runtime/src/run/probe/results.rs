@@ -123,7 +123,7 @@ impl Probe<'_> {
 
     fn follow_target(&mut self, evaluated: &Reached, values: &Values) {
         let (Some(target), state) = (&self.target, &mut self.state) else { return };
-        let value = values.get(&target.metric).copied().unwrap_or(f64::NAN);
+        let value = target.assured(values).unwrap_or(f64::NAN);
         state.target_reached = state.target_reached.or(target.follow(&mut state.streak, evaluated.at, value));
         if self.plan.extension().target.is_some() {
             let summary = state.summary.get_or_insert_default();
