@@ -61,6 +61,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "memory",
             "options",
             "protection",
+            "disclosure",
             "augment",
             "dataset",
             "partition",

@@ -7,6 +7,8 @@ pub mod augment;
 pub mod batch;
 pub mod central;
 pub mod dataset;
+#[doc(hidden)]
+pub mod disclosure;
 pub mod memory;
 #[doc(hidden)]
 pub mod options;
