@@ -24,9 +24,8 @@ impl<T> Statistic<T> {
         Self { value, support: None }
     }
 
-    /// Another value about the same people.
-    pub(crate) fn with<U>(&self, value: U) -> Statistic<U> {
-        Statistic { value, support: self.support }
+    pub(crate) fn map<U>(self, change: impl Fn(T) -> U) -> Statistic<U> {
+        Statistic { value: change(self.value), support: self.support }
     }
 }
 

@@ -56,6 +56,8 @@ pub enum Legacy {
     ScatteredWorkers,
     /// The runs of a study evaluate every ten commits by default.
     StudiesCountCommits,
+    /// `dataset.min_count` counts rows and windows, not people and readings. A site's own rules never do.
+    FloorsCountRows,
     /// Private sites count no classes unless a metric needs them.
     NoisyScoresWithoutClasses,
     /// A privacy budget leaves the noise multiplier at 1, and may allow no job.
@@ -81,6 +83,7 @@ impl Legacy {
             Self::OwnRoundTrips
             | Self::OneDefaultRate
             | Self::ScatteredWorkers
+            | Self::FloorsCountRows
             | Self::NoisyScoresWithoutClasses
             | Self::UncalibratedNoise
             | Self::StudiesCountCommits => Revision::FOURTH,

@@ -3,6 +3,7 @@
 use super::{SiteSchema, at_site, refusal};
 use crate::dataset::table::{Moments, Snapshot};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale, documents};
+use crate::disclosure::{Gate, Released, Statistic, Topic};
 use crate::shape::DataShape;
 use crate::source::DataSource;
 use hcddl_domain::OptionError;
@@ -33,15 +34,18 @@ pub struct SiteRecord {
 }
 
 impl SiteRecord {
-    fn of(name: &str, data: &DataSet) -> Self {
+    fn of(name: &str, data: &DataSet, gate: &Gate) -> Self {
+        let sizes = Statistic::of_layout([data.train.len() as u32, data.test.len() as u32]);
+        let [train, test] =
+            gate.release_one(Topic::Sizes, "training and test samples", sizes).unwrap_or_default();
         Self {
             name: name.to_owned(),
-            train: data.train.len() as u32,
-            test: data.test.len() as u32,
+            train,
+            test,
             has_validation: data.validation.is_some(),
             units: Self::units_of(data),
             snapshot: data.snapshots().first().cloned(),
-            fingerprint: Some(data.fingerprint().to_string()),
+            fingerprint: None,
         }
     }
 
@@ -69,36 +73,48 @@ pub struct Description {
     pub record: SiteRecord,
     shape: DataShape,
     scale: Option<Scale>,
-    warnings: Vec<String>,
-    /// Of the training windows of a log.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    moments: Vec<Moments>,
+    warnings: Released<Vec<String>>,
+    /// Of the training windows of a log, by their position in a scale.
+    #[serde(default)]
+    window_moments: Released<BTreeMap<usize, Moments>>,
 }
 
 impl Description {
-    /// Describes a site's samples.
-    #[must_use]
-    pub fn of(name: &str, data: &DataSet) -> Self {
+    /// Only sizes and shape, since no privacy budget accounts for what depends on the samples' values.
+    pub(super) fn private(name: &str, data: &DataSet, gate: &Gate) -> Self {
         let scale = match data.train.features() {
             Features::Bytes { scale, .. } => Some(scale.clone()),
             Features::Floats(_) | Features::Tokens(_) => None,
         };
+        let record = SiteRecord::of(name, data, gate);
         Self {
-            record: SiteRecord::of(name, data),
+            record,
             shape: data.shape,
             scale,
-            warnings: data.notes.clone(),
-            moments: data.train.windows().map(|windows| windows.moments(None)).unwrap_or_default(),
+            warnings: Released::default(),
+            window_moments: Released::default(),
         }
     }
 
-    /// Drops what depends on the values of single samples, which no privacy budget accounts for.
-    #[must_use]
-    pub fn private(mut self) -> Self {
-        (self.record.fingerprint, self.record.snapshot) = (None, None);
-        self.moments.clear();
-        self.warnings.clear();
-        self
+    /// `min_count` is the scenario's floor for the moments.
+    pub(super) fn of(name: &str, data: &DataSet, gate: &Gate, min_count: u64) -> Self {
+        let mut own = Self::private(name, data, gate);
+        let digest = Statistic::new(data.fingerprint().to_string(), data.train.support());
+        own.record.fingerprint = gate.release_one(Topic::Digest, "all samples", digest);
+        own.warnings =
+            gate.release(Topic::Warnings, "its files", data.notes.iter().cloned().map(Statistic::of_layout));
+        let gate = gate.at_least(min_count);
+        own.window_moments = gate.release(
+            Topic::WindowMoments,
+            "training samples",
+            data.train.window_moments(gate.min_count()),
+        );
+        own
+    }
+
+    /// What was withheld has a count of 0.
+    fn moments(&self, len: usize) -> Vec<Moments> {
+        (0..len).map(|at| self.window_moments.get(&at).copied().unwrap_or_default()).collect()
     }
 }
 
@@ -122,8 +138,10 @@ impl Federation {
     /// When their samples differ in shape, or none has test samples.
     pub fn new(mut schema: SiteSchema, sites: Vec<Description>) -> Result<Self, OptionError> {
         if sites.iter().all(|site| site.record.test == 0) {
-            let cause =
-                sites.first().filter(|site| !site.moments.is_empty()).and_then(|site| site.warnings.last());
+            let cause = sites
+                .first()
+                .filter(|site| !site.window_moments.is_empty())
+                .and_then(|site| site.warnings.last());
             return Err(refusal(
                 "",
                 "no site has test samples",
@@ -131,9 +149,11 @@ impl Federation {
             ));
         }
         if let SiteSchema::Table(agreed) = &mut schema {
-            agreed.schema.set_scales(
-                sites.iter().map(|site| (site.record.name.clone(), site.moments.clone())).collect(),
-            );
+            let len = agreed.schema.windowing().map_or(0, |how| how.unscaled().std.len());
+            let ignored = agreed
+                .schema
+                .set_scales(sites.iter().map(|site| (site.record.name.clone(), site.moments(len))).collect());
+            agreed.warnings.extend(ignored);
         }
         let first = &sites[0];
         if let Some(other) = sites.iter().find(|site| site.shape != first.shape) {

@@ -1,7 +1,7 @@
 //! All sites in one process, for simulation, replay and pushed data.
 
 use super::layout::{assign, name_of, subfolders};
-use super::{Description, Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
+use super::{Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
 use crate::dataset::unit::Units;
 use crate::dataset::{DataSet, Features, Labels, Samples, Windows};
 use crate::source::Partitioned;
@@ -41,7 +41,7 @@ fn agree(folders: &[PathBuf], reader: &SiteReader<'_>) -> Result<(Federation, Ve
     let (mut sets, mut descriptions) = (Vec::new(), Vec::new());
     for (name, site) in opened {
         let data = reader.load(&site, &schema).map_err(|error| at_site(&name, error))?;
-        descriptions.push(Description::of(&name, &data));
+        descriptions.push(reader.describe(&name, &data, false));
         sets.push(data);
     }
     Ok((Federation::new(schema, descriptions)?, sets))

@@ -1,10 +1,11 @@
 //! Reads one site's folder, and merges what the sites reveal into a schema.
 
-use super::refusal;
+use super::{Description, refusal};
 use crate::central::{apply_options, reader_of};
 use crate::dataset::documents::{self, Corpus, Encoder};
 use crate::dataset::table::{self, Agreement, SITE_MIN_COUNT, Summary, TableData, TableError, TableOptions};
 use crate::dataset::{BuildData, DataContext, DataOptions, DataSet, folders};
+use crate::disclosure::{Gate, Released, Statistic, Topic};
 use crate::options::common;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Choice, OptionError, Tables};
@@ -32,9 +33,9 @@ pub enum SiteSummary {
     /// Aggregates of the training rows.
     Table(Box<Summary>),
     /// The classes with enough training images.
-    Images(Vec<String>),
+    Images(Released<Vec<String>>),
     /// The classes with enough documents.
-    Documents(Vec<String>),
+    Documents(Released<Vec<String>>),
 }
 
 /// How all sites turn their files into samples.
@@ -159,9 +160,12 @@ impl<'a> SiteReader<'a> {
         )
         .map_err(table::Refusal::into_option_error)?;
         if let Some(options) = &self.documents {
-            return Ok(Site::Documents(Box::new(Corpus::of_site(folder, options)?)));
+            return Ok(Site::Documents(Box::new(Corpus::of_site(folder, options, self.limits.as_ref())?)));
         }
         let Some(mut options) = self.table.clone() else {
+            let has_group = self.limits.as_ref().is_some_and(|limits| limits.group.is_some());
+            table::Refusal::unless(!has_group, "group", "images have no groups")
+                .map_err(table::Refusal::into_option_error)?;
             let inner = self.choice.options.get("directory").and_then(|value| value.as_str());
             let directory = inner.map_or(folder.to_owned(), |inner| folder.join(inner));
             let counts = folders::class_counts(&directory)?;
@@ -185,22 +189,39 @@ impl<'a> SiteReader<'a> {
         Ok(Site::Table(Box::new(data)))
     }
 
+    fn gate(&self) -> Gate {
+        self.limits.as_ref().map(|limits| limits.gate.clone()).unwrap_or_default()
+    }
+
+    /// The scenario's own floor.
+    fn min_count(&self) -> u64 {
+        self.table.as_ref().and_then(|table| table.min_count).unwrap_or(SITE_MIN_COUNT)
+    }
+
     /// The aggregates that a site reveals.
     #[must_use]
     pub fn summarise(&self, site: &Site) -> SiteSummary {
-        let min_count = self.table.as_ref().and_then(|table| table.min_count).unwrap_or(SITE_MIN_COUNT);
-        let min_count = min_count.max(self.limits.as_ref().map_or(1, |limits| limits.min_count));
+        let gate = self.gate().at_least(self.min_count());
         match site {
-            Site::Table(data) => SiteSummary::Table(Box::new(data.summary(min_count))),
+            Site::Table(data) => SiteSummary::Table(Box::new(data.summary_through(&gate))),
             Site::Documents(corpus) => {
-                let frequent = corpus.label_counts().into_iter().filter(|(_, count)| *count >= min_count);
-                SiteSummary::Documents(frequent.map(|(name, _)| name).collect())
+                SiteSummary::Documents(gate.release(Topic::Categories, "the label", corpus.classes()))
             }
             Site::Images(_, counts) => {
-                let frequent = counts.iter().filter(|(_, count)| *count >= min_count);
-                SiteSummary::Images(frequent.map(|(name, _)| name.clone()).collect())
+                let classes = counts.iter().map(|(name, count)| Statistic::new(name.clone(), *count));
+                SiteSummary::Images(gate.release(Topic::Categories, "the label", classes))
             }
         }
+    }
+
+    /// What a site reveals once it has loaded its samples.
+    #[must_use]
+    pub fn describe(&self, name: &str, data: &DataSet, is_private: bool) -> Description {
+        if is_private {
+            return Description::private(name, data, &self.gate());
+        }
+        let has_floor = self.table.as_ref().is_some_and(TableOptions::counts_support);
+        Description::of(name, data, &self.gate(), if has_floor { self.min_count() } else { 0 })
     }
 
     /// Merges the summaries of named sites. A schema in the scenario needs none.
@@ -243,7 +264,9 @@ impl<'a> SiteReader<'a> {
                     .iter()
                     .try_for_each(|limits| limits.check_schema(data, &agreement.schema))
                     .map_err(table::Refusal::into_option_error)?;
-                let mut loaded = data.load(&agreement.schema).map_err(|error| self.error(error))?;
+                let gate = self.gate().at_least(if self.is_redacting { self.min_count() } else { 0 });
+                let mut loaded =
+                    data.load_through(&agreement.schema, &gate).map_err(|error| self.error(error))?;
                 if self.table.as_ref().is_some_and(|table| table.train.as_os_str().is_empty()) {
                     loaded.notes.extend(data.unread_tables());
                 }

@@ -5,10 +5,13 @@ use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
 use crate::dataset::table::vocabulary::normalised;
+use crate::dataset::table::{Limits, Refusal};
 use crate::dataset::unit::RecordKeys;
 use crate::dataset::{DataSet, Samples, shuffled};
+use crate::disclosure::Statistic;
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::OptionError;
+use hcddl_domain::behaviour::Legacy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -53,12 +56,22 @@ impl Corpus {
         Ok(corpus)
     }
 
-    pub(crate) fn of_site(folder: &Path, options: &Options) -> Result<Self, OptionError> {
+    pub(crate) fn of_site(
+        folder: &Path,
+        options: &Options,
+        limits: Option<&Limits>,
+    ) -> Result<Self, OptionError> {
+        let mut options = Options { is_confined: limits.is_some(), ..options.clone() };
+        if let Some(limits) = limits {
+            options.group = limits
+                .group_for(options.group, options.isolates_records)
+                .map_err(Refusal::into_option_error)?;
+        }
         let inside = |path: &Option<PathBuf>| path.as_ref().map(|path| folder.join(path));
         Self::open(
             inside(&options.train).as_deref().unwrap_or(folder),
             inside(&options.test).as_deref(),
-            options,
+            &options,
         )
     }
 
@@ -83,15 +96,20 @@ impl Corpus {
         }
     }
 
-    /// The number of documents in each class.
-    pub(crate) fn label_counts(&self) -> BTreeMap<String, u64> {
-        let mut counts = BTreeMap::new();
-        for label in
-            self.documents().filter_map(|document| self.options.label.as_ref().and(document.label.clone()))
-        {
-            *counts.entry(label).or_default() += 1;
+    pub(crate) fn classes(&self) -> impl Iterator<Item = Statistic<String>> {
+        let mut classes = BTreeMap::<&String, (usize, BTreeSet<&String>)>::new();
+        for document in self.documents() {
+            if let Some(label) = self.options.label.as_ref().and(document.label.as_ref()) {
+                let (documents, people) = classes.entry(label).or_default();
+                *documents += 1;
+                people.extend(&document.group);
+            }
         }
-        counts
+        let Options { group, is_confined, behaviour, .. } = &self.options;
+        let counts_people = group.is_some() && (*is_confined || !behaviour.has(Legacy::FloorsCountRows));
+        classes.into_iter().map(move |(name, (documents, people))| {
+            Statistic::new(name.clone(), if counts_people { people.len() } else { documents } as u64)
+        })
     }
 
     pub(crate) fn load(

@@ -27,6 +27,7 @@ pub use tokenizer::{
 use super::BuildData;
 use super::files::given;
 use super::table::ModelNeeds;
+use crate::disclosure::{Gate, Topic};
 use crate::protection::Protection;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError, Row, options};
@@ -72,6 +73,9 @@ pub(crate) struct Options {
     group: Option<String>,
     #[serde(skip)]
     isolates_records: bool,
+    /// Whether a site's own rules apply.
+    #[serde(skip)]
+    is_confined: bool,
     #[serde(skip)]
     behaviour: Behaviour,
 }
@@ -89,6 +93,7 @@ impl Default for Options {
             assistant_only: false,
             group: None,
             isolates_records: false,
+            is_confined: false,
             behaviour: Behaviour::default(),
         }
     }
@@ -173,7 +178,8 @@ pub(super) fn row() -> Row<BuildData> {
             let test = options.test.as_deref().map(|test| given("test", test, context)).transpose()?;
             let encoder = Encoder::from_choice(choice)?;
             let corpus = Corpus::open(&train, test.as_deref(), &options)?;
-            corpus.load(&encoder, &options.classes(corpus.label_counts().into_keys()), context.seed)
+            let found = Gate::default().release::<_, Vec<_>>(Topic::Categories, "", corpus.classes());
+            corpus.load(&encoder, &options.classes(found.into_inner()), context.seed)
         },
     }
 }

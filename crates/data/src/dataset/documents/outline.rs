@@ -111,7 +111,7 @@ fn has_unnamed_text(records: &[Map<String, Value>]) -> bool {
 /// An option or a record is wrong.
 pub fn size(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<(usize, usize), OptionError> {
     let (_, own, _) = crate::options::taken::<DataSet, DataOptions>(data, tables)?;
-    let documents = Corpus::of_site(folder, &Options::from_choice(&own)?)?.train;
+    let documents = Corpus::of_site(folder, &Options::from_choice(&own)?, None)?.train;
     let bytes = |content: &Content| match content {
         Content::Plain(text) | Content::Text(text) => text.len(),
         Content::Chat(chat) => {

@@ -1,5 +1,7 @@
 //! Samples that are windows of a log. They share its steps, so their memory does not depend on their length.
 
+mod support;
+
 use super::{Features, Labels, Samples};
 use crate::batch::Batch;
 use crate::dataset::holdout::{GOLDEN, picked, validation_blocks};
@@ -19,6 +21,9 @@ pub(crate) struct Stretch {
     /// Counted from 1970.
     pub first_tick: i64,
     pub values: Vec<f32>,
+    /// A bit for each value that was measured, not carried forward. Only the site that read the log needs them.
+    #[serde(skip)]
+    pub readings: Vec<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -277,7 +282,11 @@ impl Windows {
             let values = placed.stretch.values[first * how.channels..(last + 1) * how.channels].to_vec();
             compact.push(
                 placed.source,
-                Stretch { first_tick: placed.stretch.first_tick + first as i64, values },
+                Stretch {
+                    first_tick: placed.stretch.first_tick + first as i64,
+                    values,
+                    readings: Vec::new(),
+                },
                 std::iter::empty(),
             );
         }

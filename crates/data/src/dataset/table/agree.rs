@@ -232,9 +232,19 @@ impl Agreement {
         }
         if min_count > 1 {
             let text = format!(
-                "categories, classes and means of fewer than {min_count} rows of a file (`min_count`)"
+                "categories, classes and means of fewer than {min_count} {} of a file (`min_count`)",
+                options.counted()
             );
             self.decisions.push(Decision { subject: "withheld".to_owned(), text });
+        }
+        if self.schema.features.is_empty() && options.counts_people() {
+            let message =
+                format!("no column is left as a feature: none differs among {min_count} groups of one file");
+            return Err(TableError::new(
+                "min_count",
+                message,
+                "lower it, remove `group`, or write the `schema`",
+            ));
         }
         if self.schema.features.is_empty() {
             let message =
@@ -270,7 +280,7 @@ impl Agreement {
             self.warnings.extend(column.other_spellings());
             if self.schema.classes.len() < 2 {
                 let rows = if min_count > 1 {
-                    format!(" with {min_count} or more rows at a site")
+                    format!(" with {min_count} or more {} at a site (`min_count`)", options.counted())
                 } else {
                     String::new()
                 };

@@ -33,7 +33,8 @@ fn may_be_one_class(a: &str, b: &str) -> bool {
 
 impl Merged<'_> {
     pub fn other_units(&self) -> Option<String> {
-        let mut sites: Vec<_> = self.parts.iter().map(|(site, column)| (site.name, column.moments)).collect();
+        let mut sites: Vec<_> =
+            self.parts.iter().map(|(site, column)| (site.name, *column.moments)).collect();
         sites.retain(|(_, moments)| moments.count >= ROWS_MIN && moments.std() > 0.0);
         sites.sort_by(|a, b| a.1.mean.total_cmp(&b.1.mean));
         let (usual_site, usual) = *sites.get(sites.len() / 2)?;

@@ -1,11 +1,12 @@
 //! What the owner of a table allows a scenario to read and reveal.
 
-use super::error::quoted;
+use super::error::{listed, quoted};
 use super::file::TableFile;
 use super::options::{Format, Scalar, Scalars, TableOptions, texts};
 use super::schema::TableSchema;
 use super::snapshot::FixedFile;
 use super::survey::{Split, TableData};
+use crate::disclosure::Gate;
 use hcddl_domain::OptionError;
 use std::path::Path;
 
@@ -13,7 +14,9 @@ use std::path::Path;
 pub struct Limits {
     /// `None` allows all.
     pub columns: Option<Vec<String>>,
-    pub min_count: u64,
+    pub gate: Gate,
+    /// The column or field that names each record's person.
+    pub group: Option<String>,
     /// Whether a scenario may say where the header is.
     pub allows_layout: bool,
 }
@@ -82,22 +85,60 @@ impl Limits {
         })
     }
 
+    /// The site's own group replaces the scenario's.
+    pub(crate) fn group_for(
+        &self,
+        asked: Option<String>,
+        is_private: bool,
+    ) -> Result<Option<String>, Refusal> {
+        let why = "the epsilon would be stated for single records; the run needs `dataset.group`";
+        Refusal::unless(self.group.is_none() || asked.is_some() || !is_private, "group", why)?;
+        Ok(self.group.clone().or(asked))
+    }
+
+    fn check_group(&self, file: &TableFile, asked: Option<String>) -> Result<(), Refusal> {
+        let Some(name) = &self.group else { return Ok(()) };
+        let own = file.columns.column(name);
+        Refusal::unless(own.is_some(), "group", &format!("its file has no column {}", quoted(name)))?;
+        let other = asked.and_then(|asked| file.columns.column(&asked));
+        Refusal::unless(
+            other.is_none() || other == own,
+            "group",
+            &format!("`dataset.group` can only be {}", quoted(name)),
+        )
+    }
+
+    fn report_unknown_columns(&self, file: &TableFile) {
+        for name in self.columns.iter().flatten().filter(|name| !file.header.names.contains(name)) {
+            let known = listed(&file.header.names, 40);
+            self.gate.warn(&format!(
+                "the rule `columns` names {}, which matches no column; the file has {known}",
+                quoted(name)
+            ));
+        }
+    }
+
     /// Refuses options that break the limits, and skips the columns that are not allowed. A `group` never leaves the site.
     pub(crate) fn confine(&self, options: &mut TableOptions) -> Result<(), Refusal> {
-        let written = options.min_count.unwrap_or(self.min_count);
-        let why = format!("`dataset.min_count` is {written}, and must be at least {}", self.min_count);
-        Refusal::unless(written >= self.min_count, "min_count", &why)?;
+        let written = options.min_count.unwrap_or(self.gate.min_count());
+        let why = format!("`dataset.min_count` is {written}, and must be at least {}", self.gate.min_count());
+        Refusal::unless(written >= self.gate.min_count(), "min_count", &why)?;
+        options.is_confined = true;
         options.forbids_long = !self.allows_layout || self.columns.is_some();
         if options.is_log() {
             options.min_count = Some(written.max(super::SITE_MIN_COUNT));
         }
         let (mut used, format) = (options.wanted(), options.reading().format);
         let wanted: Vec<&str> = used.iter().map(String::as_str).collect();
+        let asked = options.group.as_ref().map(Scalar::text);
+        options.group = self.group_for(asked.clone(), options.isolates_rows)?.map(Scalar::Text);
         // Exactly the files that will be read: another one that cannot be opened must not switch the checks off.
         let files = |split| options.files(split).unwrap_or_default();
         let Some(file) = self.open(&options.train, &files(Split::Train), &format, &wanted)? else {
             return Ok(());
         };
+        self.report_unknown_columns(&file);
+        self.check_group(&file, asked)?;
         if let Some(test) = &options.test {
             self.open(
                 test,

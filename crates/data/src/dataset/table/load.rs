@@ -8,6 +8,7 @@ use super::schema::TableSchema;
 use super::survey::{Part, Split, TableData};
 use super::vocabulary::{Counter, Lookup};
 use crate::dataset::{DataSet, Owners, Samples};
+use crate::disclosure::Gate;
 use crate::memory;
 
 #[derive(Default)]
@@ -47,10 +48,19 @@ impl TableData {
     /// # Errors
     /// [`TableError`] if a file does not match the schema or does not fit in memory.
     pub fn load(&self, schema: &TableSchema) -> Result<DataSet> {
-        self.load_quoting(schema, Quoting::Nothing)
+        self.load_through(schema, &Gate::default())
     }
 
-    pub(super) fn load_quoting(&self, schema: &TableSchema, quoting: Quoting) -> Result<DataSet> {
+    pub(crate) fn load_through(&self, schema: &TableSchema, gate: &Gate) -> Result<DataSet> {
+        self.load_quoting(schema, Quoting::Nothing, gate)
+    }
+
+    pub(super) fn load_quoting(
+        &self,
+        schema: &TableSchema,
+        quoting: Quoting,
+        gate: &Gate,
+    ) -> Result<DataSet> {
         schema.validate("schema")?;
         if schema.label.is_some() != (self.options.label.is_some() && !self.options.anomalies)
             || schema.windowing.is_some() != self.options.is_log()
@@ -63,13 +73,13 @@ impl TableData {
             ));
         }
         let data = match schema.windowing() {
-            Some(how) => self.load_windows(schema, how, quoting)?,
-            None => self.load_rows(schema, quoting)?,
+            Some(how) => self.load_windows(schema, how, quoting, gate)?,
+            None => self.load_rows(schema, quoting, gate)?,
         };
         Ok(data.with_table(schema.clone(), Vec::new()).with_snapshots(vec![self.snapshot()]))
     }
 
-    fn load_rows(&self, schema: &TableSchema, quoting: Quoting) -> Result<DataSet> {
+    fn load_rows(&self, schema: &TableSchema, quoting: Quoting, gate: &Gate) -> Result<DataSet> {
         let (train, test, width) = (self.rows(Split::Train), self.rows(Split::Test), schema.width() as u64);
         let what = format!(
             "the {} rows of {} with {width} inputs each",
@@ -88,7 +98,7 @@ impl TableData {
             owners: Counter::default(),
         };
         let mut notes = self.parts.iter().map(|part| loader.read(part)).collect::<Result<Vec<_>>>()?.concat();
-        notes.extend(self.doubts(schema));
+        notes.extend(self.doubts(schema, gate));
         let [train, test] = [loader.train, loader.test]
             .map(|rows| rows.into_samples(schema, &loader.owners, !self.options.isolates_rows));
         Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) })
@@ -159,7 +169,7 @@ impl Loader<'_> {
 
 pub(super) fn unknown_label(part: &Part, schema: &TableSchema, split: Split, row: u64) -> TableError {
     let why = match split {
-        Split::Train => "is not listed, or has fewer than `min_count` rows",
+        Split::Train => "is not listed, or has fewer than `min_count` rows or groups",
         Split::Test => "is in the test rows, but not among the training classes",
     };
     let message = format!("has a label in row {row}, column {}, that {why}", part.output_name());

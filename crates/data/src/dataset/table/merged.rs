@@ -66,11 +66,11 @@ impl<'a> Merged<'a> {
     }
 
     pub fn moments(&self) -> Moments {
-        self.parts.iter().map(|(_, column)| column.moments).fold(Moments::default(), Moments::merge)
+        self.parts.iter().map(|(_, column)| *column.moments).collect()
     }
 
     pub fn levels(&self) -> Vec<Level> {
-        levels(self.parts.iter().flat_map(|(_, column)| &column.levels), self.zeros_matter)
+        levels(self.parts.iter().flat_map(|(_, column)| column.levels.iter()), self.zeros_matter)
     }
 
     /// What all sites that show it have in common.
@@ -87,7 +87,7 @@ impl<'a> Merged<'a> {
     fn add_bins(&self, bins: usize, feature: &mut Feature, encoding: &mut Encoding) {
         let cuts = |parts| {
             quantiles::cuts(
-                self.parts.iter().flat_map(|(_, column)| column.centroids.clone()).collect(),
+                self.parts.iter().flat_map(|(_, column)| column.centroids.to_vec()).collect(),
                 parts,
             )
         };

@@ -46,6 +46,7 @@ mod notation;
 mod number;
 mod options;
 mod outputs;
+mod people;
 mod profile;
 mod quantiles;
 mod read;
@@ -80,10 +81,11 @@ pub use {
     words::WORD_PATTERN,
 };
 
-pub(crate) use {folder::former_table, summary::Moments};
+pub(crate) use {folder::former_table, summary::Moments, values::Values};
 
 use super::files::given;
 use super::{BuildData, DataContext, DataSet};
+use crate::disclosure::Gate;
 use hcddl_domain::{Choice, OptionError, Row};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -109,6 +111,7 @@ fn open(choice: &Choice, context: &DataContext) -> Result<TableData, TableError>
     if options.train.as_os_str().is_empty() {
         return Err(OptionError::new("", "`train` is not set", "the file to train on, or `sites`").into());
     }
+    options.min_count.get_or_insert(1);
     // A rotation may have left no file of that name.
     let rotated =
         |error| if options.needs.snapshots.is_empty() { Err(error) } else { Ok(options.train.clone()) };
@@ -131,7 +134,7 @@ fn load(table: &TableData) -> Result<DataSet, TableError> {
     let options = &table.options;
     let Agreement { schema, decisions, warnings } =
         agree(&[("", &table.summary(options.min_count.unwrap_or(1)))], options)?;
-    let mut data = table.load_quoting(&schema, encode::Quoting::Cells)?;
+    let mut data = table.load_quoting(&schema, encode::Quoting::Cells, &Gate::default())?;
     data.notes.extend(warnings);
     Ok(data.with_table(schema, decisions))
 }

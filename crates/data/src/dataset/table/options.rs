@@ -90,7 +90,7 @@ pub struct TableOptions {
     pub(super) relabel: BTreeMap<String, Scalar>,
     /// Values that mark a missing cell, besides the usual ones such as `NA` and `?`.
     pub(super) missing: Option<Scalars>,
-    /// Categories, classes and means of fewer training rows are withheld. Default: 5 at each site, and 1 without sites.
+    /// Categories, classes and means of fewer training rows, or groups with `group`, are withheld. Default: 5 at each site, and 1 without sites.
     pub min_count: Option<u64>,
     /// Whether to scale numeric features and targets to mean 0 and standard deviation 1. Default: true.
     pub(super) standardise: Option<bool>,
@@ -114,6 +114,9 @@ pub struct TableOptions {
     pub(super) isolates_rows: bool,
     #[serde(skip)]
     pub(super) forbids_long: bool,
+    /// Whether a site's own rules apply.
+    #[serde(skip)]
+    pub(super) is_confined: bool,
     #[serde(skip)]
     pub(crate) needs: ModelNeeds,
 }
@@ -332,6 +335,19 @@ impl TableOptions {
 
     pub(super) fn has_units(&self) -> bool {
         self.isolates_rows || self.group.is_some()
+    }
+
+    /// Whether a floor counts people and readings.
+    pub(crate) fn counts_support(&self) -> bool {
+        self.is_confined || self.min_count != Some(1) && !self.needs.behaviour.has(Legacy::FloorsCountRows)
+    }
+
+    pub(super) fn counts_people(&self) -> bool {
+        self.group.is_some() && self.counts_support()
+    }
+
+    pub(super) fn counted(&self) -> &'static str {
+        if self.counts_people() { "groups" } else { "rows" }
     }
 
     pub(super) fn has_times(&self) -> bool {

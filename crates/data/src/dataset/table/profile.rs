@@ -9,6 +9,7 @@ use super::summary::{ColumnSummary, Content, Moments};
 use super::values::Values;
 use super::vocabulary::{Counter, is_digits};
 use super::{date, quantiles};
+use crate::disclosure::{Gate, Statistic, Topic};
 use hcddl_domain::behaviour::Legacy;
 
 /// A column with more different texts is an identifier or free text.
@@ -38,6 +39,8 @@ pub(super) struct Profile {
     lengths: u64,
     /// Every number, if quantiles are wanted.
     all: Option<Vec<f64>>,
+    /// The person behind each of those, if people are counted.
+    people: Vec<u64>,
 }
 
 impl Profile {
@@ -74,22 +77,25 @@ impl Profile {
             .then_some(Kind::Categorical)
     }
 
-    pub fn marker(&self, min_count: u64) -> Option<(f64, u64)> {
+    pub fn marker(&self, min_count: u64) -> Option<Statistic<(f64, u64)>> {
         self.numbers.marker(min_count).filter(|_| {
             self.kind.map_or_else(|| self.infer(), Content::Values) == Content::Values(Kind::Numeric)
         })
     }
 
     #[inline]
-    fn add_number(&mut self, value: f64, cell: Cell<'_>) {
+    fn add_number(&mut self, value: f64, cell: Cell<'_>, person: Option<u64>) {
         if self.is_exact
             && self.kind == Some(Kind::Date)
             && let Some(days) = date::of_number(value)
         {
-            return self.dates.add(days);
+            return self.dates.add(days, person);
         }
-        self.numbers.add(value);
-        self.all.iter_mut().for_each(|all| all.push(value));
+        self.numbers.add(value, person);
+        if let Some(all) = &mut self.all {
+            all.push(value);
+            self.people.extend(person);
+        }
         if let Cell::Text(text) = cell
             && is_digits(text)
         {
@@ -100,34 +106,36 @@ impl Profile {
     }
 
     #[inline]
-    pub fn add(&mut self, cell: Cell<'_>, missing: &Missing) {
+    pub fn add(&mut self, cell: Cell<'_>, missing: &Missing, person: Option<u64>) {
         let is_categorical = self.kind == Some(Kind::Categorical);
         if !is_categorical && let Some(value) = cell.number(self.notation.decimal) {
-            return if missing.has_number(value) { self.missing += 1 } else { self.add_number(value, cell) };
+            return if missing.has_number(value) {
+                self.missing += 1
+            } else {
+                self.add_number(value, cell, person)
+            };
         }
         let key = cell.key(&mut self.buffer);
         if missing.has_key(key) {
             self.missing += 1;
         } else if !is_categorical && let Some(days) = cell.date(self.notation.day_first) {
-            self.dates.add(days);
+            self.dates.add(days, person);
         } else {
             self.text_rows += 1;
             self.spaces += key.chars().filter(|c| *c == ' ' || *c >= '\u{2e80}').count() as u64;
             if self.texts.len() <= if self.is_kept { CLASSES_MAX } else { TEXTS_COUNTED } {
-                self.texts.add(key);
+                self.texts.add_of(key, person);
             }
         }
     }
 
-    pub fn add_label(&mut self, label: &str) {
+    pub fn add_label(&mut self, label: &str, person: Option<u64>) {
         self.text_rows += 1;
-        self.texts.add(label);
+        self.texts.add_of(label, person);
     }
 
-    pub fn add_absent_label(&mut self, label: &str, rows: u64) {
-        if self.texts.position(label).is_none() {
-            (0..rows).for_each(|_| self.add_label(label));
-        }
+    pub fn add_absent_labels(&mut self, labels: &Counter) {
+        self.text_rows += self.texts.add_absent(labels);
     }
 
     /// Texts that do not merely mark a gap.
@@ -184,7 +192,7 @@ impl Profile {
         }
     }
 
-    pub fn summary(&self, name: &str, min_count: u64, file_rows: u64) -> ColumnSummary {
+    pub fn summary(&self, name: &str, gate: &Gate, file_rows: u64) -> ColumnSummary {
         let content = match self.kind.map_or_else(|| self.infer(), Content::Values) {
             content if !self.is_kept && self.is_identifier(name, content, file_rows) => Content::Identifier,
             content => content,
@@ -199,28 +207,35 @@ impl Profile {
         };
         let Content::Values(kind) = content else { return summary };
         if matches!(kind, Kind::Categorical | Kind::Boolean) {
-            let numbers = self.numbers.counts.iter().map(|(value, rows)| (value.to_string(), *rows));
-            let dates = self.dates.counts.iter().map(|(days, rows)| (Cell::Date(*days).to_string(), *rows));
-            let all = self.texts.counts.iter().cloned().chain(numbers).chain(dates);
-            summary.levels = all.filter(|(_, rows)| *rows >= min_count).collect();
+            let texts = self
+                .texts
+                .supported()
+                .map(|(text, rows, support)| Statistic::new((text.clone(), rows), support));
+            let numbers = self.numbers.levels(|value| value.to_string());
+            let dates = self.dates.levels(|days| Cell::Date(days).to_string());
+            summary.levels = gate.release(Topic::Categories, name, texts.chain(numbers).chain(dates));
             summary.withheld = self.present() - summary.levels.values().sum::<u64>();
         }
         if kind != Kind::Categorical {
             let values = if kind == Kind::Date { &self.dates } else { &self.numbers };
-            let flags = self
-                .words()
-                .filter(|_| {
-                    kind == Kind::Boolean || kind == Kind::Numeric && (!self.is_exact || values.are_bits())
-                })
-                .filter_map(|(text, rows)| Some(Moments::constant(boolean(text)?, *rows)));
-            let flags: Vec<Moments> = flags.collect();
-            summary.missing = rows - values.count - flags.iter().map(|part| part.count).sum::<u64>();
-            let parts = flags.into_iter().chain([values.moments(min_count)]);
-            summary.moments =
-                parts.filter(|part| part.count >= min_count).fold(Moments::default(), Moments::merge);
+            let has_flags =
+                kind == Kind::Boolean || kind == Kind::Numeric && (!self.is_exact || values.are_bits());
+            let words =
+                self.texts.supported().filter(|(text, ..)| has_flags && !Missing::is_placeholder(text));
+            let flags: Vec<_> = words
+                .filter_map(|(text, rows, support)| Some((Moments::constant(boolean(text)?, rows), support)))
+                .collect();
+            summary.missing = rows - values.count - flags.iter().map(|(part, _)| part.count).sum::<u64>();
+            let flags = flags.into_iter().map(|(part, support)| Statistic::new(part, support));
+            let numbers = (values.count > 0).then(|| values.moments(gate.min_count()));
+            summary.moments = gate.release(Topic::Moments, name, flags.chain(numbers));
             summary.is_measured = !values.are_bits();
-            summary.centroids =
-                quantiles::centroids(self.all.as_deref().unwrap_or_default(), min_count as usize);
+            let centroids = quantiles::centroids(
+                self.all.as_deref().unwrap_or_default(),
+                &self.people,
+                gate.min_count() as usize,
+            );
+            summary.centroids = gate.release(Topic::Quantiles, name, centroids);
             summary.has_fractions = kind == Kind::Date && values.has_fractions;
             summary.day_first = self.notation.day_first.filter(|_| kind == Kind::Date);
         }

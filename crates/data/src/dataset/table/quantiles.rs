@@ -1,31 +1,71 @@
 //! Quantiles from counts that sites can reveal and merge.
 
+use crate::disclosure::Statistic;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
 /// A site's values are reduced to about so many centroids.
 const CENTROIDS: usize = 256;
 
 /// The mean of neighbouring values, and their number.
 pub(super) type Centroid = (f64, u64);
 
-/// Each centroid stands for at least `min_count` values.
-pub(super) fn centroids(values: &[f64], min_count: usize) -> Vec<Centroid> {
-    let mut sorted = values.to_vec();
-    sorted.sort_unstable_by(f64::total_cmp);
-    let (size, mut all, mut rest) = ((values.len() / CENTROIDS).max(min_count), Vec::new(), &sorted[..]);
-    while rest.len() >= min_count {
-        // Equal values stay together, and a frequent one is not mixed with those before it.
-        let last = rest[size.min(rest.len()) - 1];
-        let (before, after) =
-            (rest.partition_point(|value| *value < last), rest.partition_point(|value| *value <= last));
-        let end = if before >= min_count && after - before >= size { before } else { after };
-        let own;
-        (own, rest) = rest.split_at(if rest.len() - end < min_count { rest.len() } else { end });
-        let mode = own.chunk_by(|a, b| a == b).max_by_key(|run| run.len()).unwrap_or(own);
+/// Numbers in ascending order, and the person behind each if people are counted.
+struct Sorted(Vec<f64>, Vec<u64>);
+
+impl Sorted {
+    fn new(values: &[f64], people: &[u64]) -> Self {
+        let mut pairs: Vec<_> = values.iter().zip(people).collect();
+        pairs.sort_by(|a, b| a.0.total_cmp(b.0));
+        let mut sorted = values.to_vec();
+        sorted.sort_unstable_by(f64::total_cmp);
+        Self(sorted, pairs.into_iter().map(|(_, person)| *person).collect())
+    }
+
+    /// The positions at which another person appears.
+    fn newcomers(&self, positions: impl Iterator<Item = usize>) -> impl Iterator<Item = usize> {
+        let mut seen = BTreeSet::new();
+        positions.filter(move |at| self.1.get(*at).is_none_or(|person| seen.insert(*person)))
+    }
+
+    fn centroid(&self, range: Range<usize>, min_count: usize) -> Statistic<Centroid> {
+        let own = &self.0[range.clone()];
+        let runs = own.chunk_by(|a, b| a == b).scan(range.start, |next, run| {
+            *next += run.len();
+            Some(*next - run.len()..*next)
+        });
+        let mode = runs.max_by_key(|run| self.newcomers(run.clone()).count()).unwrap_or(range.clone());
+        let usual = self.newcomers(mode.clone()).count();
         // A mean would give away the few values that differ from a frequent one.
-        let is_dominated = mode.len() >= min_count && own.len() - mode.len() < min_count;
-        all.push((
-            if is_dominated { mode[0] } else { own.iter().sum::<f64>() / own.len() as f64 },
-            own.len() as u64,
-        ));
+        if usual >= min_count
+            && self.newcomers((range.start..mode.start).chain(mode.end..range.end)).count() < min_count
+        {
+            return Statistic::new((self.0[mode.start], own.len() as u64), usual as u64);
+        }
+        Statistic::new(
+            (own.iter().sum::<f64>() / own.len() as f64, own.len() as u64),
+            self.newcomers(range).count() as u64,
+        )
+    }
+}
+
+/// Each centroid stands for at least `min_count` people, or values if `people` is empty.
+pub(super) fn centroids(values: &[f64], people: &[u64], min_count: usize) -> Vec<Statistic<Centroid>> {
+    let sorted = Sorted::new(values, people);
+    let size = (values.len() / CENTROIDS).max(min_count);
+    let shortest = |start: usize| Some(sorted.newcomers(start..values.len()).nth(min_count - 1)? + 1 - start);
+    let mut all = Vec::new();
+    let mut start = 0;
+    while let Some(least) = shortest(start) {
+        let rest = &sorted.0[start..];
+        // Equal values stay together, and a frequent one is not mixed with those before it.
+        let last = rest[size.clamp(least, rest.len()) - 1];
+        let before = rest.partition_point(|value| *value < last);
+        let after = rest.partition_point(|value| *value <= last);
+        let end = start + if before >= least && after - before >= size { before } else { after };
+        let end = if shortest(end).is_some() { end } else { values.len() };
+        all.push(sorted.centroid(start..end, min_count));
+        start = end;
     }
     all
 }
@@ -50,6 +90,23 @@ pub(super) fn cuts(mut centroids: Vec<Centroid>, parts: usize) -> Vec<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disclosure::{Gate, Topic};
+
+    fn of_people(values: &[f64], people: &[u64], min_count: usize) -> Vec<Centroid> {
+        Gate::default()
+            .release::<_, Vec<_>>(Topic::Quantiles, "", super::centroids(values, people, min_count))
+            .into_inner()
+    }
+
+    fn centroids(values: &[f64], min_count: usize) -> Vec<Centroid> {
+        of_people(values, &[], min_count)
+    }
+
+    #[test]
+    fn the_rows_of_one_person_make_no_centroid() {
+        assert_eq!(of_people(&[1.0, 2.0, 9.0, 9.0, 9.0], &[1, 2, 3, 3, 3], 2), [(6.0, 5)]);
+        assert_eq!(of_people(&[0.0, 0.0, 9.0, 9.0, 9.0], &[1, 2, 3, 3, 3], 2), [(0.0, 5)]);
+    }
 
     #[test]
     fn merged_sites_give_the_pooled_quantiles() {

@@ -4,6 +4,7 @@ use super::date::Zone;
 use super::number::Decimal;
 use super::quantiles::Centroid;
 use super::schema::Kind;
+use crate::disclosure::Released;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -33,8 +34,8 @@ pub(super) struct ColumnSummary {
     pub name: String,
     pub content: Content,
     pub missing: u64,
-    pub moments: Moments,
-    pub levels: BTreeMap<String, u64>,
+    pub moments: Released<Moments>,
+    pub levels: Released<BTreeMap<String, u64>>,
     /// Rows whose category is too rare to be revealed.
     pub withheld: u64,
     pub has_fractions: bool,
@@ -44,7 +45,7 @@ pub(super) struct ColumnSummary {
     /// It has numbers other than 0 and 1.
     pub is_measured: bool,
     pub is_prose: bool,
-    pub centroids: Vec<Centroid>,
+    pub centroids: Released<Vec<Centroid>>,
 }
 
 /// What a column holds.
@@ -64,6 +65,12 @@ pub(crate) struct Moments {
     pub mean: f64,
     /// The sum of squared deviations from the mean.
     pub squares: f64,
+}
+
+impl FromIterator<Self> for Moments {
+    fn from_iter<I: IntoIterator<Item = Self>>(parts: I) -> Self {
+        parts.into_iter().fold(Self::default(), Self::merge)
+    }
 }
 
 impl Moments {

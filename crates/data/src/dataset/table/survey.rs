@@ -14,6 +14,7 @@ use super::snapshot::{FixedFile, Snapshot, fix};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
 use crate::dataset::unit::RecordKeys;
+use crate::disclosure::{Gate, Statistic, Topic};
 use std::collections::BTreeSet;
 
 /// A training file and its test rows, surveyed but not loaded.
@@ -112,13 +113,19 @@ impl TableData {
         Ok(Self { options: options.clone(), parts: [train].into_iter().chain(test).collect(), profiles })
     }
 
-    /// Aggregates of the training rows, without the categories, classes and means of fewer than `min_count` rows.
+    /// Aggregates of the training rows, without the categories, classes and means of fewer than `min_count` rows or groups.
     #[must_use]
     pub fn summary(&self, min_count: u64) -> Summary {
+        self.summary_through(&Gate::default().at_least(min_count.max(1)))
+    }
+
+    pub(crate) fn summary_through(&self, gate: &Gate) -> Summary {
         let Part { file, splits, log, .. } = &self.parts[0];
+        let names = file.header.names.iter().map(Statistic::of_layout);
+        let names = gate.release::<_, Vec<_>>(Topic::Columns, &file.name(), names).into_inner();
         let column = |((name, profile), notation): ((&String, &Option<Profile>), &Notation)| {
             let own = match profile {
-                Some(profile) => profile.summary(name, min_count.max(1), splits.len() as u64),
+                Some(profile) => profile.summary(name, gate, splits.len() as u64),
                 None => ColumnSummary { name: name.clone(), ..ColumnSummary::default() },
             };
             let decimal =
@@ -160,19 +167,22 @@ impl TableData {
                 && !self.options.has_times()
                 && !self.options.has_units(),
             has_names: file.has_names(),
-            min_count,
+            min_count: gate.min_count(),
             log: log.as_ref().map(|log| Box::new(log.summary.clone())),
-            columns: file.header.names.iter().zip(&self.profiles).zip(&file.notations).map(column).collect(),
+            columns: names.into_iter().zip(&self.profiles).zip(&file.notations).map(column).collect(),
         }
     }
 
     /// Warnings about numbers that may stand for gaps, and about subjects on both sides of the split.
-    pub(super) fn doubts(&self, schema: &TableSchema) -> Vec<String> {
+    pub(super) fn doubts(&self, schema: &TableSchema, gate: &Gate) -> Vec<String> {
         let (train, min_count) =
             (&self.parts[0], self.options.min_count.unwrap_or(0).max(super::SITE_MIN_COUNT));
         let used = schema.features.iter().map(|feature| &feature.name).chain(schema.outputs());
         let markers = used.filter_map(|name| {
-            let (value, rows) = self.profiles[train.file.columns.find(name)?].as_ref()?.marker(min_count)?;
+            let marker = self.profiles[train.file.columns.find(name)?].as_ref()?.marker(min_count)?;
+            let Some((value, rows)) = gate.release_one(Topic::Warnings, name, marker) else {
+                return Some(format!("a rare extreme of the column {} looks like a code for a missing value; if so, list it under `missing`", quoted(name)));
+            };
             Some(format!("{value} in the column {} (rows: {rows}) looks like a code for a missing value; if so, set `missing: {value}`", quoted(name)))
         });
         let tested: BTreeSet<&u64> =
@@ -331,8 +341,10 @@ impl Part {
         let (mut untimed, mut time_error) = (Tally::default(), None);
         let label_at = options.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
+            let person =
+                options.counts_people().then(|| self.unit_of(record, &missing, &mut records).ok()).flatten();
             let class = match label_at {
-                Some(_) => outputs.label(record).map(|label| labels.add(label)),
+                Some(_) => outputs.label(record).map(|label| labels.add_of(label, person)),
                 None => outputs.has_targets(record)?.then_some(0),
             };
             // A line that was torn within its first cell has the right number of cells.
@@ -365,9 +377,9 @@ impl Part {
                     for (at, profile) in profiles.iter_mut().enumerate() {
                         match profile {
                             Some(profile) if label_at == Some(at) => {
-                                profile.add_label(&labels.counts[class].0)
+                                profile.add_label(&labels.counts[class].0, person)
                             }
-                            Some(profile) => profile.add(record.cell(at), &missing),
+                            Some(profile) => profile.add(record.cell(at), &missing, person),
                             None => {}
                         }
                     }
@@ -397,7 +409,7 @@ impl Part {
             (holdout, label_at.and_then(|at| profiles.get_mut(at)))
         {
             // A class that only the held-out groups or times have is still one that the model should know.
-            labels.counts.iter().for_each(|(label, rows)| profile.add_absent_label(label, *rows));
+            profile.add_absent_labels(&labels);
         }
         (self.splits, self.unlabelled, self.units, self.times, self.owners) =
             (splits, unlabelled, units, times, owners);

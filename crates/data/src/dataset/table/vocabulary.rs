@@ -1,7 +1,7 @@
 //! Counting, ordering and looking up the names of categories, classes and columns.
 
 use super::number::{self, Decimal};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
 use unicode_normalization::UnicodeNormalization;
 
@@ -29,6 +29,8 @@ impl Hasher for NameHasher {
 pub(super) struct Counter {
     positions: NameMap<usize>,
     pub counts: Vec<(String, u64)>,
+    /// By position; empty unless people are counted.
+    people: BTreeMap<usize, BTreeSet<u64>>,
 }
 
 impl Counter {
@@ -49,6 +51,36 @@ impl Counter {
         });
         self.counts[at].1 += 1;
         at
+    }
+
+    /// As [`Counter::add`], for a row of this person.
+    pub fn add_of(&mut self, name: &str, person: Option<u64>) -> usize {
+        let at = self.add(name);
+        if let Some(person) = person {
+            self.people.entry(at).or_default().insert(person);
+        }
+        at
+    }
+
+    /// Takes over the names that only `other` has, and returns their rows.
+    pub fn add_absent(&mut self, other: &Self) -> u64 {
+        let known = self.len();
+        for (from, (name, rows)) in other.counts.iter().enumerate() {
+            if self.position(name).is_none() {
+                let at = self.add(name);
+                self.counts[at].1 = *rows;
+                self.people.extend(other.people.get(&from).map(|people| (at, people.clone())));
+            }
+        }
+        self.counts[known..].iter().map(|(_, rows)| rows).sum()
+    }
+
+    /// Each name with its rows and its support.
+    pub fn supported(&self) -> impl Iterator<Item = (&String, u64, u64)> {
+        let counts = self.counts.iter().enumerate();
+        counts.map(|(at, (name, rows))| {
+            (name, *rows, self.people.get(&at).map_or(*rows, |people| people.len() as u64))
+        })
     }
 
     pub fn names(&self) -> Vec<String> {

@@ -3,6 +3,7 @@
 use super::{Device, home};
 use hcddl_domain::text::in_cell;
 use hcddl_files::lock::Lock;
+use hcddl_learn::disclosure::{Entry, Log};
 use hcddl_runtime::record::utc;
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write};
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 const SENT: &str = "sent.csv";
+const STATISTICS: &str = "statistics.csv";
 
 /// The folder of these records. Several processes append whole lines to its logs.
 #[derive(Clone, Debug)]
@@ -30,11 +32,12 @@ impl Journal {
 
     pub(in crate::deploy) fn create(&self) -> io::Result<()> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
-        if self.0.join(SENT).exists() {
-            Ok(())
-        } else {
-            append(&self.0.join(SENT), "time,run,kind,bytes,receiver")
-        }
+        let headers = [
+            (SENT, "time,run,kind,bytes,receiver"),
+            (STATISTICS, "time,statistic,of,released,withheld,least_support"),
+        ];
+        let mut missing = headers.into_iter().filter(|(name, _)| !self.0.join(name).exists());
+        missing.try_for_each(|(name, header)| append(&self.0.join(name), header))
     }
 
     #[must_use]
@@ -61,10 +64,6 @@ impl Journal {
         bytes: u64,
         receiver: &str,
     ) -> io::Result<()> {
-        // The controller chooses these names, and a spreadsheet may open them.
-        let plain = |name: &str| {
-            name.trim_start_matches('-').replace(|c: char| !c.is_alphanumeric() && !"._-".contains(c), "_")
-        };
         let [run, kind, receiver] = [run, kind, receiver].map(plain);
         append(
             &self.0.join(SENT),
@@ -89,6 +88,29 @@ impl Journal {
              echo \"$(date -u +%Y%m%dT%H%M%SZ) received $PWD/\"{name} >>../../log.txt"
         )
     }
+}
+
+impl Log for Journal {
+    fn record(
+        &self,
+        Entry { topic, subject, released, withheld, least_support, .. }: &Entry<'_>,
+    ) -> io::Result<()> {
+        let support = least_support.map(|support| support.to_string()).unwrap_or_default();
+        let now = utc::stamp(SystemTime::now());
+        append(
+            &self.0.join(STATISTICS),
+            &format!("{now},{},{},{released},{withheld},{support}", topic.name(), plain(subject)),
+        )
+    }
+
+    fn warn(&self, text: &str) {
+        self.say(text);
+    }
+}
+
+/// Others choose these names, and a spreadsheet may open them.
+fn plain(name: &str) -> String {
+    name.trim_start_matches('-').replace(|c: char| !c.is_alphanumeric() && !"._-".contains(c), "_")
 }
 
 fn append(path: &Path, line: &str) -> io::Result<()> {

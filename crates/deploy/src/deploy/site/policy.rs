@@ -1,15 +1,17 @@
 //! `hcddl node --policy FILE`: the rules that a site's own program applies to every run.
 
-use super::Device;
+use super::{Device, Journal};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, NodeId};
 use hcddl_learn::data::table::{Limits, Refusal};
+use hcddl_learn::disclosure::Gate;
 use hcddl_plan::measure::evaluation::{DETAILED, evaluates};
 use hcddl_plan::plan::{NoiseMode, Plan, Role, Settings};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::Source;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+use std::sync::Arc;
 
 /// Every evaluation reveals these.
 const BASIC_METRICS: [&str; 2] = ["accuracy", "loss"];
@@ -22,6 +24,7 @@ const NAMING_DATASETS: [&str; 6] = ["table", "csv", "text", "conllu", "documents
 pub struct Policy {
     columns: Option<Vec<String>>,
     min_count: u64,
+    group: Option<String>,
     metrics: Option<Vec<String>>,
     require_secure_aggregation: bool,
     require_differential_privacy: bool,
@@ -46,6 +49,7 @@ impl Default for Policy {
         Self {
             columns: None,
             min_count: 5,
+            group: None,
             metrics: None,
             require_secure_aggregation: false,
             require_differential_privacy: false,
@@ -97,6 +101,9 @@ impl Policy {
                 )
             }
             _ if policy.min_count == 0 => wrong("min_count", 0.to_string(), "1 or more"),
+            Some(Budget { ref group, .. }) if policy.group.is_some() && *group != policy.group => {
+                wrong("budget", "another unit than `group`".to_owned(), "the same column as its `group`")
+            }
             Some(Budget { epsilon, .. }) if !(epsilon > 0.0 && epsilon.is_finite()) => {
                 wrong("budget.epsilon", epsilon.to_string(), "above 0")
             }
@@ -112,9 +119,16 @@ impl Policy {
     }
 
     pub(in crate::deploy) fn limits(&self) -> Limits {
+        self.limits_with(
+            &Journal::of_process().map(|journal| Gate::logged(Arc::new(journal))).unwrap_or_default(),
+        )
+    }
+
+    pub(in crate::deploy) fn limits_with(&self, gate: &Gate) -> Limits {
         Limits {
             columns: self.columns.clone(),
-            min_count: self.min_count,
+            gate: gate.at_least(self.min_count),
+            group: self.group.clone(),
             allows_layout: self.allow_layout_options,
         }
     }
@@ -138,6 +152,7 @@ impl Policy {
         let need = "the run needs a built-in learner and `deploy.data: local`";
         self.check_noise(false, need)?;
         Refusal::unless(self.columns.is_none(), "columns", need)?;
+        Refusal::unless(self.group.is_none(), "group", need)?;
         Refusal::unless(self.metrics.is_none(), "metrics", need)?;
         Refusal::unless(!self.require_secure_aggregation, "require_secure_aggregation", need)?;
         Refusal::unless(

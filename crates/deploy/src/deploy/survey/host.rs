@@ -9,7 +9,7 @@ use hcddl_learn::data::DataContext;
 use hcddl_learn::data::documents::TEXT_MODEL;
 use hcddl_learn::data::readers::listed;
 use hcddl_learn::data::table::Refusal;
-use hcddl_learn::sites::{Description, Site, SiteReader, SiteSchema, assign, at_site, name_of};
+use hcddl_learn::sites::{Site, SiteReader, SiteSchema, assign, at_site, name_of};
 use hcddl_learn::split::data_set;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
@@ -97,11 +97,12 @@ fn execute(request: &Request, registry: &Registry) -> Result<Value, OptionError>
             Ok(json!((name_of(folder), reader.summarise(site))))
         }),
         Task::Describe(data_dir, schema) => each_site(request, data_dir, registry, |reader, folder, site| {
-            let mut description = Description::of(&name_of(folder), &reader.load(site, schema)?);
+            let mut description =
+                reader.describe(&name_of(folder), &reader.load(site, schema)?, request.is_private);
             if request.is_private || Policy::of_process().is_some() {
                 super::withheld::keep(folder, &mut description.record);
             }
-            Ok(json!(if request.is_private { description.private() } else { description }))
+            Ok(json!(description))
         }),
         Task::Fingerprint(dir) => {
             // Datasets also look for files in the working directory, which nodes do not share with this process.

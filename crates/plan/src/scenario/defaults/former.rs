@@ -39,6 +39,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::THIRD, privacy_of_samples),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.max_pause = None),
     (Revision::THIRD, cells_and_initial_models),
+    (Revision::FOURTH, floors_of_rows),
 ];
 
 pub(super) fn restore_settings(
@@ -165,6 +166,15 @@ fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
             .put(&mut learning.data);
     }
     plan.evaluation.extension.scores_owners = false;
+}
+
+fn floors_of_rows(_: &Written, plan: &mut Plan) {
+    let learning = &mut plan.learning;
+    let has_floor = learning.sites.is_some() || learning.data.options.contains_key("min_count");
+    if has_floor && ["table", "documents"].contains(&learning.data.name.as_str()) {
+        ModelNeeds { behaviour: plan.evaluation.extension.behaviour, ..ModelNeeds::default() }
+            .put(&mut learning.data);
+    }
 }
 
 /// Records were split by position, and sites sent exact scores.

@@ -15,6 +15,7 @@ use crate::dataset::table::schema::TableSchema;
 use crate::dataset::table::survey::{Part, Split, TableData};
 use crate::dataset::table::vocabulary::{Counter, Lookup};
 use crate::dataset::{DataSet, Owners, Samples};
+use crate::disclosure::Gate;
 use crate::memory;
 use std::collections::BTreeMap;
 
@@ -54,6 +55,7 @@ impl TableData {
         schema: &TableSchema,
         how: &Windowing,
         quoting: Quoting,
+        gate: &Gate,
     ) -> Result<DataSet> {
         let (file, options) = (&self.parts[0].file, &self.options);
         for (part, log) in self.parts.iter().filter_map(|part| Some((part, &part.log.as_ref()?.summary))) {
@@ -67,7 +69,7 @@ impl TableData {
         for (part, log) in self.parts.iter().filter_map(|part| Some((part, part.log.as_ref()?))) {
             notes.extend(log.warnings.iter().cloned().chain(loader.read(part, log, quoting)?));
         }
-        notes.extend(self.doubts(schema));
+        notes.extend(self.doubts(schema, gate));
         let is_by_class = self.parts[0].log.as_ref().is_some_and(Surveyed::is_split_by_class);
         if is_by_class {
             notes.push(file.about("the classes change too rarely for one cut in time, so the end of each is held out; the score may not hold for a new recording"));

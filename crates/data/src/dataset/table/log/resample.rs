@@ -60,13 +60,15 @@ impl<'a> Resampler<'a> {
         // Until its first reading a channel has its mean, and the jump from there is no event.
         let has_new =
             self.read_at.iter().zip(&row.are_present).any(|(at, is_present)| *is_present && at.is_none());
-        let ended = (is_gap || restarts || has_new)
-            .then(|| std::mem::replace(&mut self.stretch, Stretch { first_tick: tick, values: Vec::new() }));
+        let ended = (is_gap || restarts || has_new).then(|| {
+            std::mem::replace(&mut self.stretch, Stretch { first_tick: tick, ..Stretch::default() })
+        });
         (self.tick()..tick).for_each(|_| self.stretch.values.extend_from_slice(&self.held));
+        let last = self.stretch.values.len() - self.held.len();
         for channel in (0..self.held.len()).filter(|channel| row.are_present[*channel]) {
             (self.held[channel], self.read_at[channel]) = (row.values[channel], Some(tick));
+            self.stretch.mark_reading(last + channel);
         }
-        let last = self.stretch.values.len() - self.held.len();
         self.stretch.values[last..].copy_from_slice(&self.held);
         ended
     }

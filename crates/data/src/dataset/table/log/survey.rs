@@ -135,14 +135,15 @@ fn profile(
                 log.cuts.as_ref().map_or(Split::Test, |cuts| cuts.split(part, record, device, stamp.order))
             });
             splits.push(split);
+            let person = placed.filter(|_| options.counts_people()).map(|(device, _)| log.group_keys[device]);
             let label = part.outputs.first().and(split).and_then(|_| outputs.label(record));
-            label.iter().for_each(|label| _ = labels.add(label));
+            label.iter().for_each(|label| _ = labels.add_of(label, person));
             for (at, profile) in profiles.iter_mut().enumerate().filter(|_| split == Some(Split::Train)) {
                 match profile {
                     Some(profile) if part.outputs.contains(&at) => {
-                        label.iter().for_each(|label| profile.add_label(label))
+                        label.iter().for_each(|label| profile.add_label(label, person))
                     }
-                    Some(profile) => profile.add(record.cell(at), &missing),
+                    Some(profile) => profile.add(record.cell(at), &missing, person),
                     None => {}
                 }
             }
@@ -153,7 +154,7 @@ fn profile(
         if listed.is_empty() {
             part.check_classes(&labels, splits.len())?;
         }
-        labels.counts.iter().for_each(|(label, rows)| profile.add_absent_label(label, *rows));
+        profile.add_absent_labels(&labels);
     }
     Ok(splits)
 }

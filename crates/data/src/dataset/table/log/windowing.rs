@@ -2,15 +2,19 @@
 
 use super::clock::TimeFormat;
 use super::options::STEPS_MAX;
+use crate::dataset::table::error::quoted;
 use crate::dataset::table::schema::{Kind, TableSchema};
 use crate::dataset::table::summary::Moments;
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The deviations of a forecast's inputs. Other columns get less, since a short log lets any that drifts pass for a cause.
 const TARGET_WEIGHT: f64 = 0.5;
 const OTHER_WEIGHT: f64 = 0.15;
+/// A deviation that turns an input into 0. One whose scale is withheld could be of any size, and make training diverge.
+const IGNORED: f64 = 1e12;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -237,20 +241,23 @@ impl TableSchema {
             .collect()
     }
 
-    /// Sets the scales from the moments of named sites. Those that an initial model brought stay.
-    pub(crate) fn set_scales(&mut self, mut sites: Vec<(String, Vec<Moments>)>) {
+    /// Sets the scales from the moments of named sites. Those that an initial model brought stay. Returns warnings.
+    pub(crate) fn set_scales(&mut self, mut sites: Vec<(String, Vec<Moments>)>) -> BTreeSet<String> {
+        let features = self.channel_features();
+        let mut warnings = BTreeSet::new();
         let are_numbers: Vec<bool> =
-            self.channel_features().into_iter().map(|at| self.features[at].kind == Kind::Numeric).collect();
-        let Some(how) = self.windowing.as_deref_mut() else { return };
+            features.iter().map(|at| self.features[*at].kind == Kind::Numeric).collect();
+        let Some(how) = self.windowing.as_deref_mut() else { return warnings };
         let unscaled = how.unscaled();
+        let merged = |at: usize| sites.iter().filter_map(|(_, own)| own.get(at).copied()).collect();
+        let all: Vec<Moments> = (0..unscaled.std.len()).map(merged).collect();
+        // A site with too few people for any scale of its own takes that of the others.
+        sites
+            .iter_mut()
+            .filter(|(_, own)| own.iter().all(|part| part.count == 0))
+            .for_each(|(_, own)| own.clone_from(&all));
         if !how.scales_sites || sites.len() == 1 {
-            let merged = |at: usize| {
-                sites
-                    .iter()
-                    .filter_map(|(_, own)| own.get(at).copied())
-                    .fold(Moments::default(), Moments::merge)
-            };
-            sites = vec![(String::new(), (0..unscaled.std.len()).map(merged).collect())];
+            sites = vec![(String::new(), all)];
         }
         let scale = |(site, moments): (String, Vec<Moments>)| {
             let mut scale = Scale { site, ..unscaled.clone() };
@@ -264,7 +271,15 @@ impl TableSchema {
                     (own.mean, own.std())
                 };
                 // A rare state would otherwise dwarf all measurements.
-                let std = if is_input && !are_numbers[at % how.channels] || std < 1e-6 { 1.0 } else { std };
+                let mut std =
+                    if is_input && !are_numbers[at % how.channels] || std < 1e-6 { 1.0 } else { std };
+                if is_input && own.count == 0 {
+                    std = IGNORED;
+                    let column = quoted(&self.features[features[at % how.channels]].name);
+                    let site =
+                        if scale.site.is_empty() { "every site".to_owned() } else { quoted(&scale.site) };
+                    warnings.insert(format!("the model ignores the column {column} at {site}, where it has fewer readings or groups than `min_count`"));
+                }
                 let weight = match how.targets().iter().any(|(_, channel)| *channel == at % how.channels) {
                     _ if !is_input || how.layout != Layout::Lags => 1.0,
                     true => TARGET_WEIGHT,
@@ -279,6 +294,7 @@ impl TableSchema {
                 .unwrap_or(scale)
         };
         how.scales = sites.into_iter().map(scale).collect();
+        warnings
     }
 
     /// Whether the windows of a schema from elsewhere fit its features.
