@@ -185,6 +185,12 @@ pub trait Scoring {
         None
     }
 
+    /// Of the one site that this process holds.
+    #[doc(hidden)]
+    fn support(&self) -> crate::sites::Support {
+        crate::sites::Support::default()
+    }
+
     /// The decision threshold of the model that training starts from.
     #[doc(hidden)]
     fn initial_threshold(&self) -> Option<f64> {

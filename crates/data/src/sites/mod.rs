@@ -8,11 +8,13 @@ mod federation;
 mod layout;
 mod pool;
 mod reader;
+mod support;
 
 pub use federation::{Description, Federation, SiteRecord};
 pub use layout::{assign, name_of, subfolders};
 pub use pool::pool;
 pub use reader::{Site, SiteReader, SiteSchema, SiteSummary, missing_schema};
+pub use support::Support;
 
 use hcddl_domain::OptionError;
 use std::path::PathBuf;

@@ -10,6 +10,7 @@ use crate::privacy::Noise;
 use crate::tally::{ClippedSums, Statistics, Tally, Task};
 use crate::{Learner, Operations, Split};
 use hcddl_data::DataSource;
+use hcddl_data::sites::Support;
 use hcddl_domain::NodeId;
 
 impl Engine {
@@ -202,6 +203,10 @@ impl Scoring for Engine {
         own.next()
             .filter(|first| own.all(|owner| owner == *first))
             .map(|owner| owners.names[owner as usize].as_str())
+    }
+
+    fn support(&self) -> Support {
+        Support::of(&self.data)
     }
 
     fn initial_threshold(&self) -> Option<f64> {

@@ -62,6 +62,12 @@ pub struct SiteReport {
     pub validation: Tally,
 }
 
+impl SiteReport {
+    fn is_withheld(&self) -> bool {
+        self.samples > 0 && self.test.sums().count == 0
+    }
+}
+
 /// The answers to one evaluation.
 #[doc(hidden)]
 pub type SiteReports = BTreeMap<NodeId, SiteReport>;
@@ -331,7 +337,17 @@ impl<'a> Scorer<'a> {
         let test: Tally = reports.values().map(|report| &report.test).sum();
         let validation: Tally = reports.values().map(|report| &report.validation).sum();
         let summary = EvaluationSummary {
-            samples: Some(reports.values().fold(0u64, |sum, report| sum.saturating_add(report.samples))),
+            withheld: reports
+                .iter()
+                .filter(|(_, report)| report.is_withheld())
+                .map(|(node, _)| self.name(*node))
+                .collect(),
+            samples: Some(
+                reports
+                    .values()
+                    .filter(|report| !report.is_withheld())
+                    .fold(0u64, |sum, report| sum.saturating_add(report.samples)),
+            ),
             is_noisy: test.noise().is_some(),
             sites: reports.iter().map(|(node, report)| self.site(*node, report)).collect(),
             missing: clients(self.plan)
@@ -342,8 +358,11 @@ impl<'a> Scorer<'a> {
         };
         let mut values = self.site_columns(&summary.sites);
         // The worst site may be one that did not answer.
-        for (metric, value) in
-            summary.sites.iter().flat_map(|site| &site.metrics).filter(|_| summary.missing.is_empty())
+        for (metric, value) in summary
+            .sites
+            .iter()
+            .flat_map(|site| &site.metrics)
+            .filter(|_| summary.missing.is_empty() && summary.withheld.is_empty())
         {
             let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
             let is_cost = metric == "loss"

@@ -1,6 +1,7 @@
 //! Doing the work: the real computation behind a job. A pure function of the job and the run's learner and
 //! codecs, so it may run on any thread at any time.
 
+use super::disclosure::SiteGate;
 use super::scoring::Evaluator;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::cache::prefetch;
@@ -10,6 +11,7 @@ use hcddl_domain::work::{
 };
 use hcddl_domain::{Coded, Data, NodeId, OptionError, Params, Seeds, Stream};
 use hcddl_learn::capability::PrivateTraining;
+use hcddl_learn::disclosure::Gate;
 use hcddl_learn::group::{Groups, Member};
 use hcddl_learn::privacy::Noise;
 use hcddl_learn::{GoOn, Learner, Made};
@@ -105,6 +107,19 @@ impl Tools {
         })
     }
 
+    /// The tools of a process that holds one site under its owner's rules.
+    #[must_use]
+    pub fn behind(mut self, gate: Option<Gate>) -> Self {
+        self.evaluator.gate = gate.map(|gate| Arc::new(SiteGate::new(gate, self.learner.as_ref())));
+        self
+    }
+
+    #[inline]
+    fn released(&self, mut outcome: Outcome) -> Outcome {
+        self.evaluator.gate.iter().for_each(|gate| gate.outcome(&mut outcome));
+        outcome
+    }
+
     /// The learner and a node's noise, if that is not the plan's multiplier on the plain seeds.
     fn private_training(&self, node: NodeId) -> Option<(&dyn PrivateTraining, Noise)> {
         let multiplier = self.multipliers.get(&node).copied();
@@ -151,7 +166,9 @@ impl Tools {
     }
 
     fn trained(&self, node: NodeId, job: &Train, result: Result<Trained, String>) -> Outcome {
-        result.map_or_else(Outcome::Failed, |trained| Outcome::Trained(self.told(node, job, trained)))
+        self.released(
+            result.map_or_else(Outcome::Failed, |trained| Outcome::Trained(self.told(node, job, trained))),
+        )
     }
 
     /// As [`Tools::execute`]; training ends after the current step when `go_on` says no, with the steps done so
@@ -213,8 +230,8 @@ impl Tools {
                     &self.names,
                 )))
             }
-            Work::Half(step) => self.half(node, &step),
-            Work::Slice(step) => self.slice(node, &step),
+            Work::Half(step) => self.released(self.half(node, &step)),
+            Work::Slice(step) => self.released(self.slice(node, &step)),
             Work::Mask(job) => {
                 let cut = Some(job.beyond()).filter(|cut| *cut > 0);
                 Outcome::Encoded { data: job.masked(), residual: cut.map(Params::absent) }

@@ -4,6 +4,7 @@ pub mod actors;
 pub mod baselines;
 pub mod carrier;
 pub mod compute;
+mod disclosure;
 pub mod execute;
 pub mod jobs;
 pub mod pool;

@@ -337,7 +337,7 @@ impl<'a> Probe<'a> {
             // Private sites report on their validation samples themselves.
             return;
         }
-        let validation = self.tools.learner.has_validation().then_some(("val_", Split::Validation));
+        let validation = self.evaluator.has_validation().then_some(("val_", Split::Validation));
         let is_central = self.plan.learning.sites.is_none() || !suffix.is_empty();
         for (prefix, split) in is_central.then_some(("", Split::Test)).into_iter().chain(validation) {
             let handles = self.parts(pool, model, split);

@@ -1,6 +1,7 @@
 //! Evaluation jobs. Like training jobs they are pure functions, so a simulation and a device give the same bits.
 
 use super::baselines::Baseline;
+use super::disclosure::SiteGate;
 use hcddl_domain::noise::NoiseSource;
 use hcddl_domain::{Coded, NodeId, Params, Stream, Version};
 use hcddl_learn::tally::{Statistics, Tally};
@@ -29,6 +30,7 @@ pub struct Evaluator {
     /// The work of one commit at each site, if the scenario asks for baselines.
     baselines: Arc<BTreeMap<NodeId, Baseline>>,
     pub noise: NoiseSource,
+    pub(super) gate: Option<Arc<SiteGate>>,
     /// Once raised, the remaining parts of a split are left out. Whoever sets it discards such results.
     pub abandon: Option<Arc<AtomicBool>>,
 }
@@ -45,18 +47,39 @@ impl Evaluator {
             is_peer: plan.peers.is_some(),
             baselines: Arc::new(Baseline::of_sites(plan, learner.as_ref())),
             noise: NoiseSource::default(),
+            gate: None,
             abandon: None,
         }
+    }
+
+    fn released(&self, split: Split, tally: Tally) -> Tally {
+        match &self.gate {
+            Some(gate) => gate.scores(split, tally),
+            None => tally,
+        }
+    }
+
+    pub(super) fn has_validation(&self) -> bool {
+        self.learner.has_validation() && self.gate.as_ref().is_none_or(|gate| !gate.withholds_validation())
+    }
+
+    fn validate(&self, node: NodeId, model: &Params, wanted: Statistics) -> Tally {
+        let own = self.learner.capabilities().scoring.zip(model.values());
+        self.released(
+            Split::Validation,
+            own.map(|(scoring, model)| scoring.validate(model, node, wanted)).unwrap_or_default(),
+        )
     }
 
     pub(super) fn part(&self, model: &Params, split: Split, part: usize) -> Tally {
         let Some(model) = model.values() else { return Tally::default() };
         let wanted =
             if split == Split::Validation && !self.on_validation { self.for_validation } else { self.wanted };
-        match self.learner.capabilities().scoring.filter(|_| wanted != Statistics::default()) {
+        let tally = match self.learner.capabilities().scoring.filter(|_| wanted != Statistics::default()) {
             Some(scoring) => scoring.tally(model, split, part, wanted),
             None => self.learner.evaluate(model, split, part).into(),
-        }
+        };
+        self.released(split, tally)
     }
 
     pub(super) fn split(&self, model: &Params, split: Split) -> Tally {
@@ -102,8 +125,8 @@ impl Evaluator {
     /// The validation tally of a site, or of all, if the model of a log needs one for its threshold.
     pub(super) fn calibration(&self, site: Option<NodeId>, model: &Params) -> Tally {
         let scoring = self.learner.capabilities().scoring.filter(|scoring| scoring.quantile().is_some());
-        let tally = scoring.zip(model.values()).map(|(scoring, values)| match site {
-            Some(site) => scoring.validate(values, site, self.for_validation),
+        let tally = scoring.map(|_| match site {
+            Some(site) => self.validate(site, model, self.for_validation),
             None => self.split(model, Split::Validation),
         });
         tally.filter(|tally| tally.sums().count >= DETAILED_SAMPLES_MIN).unwrap_or_default()
@@ -129,16 +152,17 @@ impl Evaluator {
         let [test, validation] = [(Split::Test, self.wanted), (Split::Validation, Statistics::default())]
             .map(|(split, wanted)| {
                 let sums = scoring.clipped_sums(model, node, split, wanted);
-                sums.map(|sums| sums.release(multiplier, &mut generator)).unwrap_or_default()
+                self.released(
+                    split,
+                    sums.map(|sums| sums.release(multiplier, &mut generator)).unwrap_or_default(),
+                )
             });
         Some(SiteReport { samples: scoring.test_len(node) as u64, test, validation })
     }
 
     /// What a site sends about its test and validation samples.
     pub(super) fn own_site(&self, node: NodeId, version: Version, model: &Params) -> SiteReport {
-        let own = self.learner.capabilities().scoring.zip(model.values());
-        let validate =
-            |wanted| own.map(|(scoring, model)| scoring.validate(model, node, wanted)).unwrap_or_default();
+        let validate = |wanted| self.validate(node, model, wanted);
         if self.on_validation {
             let test = validate(self.wanted);
             return SiteReport { samples: test.sums().count, test, validation: Tally::default() };

@@ -6,6 +6,7 @@ use crate::deploy::site::budget::Charge;
 use crate::deploy::site::{Journal, Policy};
 use hcddl_domain::{NodeId, Params};
 use hcddl_learn::data::table::Refusal;
+use hcddl_learn::disclosure::Gate;
 use hcddl_plan::factory::Factory;
 use hcddl_plan::measure::privacy::Usage;
 use hcddl_plan::plan::Plan;
@@ -20,6 +21,13 @@ pub(super) fn check(
     registry: &Registry,
 ) -> Result<(), Refusal> {
     Policy::of_process().map_or(Ok(()), |policy| policy.check(plan, &deployment.settings, place.me, registry))
+}
+
+/// That of a node which trains on its owner's data.
+pub(super) fn gate(plan: &Plan, me: NodeId) -> Option<Gate> {
+    let is_site =
+        plan.reads_local_data() && plan.learning.learner.is_none() && plan.nodes[me.index()].shard.is_some();
+    Policy::of_process().filter(|_| is_site).map(|policy| policy.limits().gate)
 }
 
 pub(super) fn announce(place: &Place, plan: &Plan) -> std::io::Result<()> {

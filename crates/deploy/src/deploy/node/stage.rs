@@ -110,8 +110,9 @@ impl<'a, W: World> Stage<'a, W> {
         let StageParts { place, plan, registry, learner, settings, saved } = parts;
         let (me, life) = (place.me, place.life);
         let init = Params::new(learner.init(plan.seeds.init));
-        let tools =
-            Tools::new(plan, registry, Arc::clone(learner)).map_err(|error| anyhow::anyhow!("{error}"))?;
+        let tools = Tools::new(plan, registry, Arc::clone(learner))
+            .map_err(|error| anyhow::anyhow!("{error}"))?
+            .behind(super::admission::gate(plan, me));
         let offset = saved.as_ref().map_or(Time::ZERO, |saved| saved.now);
         let number = saved.as_ref().map(|saved| saved.number + u64::from(Planted::NextCheckpoint.is_there()));
         world.log(&Entry { now: offset, what: What::Born { life, checkpoint: number } })?;

@@ -55,6 +55,9 @@ pub struct EvaluationSummary {
     pub warnings: Vec<String>,
     /// The sites that did not.
     pub missing: Vec<String>,
+    /// The sites whose own rules keep their scores back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<String>,
     /// Each site's share of the committed updates, by the name of its worker.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub commit_shares: Values,
@@ -132,7 +135,10 @@ impl EvaluationSummary {
             return caveats;
         }
         let with = |samples: std::ops::Range<u64>| -> Vec<String> {
-            let sites = self.sites.iter().filter(|site| samples.contains(&site.test_samples));
+            let sites = self
+                .sites
+                .iter()
+                .filter(|site| samples.contains(&site.test_samples) && !self.withheld.contains(&site.name));
             sites.map(|site| site.name.clone()).collect()
         };
         let few = format!(
@@ -141,6 +147,10 @@ impl EvaluationSummary {
         );
         for (text, names) in [
             ("the metrics leave out sites that did not answer", self.missing.clone()),
+            (
+                "the metrics leave out sites that test fewer people than their rule `min_count`",
+                self.withheld.clone(),
+            ),
             ("the metrics leave out sites without test samples", with(0..1)),
             (few.as_str(), if self.is_noisy { Vec::new() } else { with(1..DETAILED_SAMPLES_MIN) }),
         ] {
