@@ -1,11 +1,11 @@
 //! A device's part in a deployment.
 
-use crate::app::{Context, Ending, Usage};
+use crate::app::{Context, Ending, Overrides, Scenario, Usage, session};
 use anyhow::Context as _;
 use hcddl_deploy::deploy;
 use hcddl_deploy::deploy::inventory::is_host_name;
 use hcddl_deploy::deploy::join::{Terms, Token, serve_on};
-use hcddl_deploy::deploy::site::Journal;
+use hcddl_deploy::deploy::site::{Journal, Policy};
 use hcddl_runtime::record::live::Tail;
 use std::path::Path;
 use std::time::Duration;
@@ -79,6 +79,26 @@ async fn show_journal(cx: &Context<'_>, journal: Option<Journal>) -> std::conver
             cx.note("site", line.split_once(' ').map_or(line, |(_, text)| text));
         }
     }
+}
+
+/// Passes `print` what a scenario would take from a site's folder.
+pub fn preview(
+    cx: &Context<'_>,
+    scenario: &Path,
+    folder: &Path,
+    policy: &Policy,
+    print: impl Fn(&str) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    if !folder.is_dir() {
+        return Err(Usage(format!("--data-dir: there is no directory `{}`", folder.display())).into());
+    }
+    // The coordinator's own files are not here.
+    let sets = ["sites=null", "deploy.data=local"].map(str::to_owned).to_vec();
+    let session = session::load(&Scenario::file(scenario), &Overrides { sets, ..Overrides::default() }, cx)?;
+    let (lines, result) =
+        deploy::survey::preview(&session.plan, &session.dataset()?, folder, policy, cx.registry);
+    lines.into_iter().try_for_each(|line| print(&(line + "\n")))?;
+    Ok(result.map_err(|error| Usage(error.to_string()))?)
 }
 
 /// Applies this device's policy to an installed run.

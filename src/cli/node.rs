@@ -12,13 +12,13 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub struct NodeArgs {
     /// The run's directory on this device: deployment.json, scenario.yml, tls/, data/
-    #[arg(value_name = "RUN_DIR", required_unless_present = "join")]
+    #[arg(value_name = "RUN_DIR", required_unless_present = "site")]
     dir: Option<PathBuf>,
     /// The node's name in deployment.json
-    #[arg(value_name = "NODE", required_unless_present = "join")]
+    #[arg(value_name = "NODE", required_unless_present = "site")]
     node: Option<String>,
     /// Register with the controller at this address (`hcddl deploy run --join`) and serve its runs
-    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["dir", "node"], requires = "token")]
+    #[arg(long, value_name = "HOST:PORT", group = "site", conflicts_with_all = ["dir", "node"], requires = "token")]
     join: Option<String>,
     /// This device's token (`hcddl deploy token`)
     #[arg(long, value_name = "FILE", requires = "join")]
@@ -30,11 +30,14 @@ pub struct NodeArgs {
     #[arg(long, requires = "join")]
     own_program: bool,
     /// This device's data, for `deploy.data: local`; with --own-program, runs on other data are refused
-    #[arg(long, value_name = "DIR", requires = "join")]
+    #[arg(long, value_name = "DIR", requires = "site")]
     data_dir: Option<PathBuf>,
     /// The rules that this site applies to every run, in YAML; implies --own-program
     #[arg(long, value_name = "FILE", requires = "data_dir")]
     policy: Option<PathBuf>,
+    /// Print what this scenario would take from --data-dir under --policy or the default rules, and send nothing
+    #[arg(long, value_name = "SCENARIO", group = "site", conflicts_with_all = ["dir", "node"], requires = "data_dir")]
+    preview: Option<PathBuf>,
 }
 
 impl NodeArgs {
@@ -45,8 +48,13 @@ impl NodeArgs {
 }
 
 pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
+    let policy = args.policy.as_deref().map(Policy::read).transpose()?;
+    if let (Some(scenario), Some(folder)) = (&args.preview, &args.data_dir) {
+        let policy = policy.unwrap_or_else(Policy::floor);
+        app::node::preview(&context(registry), scenario, folder, &policy, crate::cli::output::result)?;
+        return Ok(Ending::Done);
+    }
     if let (Some(address), Some(token)) = (&args.join, &args.token) {
-        let policy = args.policy.as_deref().map(Policy::read).transpose()?;
         let terms = Terms {
             own_program: args.own_program || policy.is_some(),
             data_dir: args.data_dir.clone(),

@@ -2,10 +2,12 @@
 //! What follows from the replies is stored with the run, and [`SitesRecord`] lets every process build its learner.
 
 mod host;
+mod preview;
 mod record;
 mod withheld;
 
 pub use host::{answer, same_data};
+pub use preview::preview;
 pub use record::SitesRecord;
 
 use super::remote::{Remote, RemoteError, quote};
