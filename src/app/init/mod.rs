@@ -104,6 +104,10 @@ impl InitOptions {
         !self.forecast.is_empty() || self.anomalies || self.window.is_some()
     }
 
+    fn has_data_option(&self, key: &str) -> bool {
+        self.data_options.iter().any(|option| option.split('=').next() == Some(key))
+    }
+
     fn has_table_options(&self) -> bool {
         self.test.is_some()
             || self.is_log()
@@ -168,7 +172,7 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     } else if options.is_log() {
         logs::recognise(cx, &layout, &load(&draft)?, options)?
     } else {
-        split::recognise(cx, &layout, &load(&draft)?)
+        split::recognise(cx, &layout, &load(&draft)?, options)
     };
     draft.dataset.extend(found.clone());
     let session = load(&draft)?;

@@ -1,5 +1,6 @@
 //! Chooses how a table is split, from the user's flags or else from its rows.
 
+use super::InitOptions;
 use super::layout::{Kind, Layout};
 use super::recipe::noted;
 use super::template::scalar;
@@ -40,8 +41,10 @@ pub(super) fn recognise(
     cx: &Context<'_>,
     layout: &Layout,
     draft: &Session<'_>,
+    flags: &InitOptions,
 ) -> Vec<(&'static str, String)> {
-    let Some(Findings { dependence, test_fraction, codes, warnings }) = findings(layout, draft) else {
+    let Some(Findings { dependence, test_fraction, codes, personal, warnings }) = findings(layout, draft)
+    else {
         return Vec::new();
     };
     let (mut options, is_written) =
@@ -80,6 +83,17 @@ pub(super) fn recognise(
             cx.note("split", &format!("{reason}, so `dataset.test_fraction` is {fraction}"));
             options.push(("test_fraction", noted(fraction, reason)));
         }
+    }
+    if !personal.is_empty() && !is_written("schema") && !flags.has_data_option("skip") {
+        cx.note(
+            "columns",
+            &format!(
+                "{} may identify a person, and will be left out by `dataset.skip`",
+                listed(&personal, 20)
+            ),
+        );
+        let names: Vec<String> = flags.skip.iter().chain(&personal).map(|name| scalar(name)).collect();
+        options.push(("skip", format!("[{}]", names.join(", "))));
     }
     if !codes.is_empty() && !["columns", "schema", "group", "time"].into_iter().any(is_written) {
         cx.note(

@@ -108,7 +108,9 @@ fn dataset(
             length.as_ref().map(|text| (key, if is_plain(text) { text.clone() } else { scalar(text) })),
         );
     }
-    entries.retain(|(key, _)| *key != "time" || recipe.dataset.iter().all(|(own, _)| own != key));
+    entries.retain(|(key, _)| {
+        !["time", "skip"].contains(key) || recipe.dataset.iter().all(|(own, _)| own != key)
+    });
     let is_written = |start: &&str| options.data_options.iter().any(|option| option.starts_with(start));
     let is_overruled = |key: &str| match key {
         "bins" => ["schema=", "standardise="].iter().any(is_written),

@@ -38,3 +38,36 @@ pub(super) fn is_device_name(name: &str) -> bool {
         .iter()
         .any(|device| letters.strip_prefix(device).is_some_and(|rest| ["", "id", "name"].contains(&rest)))
 }
+
+/// Whether a column of this name tells who a person is.
+pub(super) fn is_personal_name(name: &str) -> bool {
+    let letters = name.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
+    let is_of_person = |start: &str| {
+        [
+            "", "first", "last", "full", "given", "family", "middle", "maiden", "sur", "fore", "home",
+            "street", "contact",
+        ]
+        .contains(&start)
+            || is_subject_name(start)
+    };
+    let stem = ["number", "no", "address"]
+        .iter()
+        .find_map(|end| letters.strip_suffix(end))
+        .filter(|stem| !is_of_person(stem))
+        .unwrap_or(&letters);
+    let details = [
+        "name",
+        "address",
+        "email",
+        "phone",
+        "telephone",
+        "mobile",
+        "ssn",
+        "socialsecurity",
+        "passport",
+        "iban",
+        "nhs",
+        "mrn",
+    ];
+    details.iter().any(|detail| stem.strip_suffix(detail).is_some_and(is_of_person))
+}

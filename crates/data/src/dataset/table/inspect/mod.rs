@@ -3,7 +3,7 @@
 mod sample;
 
 use super::error::{Result, quoted};
-use super::names::{has_word, is_birth_name, is_identifier_name, is_subject_name};
+use super::names::{has_word, is_birth_name, is_identifier_name, is_personal_name, is_subject_name};
 use super::options::TableOptions;
 use sample::{Column, Kind, Pairs, Sample};
 
@@ -37,6 +37,8 @@ pub struct Findings {
     pub test_fraction: Option<f64>,
     /// Columns of whole numbers whose size means nothing.
     pub codes: Vec<String>,
+    /// Columns besides the group that tell who a person is.
+    pub personal: Vec<String>,
     pub warnings: Vec<String>,
 }
 
@@ -47,10 +49,12 @@ pub struct Findings {
 pub fn inspect(options: &TableOptions) -> Result<Findings> {
     let (sample, mut found) = (Sample::read(options)?, Findings::default());
     if sample.shuffled.len() < ROWS_MIN {
+        found.personal = sample.personal(options, None);
         return Ok(found);
     }
     let subject = sample.subject(&mut found.warnings).map(|column| Dependence::Group(column.name.clone()));
     found.dependence = subject.or_else(|| sample.log(&mut found.warnings));
+    found.personal = sample.personal(options, found.dependence.as_ref());
     found.test_fraction = found.dependence.as_ref().and_then(|dependence| sample.test_fraction(dependence));
     // Where rows repeat, any value that one subject or period has looks like a code. A test file with the same subjects
     // shows that they are meant to be known.
@@ -58,7 +62,7 @@ pub fn inspect(options: &TableOptions) -> Result<Findings> {
         found.codes = sample
             .columns
             .iter()
-            .filter(|column| sample.is_code(column))
+            .filter(|column| sample.is_code(column) && !found.personal.contains(&column.name))
             .map(|column| column.name.clone())
             .collect();
     }
@@ -94,7 +98,8 @@ impl Sample {
         };
         let within = mean(&same);
         if is_subject_name(&column.name)
-            || is_identifier_name(&column.name) && (column.distinct > FEW_VALUES || within < ALIKE)
+            || (is_identifier_name(&column.name) || is_personal_name(&column.name))
+                && (column.distinct > FEW_VALUES || within < ALIKE)
         {
             return Some(within - 10.0);
         }
@@ -114,6 +119,34 @@ impl Sample {
         };
         warnings.push(format!("{} seems to name subjects with several rows, and {problem}; the score may not hold for new subjects", quoted(&column.name)));
         None
+    }
+
+    /// By their names, or because they are text that nearly every subject has for itself.
+    fn personal(&self, options: &TableOptions, dependence: Option<&Dependence>) -> Vec<String> {
+        let recognised =
+            if let Some(Dependence::Group(name)) = dependence { Some(name.clone()) } else { None };
+        let name = options.group.as_ref().map(|name| name.text()).or(recognised);
+        let group = self.columns.iter().find(|column| Some(&column.name) == name.as_ref());
+        let is_own = |column: &Column, group: &Column| {
+            column.kind == Kind::Text
+                && 2 * column.distinct > group.distinct
+                && column
+                    .difference(&self.pairs_by_value(group)[0])
+                    .is_some_and(|difference| difference < 0.05)
+        };
+        let is_personal = |column: &&Column| {
+            // The reader leaves out a column without repeats by itself, and predictions show it.
+            let is_read =
+                column.kind == Kind::Whole || column.is_prose || column.distinct < self.shuffled.len();
+            column.is_feature
+                && is_read
+                && column.distinct >= VALUES_MIN
+                && column.kind != Kind::Fraction
+                && Some(&column.name) != name.as_ref()
+                && !options.columns.contains_key(&column.name)
+                && (is_personal_name(&column.name) || group.is_some_and(|group| is_own(column, group)))
+        };
+        self.columns.iter().filter(is_personal).map(|column| column.name.clone()).collect()
     }
 
     /// Whether a model could look up a row's output from the features of its neighbours in this order.
