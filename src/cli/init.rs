@@ -12,7 +12,7 @@ pub struct InitArgs {
     /// The file to write; `-` for stdout [default: scenario.yml, or study.yml for a study]
     file: Option<PathBuf>,
     /// A shipped scenario or study, with the files that it refers to; without NAME, list them
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "model", "label", "target", "skip", "test", "time", "group", "site", "data_option", "forecast", "horizon", "anomalies", "window"])]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["data", "model", "label", "target", "skip", "test", "time", "group", "site", "data_option", "forecast", "horizon", "anomalies", "window", "epsilon"])]
     example: Option<Option<String>>,
     /// Replace the file if it exists
     #[arg(long)]
@@ -56,6 +56,9 @@ pub struct InitArgs {
     /// A table of test rows [default: a fifth of the rows]
     #[arg(long, value_name = "FILE")]
     test: Option<PathBuf>,
+    /// Train on a table with differential privacy, within this budget
+    #[arg(long, value_name = "E")]
+    epsilon: Option<f64>,
     /// Another option of the dataset, such as missing=-999; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     data_option: Vec<String>,
@@ -79,6 +82,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         horizon,
         anomalies,
         window,
+        epsilon,
         data_option: data_options,
     } = args;
     if example == Some(None) {
@@ -104,6 +108,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         horizon,
         anomalies,
         window,
+        epsilon,
         data_options,
     };
     let text = app::init(&context(registry), &options)?;

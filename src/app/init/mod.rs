@@ -4,6 +4,7 @@ mod example;
 mod layout;
 mod logs;
 mod pretrained;
+mod private;
 mod recipe;
 mod split;
 mod template;
@@ -55,6 +56,8 @@ pub struct InitOptions {
     pub anomalies: bool,
     /// The time, or the number of steps, that a prediction reads. With `label`, it classifies windows of a log.
     pub window: Option<String>,
+    /// The budget of differential privacy for a table. The scenario then trains a linear model by DP-SGD.
+    pub epsilon: Option<f64>,
     /// Further options of the dataset with YAML values, such as `missing=[-999]`.
     pub data_options: Vec<String>,
 }
@@ -111,6 +114,7 @@ impl InitOptions {
     fn has_table_options(&self) -> bool {
         self.test.is_some()
             || self.is_log()
+            || self.epsilon.is_some()
             || self.horizon.is_some()
             || [&self.label, &self.time, &self.group, &self.site].iter().any(|name| name.is_some())
             || !self.targets.is_empty()
@@ -137,6 +141,7 @@ fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> any
 /// Loads the data through a draft of the scenario, which validates it and gives its size.
 fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
     let layout = Layout::of(data, options)?;
+    options.epsilon.iter().try_for_each(|epsilon| private::check(*epsilon, &layout, options))?;
     layout.unread_tables(options).inspect(|warning| cx.warn(warning));
     if layout.sites().is_some() && options.site.is_some() {
         return Err(
@@ -167,6 +172,9 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         return Ok(template::scenario(&layout, options, file.parent(), &recipe, false)?);
     }
     let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images() && !options.is_log());
+    if options.epsilon.is_some() {
+        draft = Recipe::private_draft(draft.clients);
+    }
     let mut found = if layout.has_images() {
         window(&layout)
     } else if options.is_log() {
@@ -180,6 +188,18 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         ["time", "ordered"].into_iter().any(|key| session.plan.learning.data.options.contains_key(key));
     let data = session.holdings().map_err(without_place)?.data;
     let owners = data.train.owners().map(|owners| owners.of.iter().collect::<BTreeSet<_>>().len());
+    if let Some(epsilon) = options.epsilon {
+        let clients = layout.sites().or(owners).unwrap_or(2);
+        let recipe =
+            Recipe::for_privacy(cx, (epsilon, clients, layout.sites().is_some()), &data, found, options);
+        let text =
+            |base| template::scenario(&layout, &private::flags(options), base, &recipe, owners.is_some());
+        // Privacy refuses options that the draft took.
+        session::load(&Scenario::text(text(None)?), &Overrides::default(), cx)
+            .and_then(|session| session.learner())
+            .map_err(without_place)?;
+        return Ok(text(file.parent())?);
+    }
     let clients = layout.sites().or(owners).unwrap_or((data.train.len() / 32).clamp(2, 4));
     let mut recipe = if options.model.is_some() {
         Recipe::for_photos(clients, data.train.len(), options)

@@ -49,7 +49,11 @@ pub(super) fn recognise(
     };
     let (mut options, is_written) =
         (Vec::new(), |key: &str| draft.plan.learning.data.options.contains_key(key));
-    if !["group", "time", "ordered", "test_rows"].into_iter().any(is_written) {
+    if flags.epsilon.is_some() && matches!(dependence, Some(Dependence::Time(_) | Dependence::Order)) {
+        if !is_written("test") {
+            cx.warn("the rows seem to be in time order, but a private run holds out random ones, so its score may be too high; name a file of later rows with --test");
+        }
+    } else if !["group", "time", "ordered", "test_rows"].into_iter().any(is_written) {
         warnings.iter().for_each(|warning| cx.warn(warning));
         options.extend(dependence.map(|dependence| {
             let (key, value, finding, held) = match dependence {

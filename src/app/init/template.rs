@@ -132,9 +132,10 @@ fn dataset(
     Ok(section(&entries))
 }
 
-/// A second line of a value is its comment.
+/// A second line of a value is its comment, unless the first is empty.
 fn section(entries: &[(&str, String)]) -> String {
     let line = |(key, value): &(&str, String)| match value.split_once('\n') {
+        Some(("", _)) => format!("  {key}:{value}\n"),
         Some((value, comment)) => format!("  {:29} # {comment}\n", format!("{key}: {value}")),
         None => format!("  {key}: {value}\n"),
     };

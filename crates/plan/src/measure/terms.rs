@@ -91,6 +91,10 @@ impl PrivacyTerms {
         let public = [
             ("row counts", true),
             ("columns and classes", true),
+            (
+                "the schema and class weights (drafted from the data)",
+                learning.data.options.get("drafted_from_data") == Some(&Value::Bool(true)),
+            ),
             ("timing", true),
             ("errors", true),
             ("owners", learning.sites.is_none() && learning.partition.name == "natural"),

@@ -24,6 +24,7 @@ pub(super) mod cell;
 mod classes;
 pub(super) mod date;
 mod disagreement;
+mod draft;
 mod encode;
 mod encoding;
 pub(super) mod error;

@@ -110,6 +110,8 @@ pub struct TableOptions {
     pub(super) day_first: Option<bool>,
     /// The features, classes and scaling, written out. Nothing is then derived from the rows.
     pub schema: Option<TableSchema>,
+    /// Says that `schema` or `class_weights` came from the rows, so that a private run lists them as public.
+    pub(super) drafted_from_data: bool,
     #[serde(skip)]
     pub(super) isolates_rows: bool,
     #[serde(skip)]
