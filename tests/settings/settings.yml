@@ -50,7 +50,7 @@ not_drawn:
   flower*: An app needs Python. `python/tests/test_flower_scenario.py` checks its keys and refusals.
   topology: The shapes vary it.
   timing_only: It removes the weights. `tests/clocks.rs` compares its traces with those of full runs.
-  data_dir | sites | schedule | training.init_from | network.platform* | devices.list* | network.latencies* | network.bandwidths*: They take files, and their readers have their own tests.
+  data_dir | sites | schedule | training.init_from | training.init_data | network.platform* | devices.list* | network.latencies* | network.bandwidths*: They take files, and their readers have their own tests.
 
 groups:
   task:

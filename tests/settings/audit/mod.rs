@@ -11,6 +11,7 @@ mod ends;
 mod federation;
 mod logs;
 mod outputs;
+mod planted;
 mod predictions;
 mod reference;
 mod resume;

@@ -29,6 +29,7 @@ features:
         sets:
           - 'dataset={name: table, train: train.csv, test: <null|test.csv>, label: kind, group: <null|pet>, owner: vet}'
           - 'dataset.schema={classes: [cat, dog, fox], features: [{name: mass, mean: 10, std: 5}, {name: age, mean: 7, std: 4}]}'
+          - 'dataset.class_weights=<null|{cat: 0.5}>'
           - 'evaluation.metrics=<[accuracy]|[auroc, f1, epsilon]>'
           - 'partition=<iid|natural|{name: dirichlet, alpha: 9, balance: false, min_size: 1}>'
       regression:
@@ -53,7 +54,7 @@ features:
   - chance: 1
     of:
       DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 2}']}
-      privacy budget: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 2, epsilon: <3|12>}']}
+      privacy budget: {sets: ['training.privacy={max_grad_norm: 1, <noise_multiplier: 2, epsilon: 3|noise_multiplier: 2, epsilon: 12|epsilon: 3|epsilon: 12>}']}
       client privacy:
         sets:
           - 'tiers.TIER.aggregator={name: <dp_fedavg|dp_ftrl|dp_fedavg, quantile: 0.5>, clip: 0.001, noise_multiplier: 0.3}'
