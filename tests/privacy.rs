@@ -1,5 +1,7 @@
 //! Epsilons are true, and noise is fresh. `deploy/privacy.rs` has the same for real processes.
 
+mod defaults;
+mod history;
 pub mod spy;
 
 use crate::common::{inline, quadratic};

@@ -134,3 +134,12 @@ def test_deployed_generators_are_secret_where_noise_needs_it(tmp_path, opacus, d
     simulated, deployed = (load_file(tmp_path / run / "model.safetensors")["w"] for run in "ab")
     assert torch.equal(simulated, deployed) != is_secret
     assert ("were secret" in call("replay b")) == is_secret
+
+
+def test_noise_from_a_budget_has_the_accounted_size(tmp_path):
+    weights = train(tmp_path, {"epsilon": 0.5}, batch=2)
+    moved = torch.cat([(weights[name] - first).ravel() for name, first in make().state_dict().items()])
+    terms = json.loads((tmp_path / "summary.json").read_text())["privacy"]["epsilon"]
+    noise = terms["history"][0]["nodes"][0]["noise_multiplier"]
+    assert noise > 1.5
+    assert float(moved.std()) == pytest.approx(0.1 * noise / 2 * 3**0.5, rel=0.06)

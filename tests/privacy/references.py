@@ -10,6 +10,7 @@ from pathlib import Path
 
 import dp_accounting as dp
 from opacus.accountants import RDPAccountant
+from opacus.accountants.utils import get_noise_multiplier
 
 DELTA = 1e-5
 
@@ -62,6 +63,13 @@ def dp_ftrl(clients, cohort, noise, rounds):
     return federation(clients, cohort, rounds, "round_robin", f"dp_ftrl(1, {noise})", values)
 
 
+def chain(runs):
+    """Runs of (batch, noise, steps), each from the model of the one before."""
+    steps = [(dp.PoissonSampledDpEvent(batch / 479, dp.GaussianDpEvent(noise)), count) for batch, noise, count in runs]
+    event = dp.ComposedDpEvent([dp.SelfComposedDpEvent(*step) for step in steps])
+    return {"runs": runs, "rdp": dp.rdp.RdpAccountant().compose(event).get_epsilon(DELTA), "pld": pld(event)}
+
+
 def main():
     cases = [dp_sgd(*case, accountant) for case in [(48, 1.0, 30), (8, 0.7, 60)] for accountant in ("rdp", "pld")]
     for select in ("poisson", "uniform"):
@@ -69,7 +77,12 @@ def main():
     cases += [dp_ftrl(40, 2, 4.0, 20), dp_ftrl(4, 4, 20.0, 16), dp_ftrl(10, 2, 8.0, 23)]
     versions = json.dumps({name: version(name) for name in ("dp-accounting", "opacus")})
     lines = ",\n".join(json.dumps(case) for case in cases)
-    Path(__file__).with_suffix(".json").write_text(f'{{"versions": {versions}, "cases": [\n{lines}\n]}}\n')
+    chained = json.dumps(chain([(48, 2.0, 30), (16, 1.2, 50), (100, 4.0, 20)]))
+    noise = get_noise_multiplier(
+        target_epsilon=2, target_delta=DELTA, sample_rate=48 / 479, steps=30, accountant="rdp", epsilon_tolerance=1e-4
+    )
+    head = f'"versions": {versions}, "chain": {chained}, "calibrated_noise": {noise}'
+    Path(__file__).with_suffix(".json").write_text(f'{{{head}, "cases": [\n{lines}\n]}}\n')
 
 
 if __name__ == "__main__":
