@@ -4,6 +4,7 @@ use super::arrivals::Arrivals;
 use super::identity::Tls;
 use super::segments::{Segments, is_bbr, round_trip, segments};
 use hcddl_domain::{NodeId, Span};
+use rustix::net::sockopt;
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use std::io;
@@ -36,6 +37,11 @@ pub(super) struct Totals {
 
 /// A connection's rate is looked at again no sooner.
 const LOOK: Duration = Duration::from_millis(10);
+
+/// Firewalls forget idle connections, and one for tensors is idle throughout a job.
+const KEEP_ALIVE: Duration = Duration::from_secs(5);
+/// Two minutes of them outlast the queue of a slow link.
+const UNANSWERED_PROBES: u32 = 24;
 
 /// When a connection was last heard.
 #[derive(Debug)]
@@ -128,6 +134,10 @@ struct Metered {
 impl Metered {
     fn new(tcp: TcpStream, totals: &Arc<Totals>) -> io::Result<(Self, Arc<Meter>)> {
         tcp.set_nodelay(true)?;
+        sockopt::set_socket_keepalive(&tcp, true)?;
+        sockopt::set_tcp_keepidle(&tcp, KEEP_ALIVE)?;
+        sockopt::set_tcp_keepintvl(&tcp, KEEP_ALIVE)?;
+        sockopt::set_tcp_keepcnt(&tcp, UNANSWERED_PROBES)?;
         let is_bbr = is_bbr(&tcp);
         let is_within = tcp.peer_addr()?.ip() == tcp.local_addr()?.ip();
         let meter = Meter::new(totals.clone(), round_trip(&tcp).filter(|_| !is_within));
@@ -267,5 +277,14 @@ mod tests {
         // At best all in one period, a fifth of a second.
         let peak = totals.arrivals.lock().unwrap().peak();
         assert!((1..=5_000).contains(&peak), "{peak} B/s");
+    }
+
+    #[tokio::test]
+    async fn an_idle_connection_is_probed() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let tcp = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (metered, _) = Metered::new(tcp, &Arc::default()).unwrap();
+        assert!(sockopt::socket_keepalive(&metered.tcp).unwrap());
+        assert!(sockopt::tcp_keepidle(&metered.tcp).unwrap() < Duration::from_secs(30));
     }
 }
