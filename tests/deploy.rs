@@ -20,6 +20,7 @@ use std::time::Duration;
 mod controller;
 mod evaluation;
 mod federation;
+mod firewalls;
 mod frozen;
 mod hostile;
 mod joined;

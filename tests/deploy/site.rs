@@ -50,9 +50,13 @@ impl Site {
     }
 
     pub fn spawn(&self, home: &str, line: &str) -> Background {
+        self.start(home, &mut self.command(home, line))
+    }
+
+    pub fn start(&self, home: &str, command: &mut Command) -> Background {
         let log = self.path(&format!("{home}.txt"));
         let file = fs::File::create(&log).unwrap();
-        Background(self.command(home, line).stdout(Stdio::null()).stderr(file).spawn().unwrap(), log)
+        Background(command.stdout(Stdio::null()).stderr(file).spawn().unwrap(), log)
     }
 
     pub fn run_dir(&self, base: &str) -> Option<PathBuf> {

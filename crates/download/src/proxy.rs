@@ -32,7 +32,8 @@ impl TunnelProxy {
             return Err(DownloadError::Settings("HTTPS_PROXY must begin with http://".to_owned()));
         }
         let login = proxy.username().map(|user| format!("{user}:{}", proxy.password().unwrap_or_default()));
-        let credentials = login.map(|login| percent_encoding::percent_decode_str(&login).collect());
+        // ureq has decoded both.
+        let credentials = login.map(String::into_bytes);
         Ok(Some(Self { address: format!("{}:{}", proxy.host(), proxy.port()), credentials }))
     }
 }

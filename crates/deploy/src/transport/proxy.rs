@@ -4,13 +4,21 @@ use super::dial;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hcddl_download::TunnelProxy;
 use std::io;
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 const ANSWER_BYTES_MAX: usize = 16 << 10;
 /// A proxy for the web may be unable to reach a controller on the LAN, so a direct attempt follows.
 const HEAD_START: Duration = Duration::from_secs(2);
+/// Below the limit of a whole call, whose expiry would hide the proxy's answer.
+const DIRECT_LIMIT: Duration = Duration::from_secs(5);
+/// Repeating a wrong password can lock its account.
+const LOGIN_PAUSE: Duration = Duration::from_secs(600);
+
+/// When the proxy last refused the password, and its answer.
+static REFUSAL: Mutex<Option<(Instant, String)>> = Mutex::new(None);
 
 pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
     let direct = dial::connect(address, TcpStream::connect);
@@ -25,6 +33,7 @@ pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
                     .await
                     .map_err(|error| io::Error::other(format!("the proxy {}: {error}", proxy.address)))
             };
+            let direct = async { tokio::time::timeout(DIRECT_LIMIT, direct).await? };
             dial::prefer(proxied, HEAD_START, direct).await
         }
     }
@@ -32,6 +41,10 @@ pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
 
 /// The method `CONNECT` of RFC 9110.
 async fn ask(proxy: &TunnelProxy, address: &str) -> io::Result<TcpStream> {
+    let refusal = REFUSAL.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    if let Some((_, answer)) = refusal.filter(|(at, _)| at.elapsed() < LOGIN_PAUSE) {
+        return Err(io::Error::other(answer));
+    }
     let mut tcp = dial::connect(&proxy.address, TcpStream::connect).await?;
     let login = proxy
         .credentials
@@ -53,5 +66,9 @@ async fn ask(proxy: &TunnelProxy, address: &str) -> io::Result<TcpStream> {
         Some("403") => "; many proxies allow only port 443",
         _ => "",
     };
-    Err(io::Error::other(format!("it answers `{}`{hint}", hcddl_domain::text::in_cell(status, 80))))
+    let answer = format!("it answers `{}`{hint}", hcddl_domain::text::in_cell(status, 80));
+    if status.starts_with("407") {
+        *REFUSAL.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), answer.clone()));
+    }
+    Err(io::Error::other(answer))
 }
