@@ -4,12 +4,14 @@
 use super::gate::{Gate, Pass};
 use super::identity::{Authority, Identity, IdentityError, Tls};
 use super::stream::{Stream, Totals};
+use rustls::pki_types::{DnsName, ServerName};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsConnector;
 
 /// A connection with both ends proved.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -125,8 +127,36 @@ pub async fn call(address: &str, identity: &Identity) -> io::Result<Box<dyn Conn
 
 pub(super) async fn connect(address: &str, identity: &Identity, totals: &Arc<Totals>) -> io::Result<Stream> {
     let tls = Tls::new(SUBJECT, identity).map_err(io::Error::other)?;
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let asked =
+        DnsName::try_from(host.to_owned()).map_or_else(|_| tls.name_of(CONTROLLER), ServerName::DnsName);
     let calling = async {
-        Stream::plain(super::proxy::connect(address).await?, totals)?.secured(Some(&tls), CONTROLLER).await
+        let Stream { io, meter } = Stream::plain(super::proxy::connect(address).await?, totals)?;
+        let secured = TlsConnector::from(tls.client_of(CONTROLLER)).connect(asked, io).await?;
+        Ok(Stream { io: Box::new(secured), meter })
     };
     tokio::time::timeout(HANDSHAKE, calling).await?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_device_asks_for_its_host_and_accepts_only_its_controller() {
+        let (controller, device) = identities().unwrap();
+        let stranger = identities().unwrap().0;
+        for (server, is_accepted) in [(&controller, true), (&device, false), (&stranger, false)] {
+            let door = Door::open(([127, 0, 0, 1], 0).into(), server).await.unwrap();
+            let address = format!("localhost:{}", door.listener.local_addr().unwrap().port());
+            let answer = async {
+                let caller = door.accept().await;
+                let mut hello = [0; 4096];
+                caller.tcp.peek(&mut hello).await.unwrap();
+                assert!(String::from_utf8_lossy(&hello).contains("localhost"));
+                door.prove(caller).await
+            };
+            assert_eq!(tokio::join!(call(&address, &device), answer).0.is_ok(), is_accepted);
+        }
+    }
 }

@@ -4,6 +4,7 @@
 //! asked, since the devices' clocks may be wrong. Both ends of a connection show one, TLS 1.3 only.
 
 use super::ciphers;
+use super::pinned::PinnedName;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -154,6 +155,7 @@ impl fmt::Debug for Identity {
 #[derive(Clone, Debug)]
 pub(super) struct Tls {
     run: String,
+    verifier: Arc<WebPkiServerVerifier>,
     pub client: Arc<ClientConfig>,
     pub server: Arc<ServerConfig>,
 }
@@ -180,11 +182,22 @@ impl Tls {
         let roots = Arc::new(roots);
         let provider = Arc::new(ciphers::provider(has_aes));
         let unusable = |e: rustls::Error| failed("certificate and key cannot be used")(&e);
-        let client = client(&provider, &roots, &certificate, key.clone_key()).map_err(unusable)?;
+        let verifier = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone())
+            .build()
+            .map_err(|e| failed("the authority cannot be used")(&e))?;
+        let client = client(&provider, verifier.clone(), &certificate, key.clone_key()).map_err(unusable)?;
         let mut server = server(&provider, &roots, &certificate, key).map_err(unusable)?;
         // Callers say what is fastest for them; that must not be slow here.
         server.ignore_client_order = !has_aes;
-        Ok(Self { run: run.to_owned(), client: Arc::new(client), server: Arc::new(server) })
+        Ok(Self { run: run.to_owned(), verifier, client: Arc::new(client), server: Arc::new(server) })
+    }
+
+    /// A client that accepts only this node, whatever name it asks for.
+    pub fn client_of(&self, node: &str) -> Arc<ClientConfig> {
+        let mut config = ClientConfig::clone(&self.client);
+        let pinned = PinnedName { name: self.name_of(node), verifier: self.verifier.clone() };
+        config.dangerous().set_certificate_verifier(Arc::new(pinned));
+        Arc::new(config)
     }
 
     /// The name that the certificate of a node must have.
@@ -203,13 +216,10 @@ impl Tls {
 
 fn client(
     provider: &Arc<CryptoProvider>,
-    roots: &Arc<RootCertStore>,
+    verifier: Arc<WebPkiServerVerifier>,
     certificate: &CertificateDer<'static>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, rustls::Error> {
-    let verifier = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone())
-        .build()
-        .map_err(|e| rustls::Error::General(e.to_string()))?;
     let mut config = ClientConfig::builder_with_details(provider.clone(), Arc::new(NoClock))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_webpki_verifier(verifier)

@@ -20,6 +20,7 @@ mod lab;
 pub mod links;
 mod listen;
 mod meet;
+mod pinned;
 mod ports;
 mod proxy;
 pub(crate) mod route;
