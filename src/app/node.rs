@@ -55,6 +55,8 @@ pub fn join(
     let identity = token.identity();
     let served = runtime.block_on(async {
         tokio::select! {
+            // The log is followed before its first line is written.
+            biased;
             never = show_journal(cx, terms.journal()) => match never {},
             served = serve_on(&terms, address, &identity, &name, cx.interrupt()) => served,
         }

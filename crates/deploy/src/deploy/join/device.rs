@@ -1,5 +1,6 @@
 //! The device's end: waits for scripts and runs them.
 
+use super::contact::{Contact, GONE};
 use super::frame::{Frame, hear, say};
 use super::replies::Replies;
 use super::{restricted, tunnel};
@@ -22,8 +23,6 @@ use tokio::sync::mpsc::{Sender, channel};
 const REDIAL: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 /// Silence of an idle controller after which the device calls anew.
 const SILENCE: Duration = Duration::from_secs(12);
-/// A controller that had taken this device has ended.
-const GONE: io::ErrorKind = io::ErrorKind::ConnectionAborted;
 /// Between two looks at the interrupt flag.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Bytes of a stream in one frame.
@@ -84,9 +83,9 @@ pub async fn serve_on(
     let device = device.map(|device| serde_json::to_string(&device)).transpose()?;
     let process = crate::deploy::controller::random_hex(8).map_err(io::Error::other)?;
     let mut pause = REDIAL.0;
-    let mut told = std::collections::HashSet::new();
+    let mut contact = Contact::new(address, terms.journal());
     while !interrupt.load(Ordering::SeqCst) {
-        match wait_for_request(terms, address, identity, (name, &process), &interrupt).await {
+        match wait_for_request(terms, &mut contact, identity, (name, &process), &interrupt).await {
             Ok(Some((Frame::Connect(to), connection))) => {
                 pause = REDIAL.0;
                 tokio::spawn(tunnel::deliver(connection, to.port));
@@ -105,19 +104,7 @@ pub async fn serve_on(
             }
             Ok(_) => break,
             Err(error) => {
-                // A wrong token or address never mends itself; that nobody is there yet does.
-                let is_usual =
-                    [io::ErrorKind::ConnectionRefused, io::ErrorKind::TimedOut, GONE].contains(&error.kind());
-                let is_refused = !is_usual && told.insert(error.kind());
-                match is_refused {
-                    true if ![io::ErrorKind::PermissionDenied, io::ErrorKind::InvalidData]
-                        .contains(&error.kind()) =>
-                    {
-                        tracing::warn!("cannot reach {address}: {error}")
-                    }
-                    true => tracing::warn!("{address} rejected this device: {error}"),
-                    false => tracing::info!("no controller at {address}: {error}"),
-                }
+                contact.failed(&error);
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(REDIAL.1);
             }
@@ -136,19 +123,23 @@ fn consent(journal: &Journal) -> io::Result<(Lock, tempfile::NamedTempFile)> {
 /// Calls the controller and waits for a script; `None` when interrupted.
 async fn wait_for_request(
     terms: &Terms,
-    address: &str,
+    contact: &mut Contact<'_>,
     identity: &Identity,
     (name, process): (&str, &str),
     interrupt: &AtomicBool,
 ) -> io::Result<Option<(Frame, Box<dyn Connection>)>> {
+    let address = contact.address;
     let mut connection = door::call(address, identity).await?;
     let hello = if terms.own_program { Frame::Restricted } else { Frame::Hello };
     say(&mut connection, &hello(format!("{name} {process}"))).await?;
     tracing::info!("registered with {address} as `{name}`");
     loop {
         match next(&mut connection, interrupt).await.map_err(|error| io::Error::new(GONE, error))? {
-            Some(request @ (Frame::Run(_) | Frame::Connect(_))) => return Ok(Some((request, connection))),
-            Some(Frame::Alive) => {}
+            Some(request @ (Frame::Run(_) | Frame::Connect(_))) => {
+                contact.heard();
+                return Ok(Some((request, connection)));
+            }
+            Some(Frame::Alive) => contact.heard(),
             Some(Frame::Failed(why)) => return Err(io::Error::new(io::ErrorKind::PermissionDenied, why)),
             Some(_) => return Err(io::ErrorKind::InvalidData.into()),
             None => return Ok(None),

@@ -5,6 +5,7 @@
 //! device has opened the next. To everything above this is a [`Remote`](super::remote::Remote) like any other.
 
 mod access;
+mod contact;
 mod desk;
 mod device;
 mod frame;
