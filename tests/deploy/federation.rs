@@ -108,8 +108,9 @@ fn a_site_that_could_not_store_the_model_gets_it_later() {
     controller.says("sends it the model later");
     drop(controller);
     fs::remove_dir(kept.join(".part")).unwrap();
+    write(&kept.join("model.safetensors"), "");
     site.expect(0, "deploy fetch run");
-    assert!(kept.join("model.safetensors").is_file());
+    assert!(kept.join("model.safetensors").metadata().unwrap().len() > 0);
 }
 
 #[test]

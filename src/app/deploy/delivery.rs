@@ -21,7 +21,7 @@ const MODELS: &str = ".hcddl/models";
 fn keep_script(run: &str, bytes: usize) -> String {
     let dir = format!("\"$HOME\"/{MODELS}/{}", quote(run));
     format!(
-        "umask 077 && mkdir -p {dir} && cd {dir} && head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && mv .part {}",
+        "umask 077 && mkdir -p {dir} && cd {dir} && head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && sync .part && mv .part {} && sync . ..",
         file::MODEL
     )
 }

@@ -83,8 +83,8 @@ impl Journal {
     /// A script that stores its input in the folder of a run which the site took part in. Both names are quoted for the shell.
     pub(in crate::deploy) fn keep_script(run: &str, name: &str, bytes: u64) -> String {
         format!(
-            "cd \"$HOME\"/.hcddl/site/runs/{run} 2>/dev/null && [ ! -e {name} ] || exec cat >/dev/null; \
-             head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && mv .part {name} && \
+            "cd \"$HOME\"/.hcddl/site/runs/{run} 2>/dev/null && [ ! -s {name} ] || exec cat >/dev/null; \
+             head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && sync .part && mv .part {name} && sync . .. ../.. ../../*.csv && \
              echo \"$(date -u +%Y%m%dT%H%M%SZ) received $PWD/\"{name} >>../../log.txt"
         )
     }
