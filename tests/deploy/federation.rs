@@ -237,3 +237,11 @@ fn one_token_on_two_machines_is_reported() {
     second.says("in use on two machines");
     controller.says("in use on two machines");
 }
+
+#[test]
+fn a_site_without_a_place_is_named() {
+    let clinics = Clinics::new("{}");
+    let _sites = clinics.join_both();
+    let said = clinics.site.expect(0, &clinics.line("check", "--devices 2 --set topology=flat(1)"));
+    assert!(said.contains("the site `west` is left out"), "{said}");
+}

@@ -92,6 +92,14 @@ impl<'a> Target<'a> {
         let mut used: Vec<usize> = seats.iter().map(|seat| seat.host).collect();
         used.sort_unstable();
         used.dedup();
+        for (_, host) in
+            pool.iter().enumerate().filter(|(at, _)| session.plan.reads_local_data() && !used.contains(at))
+        {
+            if !is_written || data_dirs.contains_key(&host.name) {
+                let places = session.plan.learning.shards;
+                cx.warn(&format!("the site `{}` is left out, because `topology` has places for {places}; enlarge it, or choose the sites in `deploy.placement`", host.name));
+            }
+        }
         let place = |seat: Seat| {
             let host = used.binary_search(&seat.host).expect("every used host is there");
             Seat { host, ..seat }
