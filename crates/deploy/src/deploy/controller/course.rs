@@ -129,6 +129,14 @@ impl Course {
         } else if self.root_host.is_some_and(|host| self.states[host].over) {
             // Its supervisor was gone before it said a word: without the root the others never end.
             return Some(End::RootLost("its host lost it".to_owned()));
+        } else if self.root.is_none() {
+            // Peers have no root, so the last that can be heard stands in for it.
+            let has_finished = |host: &HostState| {
+                host.status.as_ref().is_some_and(|status| status.ended == Some(Ended::Finished))
+            };
+            let is_over = self.states.iter().any(has_finished)
+                && self.states.iter().all(|host| host.over || host.problem.is_some());
+            self.root_ended = self.root_ended.or(Some(now)).filter(|_| is_over);
         }
         // Who is held by a signal will not end by itself.
         let wait = if only_paused(&self.states) { AFTER_ROOT_PAUSED } else { AFTER_ROOT };
@@ -232,6 +240,19 @@ mod tests {
         assert_eq!(course.end(at(101), false), None);
         assert_eq!(course.end(at(116), false), None);
         assert_eq!(course.end(at(117), false), Some(End::Finished));
+    }
+
+    #[test]
+    fn peers_that_have_finished_wait_for_a_slow_one_but_not_for_a_lost_one() {
+        let mut course = Course::new(&Record { root: None, ..record() });
+        course.take(
+            0,
+            Update::Status(Box::new(AgentStatus { ended: Some(Ended::Finished), ..AgentStatus::default() })),
+        );
+        course.take(1, status("worker1", None));
+        assert_eq!([0, 100].map(|now| course.end(at(now), false)), [None, None]);
+        course.take(1, Update::Lost("unplugged".to_owned()));
+        assert_eq!([101, 117].map(|now| course.end(at(now), false)), [None, Some(End::Finished)]);
     }
 
     #[test]
