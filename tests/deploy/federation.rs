@@ -75,7 +75,10 @@ fn sites_keep_the_model_and_a_second_run_starts_from_it() {
     east.says("not connected: no controller listens");
     assert!(site.expect(0, &clinics.line("check", "")).contains("controller  global"));
     east.says("connected to 127.0.0.1");
-    assert!(site.expect(0, &clinics.line("run", "--devices 2 --out run")).contains("50 %"));
+    assert!(
+        site.expect(0, &clinics.line("run", r"--devices 2 --out run --set dataset.missing=[\N,(/min)]"))
+            .contains("50 %")
+    );
     for text in
         ["predict `state` from `pulse`, `ward`", "worker1 trains `softmax` for 3 rounds", "scores.json"]
     {

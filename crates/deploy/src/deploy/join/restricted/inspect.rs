@@ -15,6 +15,26 @@ const SCENARIO: &str = "scenario.yml";
 const EXTENSIONS: [&str; 11] =
     ["json", "yml", "pem", "key", "bin", "txt", "log", "csv", "safetensors", "fingerprint", "jinja"];
 
+/// The options of a table that name its columns and cells, such as `pulse (/min)`. None is opened as a file.
+const CELL_OPTIONS: [&str; 16] = [
+    "label",
+    "target",
+    "forecast",
+    "time",
+    "group",
+    "owner",
+    "sensor",
+    "value",
+    "skip",
+    "columns",
+    "schema",
+    "missing",
+    "classes",
+    "positive",
+    "relabel",
+    "separator",
+];
+
 type Files = BTreeMap<String, Vec<u8>>;
 
 /// Checks an archive and packs its content anew, so that `tar` never sees the controller's bytes.
@@ -102,6 +122,9 @@ fn check_data(
         scenario.get_mut("model").filter(|model| model["name"] == "pretrained")
     {
         model.remove("from");
+    }
+    if let Some(Value::Object(table)) = scenario.get_mut("data").filter(|data| data["name"] == "table") {
+        table.retain(|key, _| !CELL_OPTIONS.contains(&key.as_str()));
     }
     if own.is_none() && !deployment.settings.data_local {
         scenario.remove("data");
