@@ -62,6 +62,15 @@ fn a_budget_that_is_too_small_is_refused_or_announced() {
         false,
         &["allows no commit", "raise the budget"],
     );
+    let buffered = [
+        "sim",
+        "s.yml",
+        "--out=buffered",
+        "--set=tiers.global.policy=fedbuff(6)",
+        "--set=training.local.steps=1",
+    ];
+    farms.run(&buffered, true, &["one that trains more often ends the run"]);
+    assert!(farms.json("buffered/summary.json")["commits"].as_u64() >= Some(28));
     let noise = "--set=training.privacy.noise=1.4";
     let commits = &farms.train("sim", "short", &[noise])["commits"];
     farms.run(&["check", "s.yml", noise], true, &[&format!("has done {commits} of up to 30 jobs")]);

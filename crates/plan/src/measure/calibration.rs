@@ -15,8 +15,10 @@ static KNOWN: Mutex<BTreeMap<[u64; 6], Option<f64>>> = Mutex::new(BTreeMap::new(
 fn planned_jobs(plan: &Plan, node: NodeId, rounds: u64) -> u64 {
     let servers =
         std::iter::successors(plan.nodes[node.index()].parent, |server| plan.nodes[server.index()].parent);
+    let updates =
+        servers.clone().filter_map(|server| plan.extension().updates_per_commit.get(&server).copied());
     let uplinks = servers.filter_map(|server| plan.tiers[plan.nodes[server.index()].role.tier()?].uplink);
-    uplinks.fold(rounds, |jobs, uplink| match uplink.push {
+    uplinks.fold(updates.fold(rounds, u64::saturating_mul), |jobs, uplink| match uplink.push {
         Push::Every(commits) => jobs.saturating_mul(commits),
         Push::OnRequest => jobs,
     })

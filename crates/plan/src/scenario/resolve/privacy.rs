@@ -8,6 +8,7 @@ use crate::measure::history;
 use crate::measure::privacy::adds_noise;
 use crate::plan::privacy::{InitialData, InitialModel, SiteScores};
 use crate::plan::{NoiseMode, Plan};
+use hcddl_domain::NodeId;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_learn::privacy::Privacy;
@@ -30,9 +31,27 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     let calibrates =
         cx.source.leaves_noise_open(cx.file) && !cx.source.behaviour.has(Legacy::UncalibratedNoise);
     plan.evaluation.privacy.calibrated_rounds = plan.stop.rounds.filter(|_| calibrates);
+    plan_updates(cx, plan)?;
     plan.evaluation.privacy.site_scores = site_scores(cx, plan)?;
     plan.evaluation.extension.initial_model = initial_model(cx, plan);
     cx.warnings.extend(history::warning(plan));
+    Ok(())
+}
+
+fn plan_updates(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+    if plan.learning.rule.privacy.is_none_or(|privacy| privacy.epsilon.is_none()) {
+        return Ok(());
+    }
+    for (id, node) in (0..).map(NodeId).zip(&plan.nodes) {
+        let Some(tier) = node.role.tier() else { continue };
+        let clients = node.children.len().max(1);
+        let updates =
+            cx.rebuild(&cx.registry.policies, &plan.tiers[tier].policy, "tiers")?.policy.updates(clients);
+        plan.evaluation.extension.updates_per_commit.insert(id, updates.div_ceil(clients).max(1) as u64);
+    }
+    if plan.privacy().calibrated_rounds.is_some() && !plan.extension().is_synchronous {
+        cx.warnings.push("the noise is calibrated for clients that join every commit; under this policy, one that trains more often ends the run at its privacy budget, and the others leave some".to_owned());
+    }
     Ok(())
 }
 
