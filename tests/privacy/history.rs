@@ -70,3 +70,16 @@ fn a_model_without_a_history_adds_its_epsilon_and_delta() {
     }
     assert_eq!(farms.json("added/summary.json")["privacy"]["epsilon"]["delta"], 2e-5);
 }
+
+#[test]
+fn a_continued_simulation_draws_new_noise() {
+    let farms = folder(&SCENARIO.replace("noise: 2", "noise: 10000"));
+    let variance = |out: &str, flags: &[&str]| -> f32 {
+        farms.train("sim", out, flags);
+        let bytes = std::fs::read(farms.path(out).join("model.safetensors")).unwrap();
+        bytes.rchunks(4).take(650).map(|value| f32::from_le_bytes(value.try_into().unwrap()).powi(2)).sum()
+    };
+    let first = variance("first", &[]);
+    // The same noise twice would give 4.
+    assert!((1.6..2.4).contains(&(variance("second", &["--from=first"]) / first)));
+}

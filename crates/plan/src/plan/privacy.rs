@@ -75,6 +75,18 @@ impl Plan {
         self.learning.rule.privacy?.epsilon.map(|_| evaluations)
     }
 
+    /// The runs with DP-SGD that the initial model records. With the same seeds, this one would repeat their noise.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn private_ancestors(&self) -> u64 {
+        let history = self
+            .extension()
+            .initial_model
+            .as_ref()
+            .and_then(|model| model.privacy["epsilon"]["history"].as_array());
+        history.map_or(0, |runs| runs.len() as u64)
+    }
+
     /// Whether a deployed node that trains uses secret randomness whatever its learner says.
     #[doc(hidden)]
     #[must_use]

@@ -58,6 +58,7 @@ pub struct Tools {
     pub(super) noise: BTreeMap<NodeId, NoiseSource>,
     /// The noise multipliers that were calibrated to a budget.
     multipliers: Arc<BTreeMap<NodeId, f64>>,
+    private_ancestors: u64,
     /// Whether `noise` applies whatever the learner says.
     trains_secretly: bool,
     pub evaluator: Evaluator,
@@ -103,6 +104,7 @@ impl Tools {
             timing_only: plan.timing_only,
             host: registry.host.clone(),
             noise: BTreeMap::new(),
+            private_ancestors: plan.private_ancestors(),
             trains_secretly: plan.trains_secretly(),
         })
     }
@@ -123,7 +125,8 @@ impl Tools {
     /// The learner and a node's noise, if that is not the plan's multiplier on the plain seeds.
     fn private_training(&self, node: NodeId) -> Option<(&dyn PrivateTraining, Noise)> {
         let multiplier = self.multipliers.get(&node).copied();
-        let source = self.noise.get(&node).cloned().or(multiplier.map(|_| NoiseSource::default()))?;
+        let seeded = (multiplier.is_some() || self.private_ancestors > 0).then(NoiseSource::default);
+        let source = self.noise.get(&node).cloned().or(seeded)?.repeated(self.private_ancestors);
         let learner = self.learner.capabilities().private_training?;
         (self.trains_secretly || learner.adds_own_noise()).then_some((learner, Noise { source, multiplier }))
     }
