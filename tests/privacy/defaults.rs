@@ -85,6 +85,12 @@ fn init_writes_a_private_scenario_that_finds_the_rare_class() {
     assert!(multipliers(&summary)[0] > 1.5 * multipliers(&summary)[1], "the small site needs more noise");
     assert!(summary["privacy"]["epsilon"]["public"].to_string().contains("drafted from the data"));
     assert!((0.85..0.95).contains(&summary["evaluation"]["trivial"]["accuracy"].as_f64().unwrap()));
+    write(&farms.path("site.yml"), "budget: {epsilon: 1, delta: 1e-5, group: patient_id}");
+    farms.run(
+        &["node", "--preview=s.yml", "--data-dir=clinics/east", "--policy=site.yml"],
+        true,
+        &["ends or refuses the run at 1"],
+    );
     write(&farms.path("new.csv"), "pulse;ward\n65,0;no\n83,0;no\n");
     let said = farms.run(&["predict", "run", "new.csv"], true, &[]);
     assert_eq!(

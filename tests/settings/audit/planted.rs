@@ -186,14 +186,14 @@ fn an_owner_previews_what_would_leave() {
     write(&room.path("data/train.csv"), rows(Data::Table, 20, Some(187)));
     write(&room.path("data/test.csv"), rows(Data::Table, 3, None));
     write(&room.path("s.yml"), scenario(Data::Table, 0).to_string());
-    write(&room.path("policy.yml"), "group: person\ncolumns: [ward, Pulse, state]");
+    write(&room.path("policy.yml"), "group: person\ncolumns: [ward, Pulse, dose, state]");
     let preview = "node --preview s.yml --data-dir data --policy policy.yml";
     let said = room.expect(0, preview);
     for line in [
         r#"categories of ward: [["ward0",180],["ward1",200]]; support 9 or more; 1 withheld"#,
         "`Pulse`, which matches no column",
         "scores of test samples: 1 withheld",
-        "model updates from ward: without secure aggregation",
+        "model updates from at most dose, state, ward: without secure aggregation",
     ] {
         assert!(said.contains(line), "{said}");
     }

@@ -201,6 +201,19 @@ impl TableData {
         markers.chain(shared).chain(rotated).map(|text| train.file.about(&text)).collect()
     }
 
+    /// The columns that an agreement with other sites may use, whatever their values are here.
+    #[doc(hidden)]
+    pub fn offered_columns(&self) -> impl Iterator<Item = &String> {
+        self.parts[0]
+            .file
+            .header
+            .names
+            .iter()
+            .zip(&self.profiles)
+            .filter(|(_, profile)| profile.is_some())
+            .map(|(name, _)| name)
+    }
+
     pub(super) fn snapshot(&self) -> Snapshot {
         let extents =
             |part: usize| self.parts.get(part).map(|part| part.file.extents.clone()).unwrap_or_default();

@@ -8,6 +8,7 @@ use hcddl_plan::measure::privacy::Usage;
 use hcddl_plan::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
+use std::path::Path;
 
 const FILE: &str = "ledger.json";
 const FORMAT: u64 = 1;
@@ -30,7 +31,36 @@ struct Entry {
     evaluation_precision: f64,
 }
 
+impl Policy {
+    /// The site's budget and what its ledger holds, in words.
+    pub(in crate::deploy) fn standing(&self) -> Option<String> {
+        let budget = self.budget.as_ref()?;
+        Some(match Ledger::read(&Journal::at_home().dir().join(FILE)) {
+            Ok(ledger) => {
+                let spent = if ledger.runs.is_empty() {
+                    0.0
+                } else {
+                    Ledger { delta: budget.delta, ..ledger }.epsilon(0.0)
+                };
+                format!(
+                    "this site has spent an epsilon of {spent:.3}, and ends or refuses the run at {}",
+                    budget.epsilon
+                )
+            }
+            Err(error) => format!("{error:#}"),
+        })
+    }
+}
+
 impl Ledger {
+    fn read(path: &Path) -> anyhow::Result<Self> {
+        match std::fs::read(path).and_then(|bytes| Ok(versioned::from_json(path, &bytes, FORMAT)?)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
+            read => read
+                .with_context(|| format!("cannot read the site's ledger `{}`; restore it", path.display())),
+        }
+    }
+
     fn add(&mut self, new: Entry) {
         let is_alike = |own: &Entry| {
             new.steps == 0
@@ -68,13 +98,7 @@ impl Charge<'_> {
             return Ok(None);
         };
         let (_lock, path) = (Lock::take(journal.dir())?, journal.dir().join(FILE));
-        let mut ledger: Ledger = match std::fs::read(&path)
-            .and_then(|bytes| Ok(versioned::from_json(&path, &bytes, FORMAT)?))
-        {
-            Err(error) if error.kind() == ErrorKind::NotFound => Ledger::default(),
-            read => read
-                .with_context(|| format!("cannot read the site's ledger `{}`; restore it", path.display()))?,
-        };
+        let mut ledger = Ledger::read(&path)?;
         let (budget, scores) =
             (Policy::of_process().and_then(|policy| policy.budget.as_ref()), self.plan.privacy().site_scores);
         ledger.delta = budget.map_or(privacy.delta, |budget| budget.delta);

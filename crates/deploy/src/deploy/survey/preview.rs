@@ -7,10 +7,11 @@ use hcddl_domain::{Choice, NodeId, OptionError};
 use hcddl_learn::data::DataSet;
 use hcddl_learn::data::table::Refusal;
 use hcddl_learn::disclosure::{Entry, Gate, Log, Statistic, Topic};
-use hcddl_learn::sites::{SiteReader, Support, name_of};
+use hcddl_learn::sites::{Site, SiteReader, Support, name_of};
 use hcddl_plan::measure::evaluation::{clients, evaluates};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
@@ -69,7 +70,8 @@ pub fn preview(
         if evaluates(plan, &registry.metrics) {
             scores(plan, &samples, &limits.gate);
         }
-        _ = lines.send(updates(plan, node, &samples, &limits.gate));
+        _ = lines.send(updates(plan, node, &inputs(&site, &samples), &limits.gate));
+        policy.standing().into_iter().for_each(|text| _ = lines.send(format!("budget: {text}")));
         Ok(())
     };
     let result = rehearse();
@@ -95,12 +97,20 @@ fn scores(plan: &Plan, data: &DataSet, gate: &Gate) {
     }
 }
 
-fn updates(plan: &Plan, node: NodeId, data: &DataSet, gate: &Gate) -> String {
+/// A column that seems constant here is still used if it varies at another site.
+fn inputs(site: &Site, data: &DataSet) -> String {
+    let (Site::Table(table), Some(schema)) = (site, data.table_schema()) else {
+        return "all training samples".to_owned();
+    };
+    let outputs = schema.label.iter().chain(schema.targets.iter().map(|target| &target.name));
+    let names =
+        schema.features.iter().map(|feature| &feature.name).chain(outputs).chain(table.offered_columns());
+    format!("at most {}", Vec::from_iter(names.map(String::as_str).collect::<BTreeSet<_>>()).join(", "))
+}
+
+fn updates(plan: &Plan, node: NodeId, inputs: &str, gate: &Gate) -> String {
     let tier = plan.nodes[node.index()].parent.and_then(|parent| plan.nodes[parent.index()].role.tier());
     let masks = if tier.is_some_and(|tier| plan.tiers[tier].secure.is_some()) { "with" } else { "without" };
-    let inputs = data.table_schema().map_or("all training samples".to_owned(), |schema| {
-        Vec::from_iter(schema.features.iter().map(|feature| feature.name.as_str())).join(", ")
-    });
     let noise = match plan.learning.rule.privacy.map(|privacy| privacy.epsilon) {
         Some(Some(epsilon)) => format!("with DP-SGD up to epsilon {epsilon}"),
         Some(None) => "with DP-SGD and no budget".to_owned(),
