@@ -248,3 +248,15 @@ fn a_site_without_a_place_is_named() {
     let said = clinics.site.expect(0, &clinics.line("check", "--devices 2 --set topology=flat(1)"));
     assert!(said.contains("the site `west` is left out"), "{said}");
 }
+
+#[test]
+fn a_detached_run_restarts_a_site_that_returns() {
+    let clinics = Clinics::new("{}");
+    let [_east, west] = clinics.join_both();
+    clinics.site.expect(0, &clinics.line("run", &format!("--devices 2 --detach --out run {ENDLESS}")));
+    clinics.trains("west");
+    west.interrupt();
+    clinics.trains("east");
+    let _west = clinics.join("west", "--own-program");
+    clinics.trains("west");
+}

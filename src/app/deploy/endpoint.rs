@@ -1,10 +1,11 @@
-//! Keeps the registration endpoint of a detached run open, in a process of its own. It passes streams on and applies
-//! revocations, until the run ends or a controller takes over.
+//! Keeps the registration endpoint of a detached run open, in a process of its own. It passes streams on, restarts
+//! hosts and applies revocations, until the run ends or a controller takes over.
 
 use super::reach::{RELAY, Reach};
 use super::upkeep::Upkeep;
 use super::{Connection, block_on, known};
 use crate::app::Context;
+use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::controller::{Following, Mode};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -46,8 +47,11 @@ pub fn serve(cx: &Context<'_>, dir: &Path) -> anyhow::Result<()> {
     let serving = async {
         let record = &known::read(dir)?;
         let reach = &Reach::of_run(cx, &Connection::default(), dir, record).await?;
-        let (fleet, mut following) =
-            (&reach.connect(record.pool()).await?, Following::new(record, Mode::Watch));
+        // Whether a peer can return depends on its algorithm, whose code this process may lack.
+        let restarts = Deployment::read(dir)?.settings.restarts;
+        let mode =
+            if restarts > 0 && record.root.is_some() { Mode::Control { restarts } } else { Mode::Watch };
+        let (fleet, mut following) = (&reach.connect(record.pool()).await?, Following::new(record, mode));
         for index in (0..record.hosts.len()).filter(|index| !record.hosts[*index].is_vacant()) {
             following.attach(fleet, record, index, reach.link(fleet, index));
         }
