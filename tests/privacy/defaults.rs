@@ -121,3 +121,18 @@ fn noise_reaches_no_target() {
         assert_eq!(summary["time_to_target_s"], Value::Null, "{rows}");
     }
 }
+
+#[test]
+fn a_search_keeps_the_noise_whatever_rounds_it_tries() {
+    let farms = folder(BUDGET);
+    let tune = [
+        "tune",
+        "s.yml",
+        "--out=out",
+        "--budget=300steps",
+        "--candidates=2",
+        "--set=training.target_accuracy=0.99",
+    ];
+    farms.run(&tune, false, &["has the noise multiplier 1.63"]);
+    assert!(std::fs::read_to_string(farms.path("out/scenario.yml")).unwrap().contains("noise: 1.63"));
+}

@@ -11,7 +11,6 @@ use hcddl_domain::math;
 use hcddl_files::lock::Lock;
 use hcddl_plan::measure::outcome::TimeSplit;
 use hcddl_plan::release;
-use hcddl_sim::study::dir::default_dir;
 use hcddl_sim::study::trial::Trial;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -198,8 +197,7 @@ pub struct Store {
 
 impl Store {
     pub fn open(task: &Task<'_>, space: &Space, options: &TuneOptions) -> anyhow::Result<(Self, State)> {
-        let dir =
-            options.out.clone().unwrap_or_else(|| default_dir(&format!("{}-tune", task.plan.name), None));
+        let dir = super::task::directory(&task.plan, options);
         let refuse = |problem: &str| {
             Usage(format!("`{}` {problem}; name another directory with --out", dir.display()))
         };

@@ -8,6 +8,8 @@ use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, OptionError};
+use hcddl_learn::Learner;
+use hcddl_plan::measure::calibration::multiplier;
 use hcddl_plan::measure::evaluation::clients;
 use hcddl_plan::plan::{LocalWork, NodePlan, Plan, Target, TierPlan};
 use hcddl_plan::registry::Registry;
@@ -15,10 +17,11 @@ use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Source, Written};
 use hcddl_protocol::policy::Composition;
 use hcddl_runtime::record::provenance::{Fingerprints, fingerprints};
+use hcddl_sim::study::dir::default_dir;
 use serde_json::{Map, Value, json};
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 /// The fraction of the training samples that is held out, unless the data have a validation set.
@@ -52,7 +55,7 @@ pub struct Task<'a> {
 
 impl<'a> Task<'a> {
     pub fn load(cx: &Context<'a>, options: &TuneOptions) -> anyhow::Result<Self> {
-        let overrides = Overrides {
+        let mut overrides = Overrides {
             sets: options.sets.clone(),
             data_dir: options.data_dir.clone(),
             ..Overrides::default()
@@ -78,7 +81,12 @@ impl<'a> Task<'a> {
             )
             .into());
         }
-        let text = session.effective()?;
+        let mut text = session.effective()?;
+        if let Some(noise) = fixed_noise(&session.plan, learner.as_ref(), options) {
+            cx.note("privacy", &format!("every setting of this search has the noise multiplier {noise}"));
+            overrides.sets.push(format!("training.privacy.noise={noise}"));
+            text = session::load(&options.scenario, &overrides, cx)?.effective()?;
+        }
         let scenario = Source::read("scenario", &text)?.1;
         let (written, plan) = resolve(&scenario, cx.registry)?;
         let mut split_data = None;
@@ -185,6 +193,21 @@ impl<'a> Task<'a> {
         let (row, choice) = self.registry.policies.resolve(policy).ok()?;
         (row.build)(&choice, self.registry).ok()
     }
+}
+
+pub(super) fn directory(plan: &Plan, options: &TuneOptions) -> PathBuf {
+    options.out.clone().unwrap_or_else(|| default_dir(&format!("{}-tune", plan.name), None))
+}
+
+/// A search changes the number of rounds, and calibrated noise would follow. So it takes the largest of the scenario's, or that
+/// with which it began.
+fn fixed_noise(plan: &Plan, learner: &dyn Learner, options: &TuneOptions) -> Option<f64> {
+    let stored = || {
+        let text = std::fs::read_to_string(directory(plan, options).join("scenario.yml")).ok()?;
+        Source::read("scenario", &text).ok()?.1["training"]["privacy"]["noise"].as_f64()
+    };
+    let largest = clients(plan).filter_map(|node| multiplier(plan, learner, node)).reduce(f64::max)?;
+    Some(stored().unwrap_or((1000.0 * largest).ceil() / 1000.0))
 }
 
 /// The key, the reason and the next step, if a scenario cannot be tuned.

@@ -75,7 +75,10 @@ impl Source {
 
     /// A program may have set the noise since the scenario was read.
     pub(super) fn leaves_noise_open(&self, file: &ScenarioFile) -> bool {
-        self.omits_noise && file.training.privacy.is_some_and(|own| own.noise == Privacy::default().noise)
+        let has_rounds = file.training.rounds.is_some() || file.training.max_time.is_none();
+        self.omits_noise
+            && has_rounds
+            && file.training.privacy.is_some_and(|own| own.noise == Privacy::default().noise)
     }
 
     pub(super) fn added(&self) -> AddedKeys {
