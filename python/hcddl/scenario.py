@@ -19,6 +19,9 @@ class Seeds(TypedDict, total=False):
     """Seed for the initial weights. Default: `seed`."""
     interleaving: Union[int, None]
     """Seed for event timing: latency, jitter, loss and client sampling. Default: `seed`."""
+    hardware: Union[int, None]
+    """Seed for the cluster itself: device speeds, listed devices, sites of a matrix and random stragglers.
+    Default: the interleaving seed."""
 
 
 class Local(TypedDict, total=False):
@@ -54,7 +57,8 @@ class Privacy(TypedDict, total=False):
     """Alias of `max_grad_norm`."""
     noise_multiplier: float
     """Noise multiplier (sigma): the standard deviation of the noise on the gradient sum, divided by `clip`.
-    Alias: `noise`."""
+    With `epsilon` and a number of rounds, the default is the least that lets each node finish them. Alias:
+    `noise`."""
     noise: float
     """Alias of `noise_multiplier`."""
     delta: float
@@ -149,12 +153,16 @@ class Training(TypedDict, total=False):
     target: Union[Target, None]
     """Ends the run when any metric reaches a bound, as in `{metric: mae, at_most: 3}`. It replaces
     `target_accuracy`."""
+    init_data: Union[str, None]
+    """Under differential privacy, what the model of `init_from` was trained on. `--from` resets it."""
 
 
 class Evaluation(TypedDict, total=False):
     """Metrics and evaluation frequency."""
-    every: int
-    """Commits of the global server (or peer rounds) between evaluations; 0 disables periodic evaluation."""
+    every: Union[Union[int, str], None]
+    """The distance between evaluations: commits of the global server (or peer rounds), a duration such as
+    `30s`, or a growth of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic
+    evaluation. Studies default to a growth."""
     at_start: bool
     """Whether the untrained model is evaluated too."""
     metrics: list[str]
@@ -334,7 +342,8 @@ class Matrix(TypedDict, total=False):
     """Whether latencies are round-trip times, which are halved. Required unless the header says `rtt` or
     `latency`."""
     by: Union[str, None]
-    """How nodes that are not in `assign` are mapped to sites. Default: `order`, if there are enough sites."""
+    """How nodes that are not in `assign` are mapped to sites. Default: workers stay on the LAN of a server
+    that is assigned, and other nodes take the sites in `order`."""
     assign: dict[str, Any]
     """Sites of individual nodes, by name or by index from 0."""
     names: list[str]
@@ -429,13 +438,13 @@ class ListedDevice(TypedDict, total=False):
 class DeviceList(TypedDict, total=False):
     """A FedScale-style device list, with one device per worker or peer."""
     file: Union[str, None]
-    """A CSV file with a header, or a JSON list or map of records, relative to the scenario. Fields:
-    `device_id`; `compute_ms` (per sample, FedScale's `computation`) or `gflops`; `bandwidth_kbps` (FedScale's
-    `communication`), `rate_mbit`, `up_mbit` or `down_mbit`."""
+    """A CSV file with a header, a JSON list or map of records, or FedScale's pickle, relative to the
+    scenario. Fields: `device_id`; `compute_ms` (per sample, FedScale's `computation`) or `gflops`;
+    `bandwidth_kbps` (FedScale's `communication`), `rate_mbit`, `up_mbit` or `down_mbit`."""
     devices: list[ListedDevice]
     """An inline list of devices."""
     by: Union[str, None]
-    """How devices are assigned: in `order` (the default), or at `random` with the interleaving seed, without
+    """How devices are assigned: in `order` (the default), or at `random` with the hardware seed, without
     replacement until all are used."""
 
 
@@ -558,7 +567,7 @@ class Injection(_Injection, total=False):
     where: Union[str, list[str]]
     """The target: `all`, `lan` (links to workers and peers), `wan` (links between servers), a node (its
     links, or the node itself for `slow_down`), `random(n)` (n workers or peers, sampled once with the
-    interleaving seed), or a link as `[a, b]`."""
+    hardware seed), or a link as `[a, b]`."""
     direction: Union[str, None]
     """Apply only to messages going `up` (towards the root, or from the first peer of a link to the second) or
     `down`. Default: both."""
@@ -610,8 +619,7 @@ class TraceRecord(TypedDict, total=False):
     down: Union[Union[str, float], None]
     """Download bandwidth. Simulation only."""
     latency: Union[Union[str, float], None]
-    """One-way latency of all links of the nodes, also injected in deployments. It delays messages; the ramp-
-    up of transfers still follows the link's own latency."""
+    """One-way latency of all links of the nodes, also injected in deployments."""
     available: Union[bool, None]
     """Whether the nodes are available. Simulation only."""
 
@@ -632,11 +640,14 @@ class Trace(_Trace, total=False):
     """Alias of `link`."""
     csv: Union[str, None]
     """A CSV file, relative to the scenario. It needs an increasing `time_s` column and at least one of
-    `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down)."""
+    `rate_mbit`, `up_mbit`, `down_mbit`, `latency_ms`, `rtt_ms` and `available` (or `state`: 0, 1, up, down).
+    A column `client` gives each node its own records. The output of `ping`, a Mahimahi trace and FedScale's
+    availability pickle are read too."""
     records: list[TraceRecord]
     """Inline records. Each applies until the next, and the trace has no effect before the first."""
     repeat: bool
-    """Restart the trace at the time of its last record."""
+    """Restart the trace at the time of its last record. Files of Mahimahi and FedScale repeat unless this is
+    `false`."""
     random_start: bool
     """Start each node at a random offset in a repeating trace, sampled with the interleaving seed."""
     bandwidth: Union[Choice, None]
