@@ -200,4 +200,9 @@ fn an_owner_previews_what_would_leave() {
     assert!(!said.contains(NAME) && !room.path("home/.hcddl").exists());
     write(&room.path("policy.yml"), "group: patient");
     assert!(room.expect(2, preview).contains("rule `group`: its file has no column `patient`"));
+    let mut peers = scenario(Data::Table, 1);
+    peers["evaluation"] = json!({"metrics": ["backdoor"]});
+    write(&room.path("s.yml"), peers.to_string());
+    let said = room.expect(2, preview);
+    assert!(said.contains("rule `min_count`: a peer cannot count"), "{said}");
 }

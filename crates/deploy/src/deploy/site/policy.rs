@@ -215,6 +215,10 @@ impl Policy {
             "the scores need an `evaluation.noise_multiplier` above 0",
         )?;
         self.check_unit(plan)?;
+        let scores_backdoor =
+            plan.peers.is_some() && plan.evaluation.metrics.iter().any(|name| name == "backdoor");
+        let why = "a peer cannot count the people behind the metric `backdoor`; remove it";
+        Refusal::unless(!scores_backdoor || self.min_count == 1, "min_count", why)?;
         let threshold = (plan.extension().selection.threshold.is_some()
             || ["forecast", "anomalies"].iter().any(|key| plan.learning.data.options.contains_key(*key)))
         .then_some("auroc");
