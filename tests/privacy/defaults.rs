@@ -136,3 +136,12 @@ fn a_search_keeps_the_noise_whatever_rounds_it_tries() {
     farms.run(&tune, false, &["has the noise multiplier 1.63"]);
     assert!(std::fs::read_to_string(farms.path("out/scenario.yml")).unwrap().contains("noise: 1.63"));
 }
+
+#[test]
+fn an_asynchronous_tree_keeps_its_budget_for_all_commits() {
+    let farms = folder(
+        "topology: {name: tree, fanout: [2, 2]}\nmodel: softmax\ninjections: [{where: global, add: 50ms}]\n\
+        training: {rounds: 30, local: {steps: 2}, privacy: {epsilon: 3}}\ntiers: {global: {policy: fedasync}, local: {policy: fedasync}}",
+    );
+    assert_eq!(farms.train("sim", "run", &[])["commits"], 30);
+}

@@ -67,7 +67,8 @@ pub struct UplinkFile {
     /// `model`. Default: `gradient` if its clients send gradients, unless it has an `optimizer` or the parent's
     /// policy optimises deltas (`fedadam`); `model` if the parent's policy mixes models (`fedasync`); else `delta`.
     pub send: Option<UpdateKind>,
-    /// Whether clients wait until the parent has answered a push. Default: true for round-based policies.
+    /// Whether clients wait until the parent has answered a push. Default: true for round-based policies, and where the
+    /// privacy noise follows from a budget.
     pub wait: Option<bool>,
     /// Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server continues
     /// and merges its commits into the next push. Default: 1.

@@ -28,14 +28,18 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     }
     let asks_for_secrecy = cx.source.has("deploy.noise") && plan.deploy.settings.noise == NoiseMode::Secret;
     plan.evaluation.privacy.has_secret_generators = asks_for_secrecy && plan.learning.learner.is_some();
-    let calibrates =
-        cx.source.leaves_noise_open(cx.file) && !cx.source.behaviour.has(Legacy::UncalibratedNoise);
-    plan.evaluation.privacy.calibrated_rounds = plan.stop.rounds.filter(|_| calibrates);
+
+    plan.evaluation.privacy.calibrated_rounds = plan.stop.rounds.filter(|_| calibrates(cx));
     plan_updates(cx, plan)?;
     plan.evaluation.privacy.site_scores = site_scores(cx, plan)?;
     plan.evaluation.extension.initial_model = initial_model(cx, plan);
     cx.warnings.extend(history::warning(plan));
     Ok(())
+}
+
+/// Whether the noise follows from the budget.
+pub(super) fn calibrates(cx: &Resolver<'_>) -> bool {
+    cx.source.leaves_noise_open(cx.file) && !cx.source.behaviour.has(Legacy::UncalibratedNoise)
 }
 
 fn plan_updates(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {

@@ -309,7 +309,9 @@ impl Written {
         } else {
             Push::Every(1)
         });
-        let (wait, window) = (self.wait.unwrap_or(rounds), self.window.unwrap_or(WINDOW));
+        // Clients that trained on while a push travels would spend the budget of later commits.
+        let wait = self.wait.unwrap_or(rounds || push != Push::OnRequest && super::privacy::calibrates(cx));
+        let window = self.window.unwrap_or(WINDOW);
         if above.rounds && window > 1 && window != UplinkPlan::UNBOUNDED {
             let path = self.path("uplink.window");
             let message =
