@@ -114,6 +114,12 @@ fn a_site_that_could_not_store_the_model_gets_it_later() {
     write(&kept.join("model.safetensors"), "");
     site.expect(0, "deploy fetch run");
     assert!(kept.join("model.safetensors").metadata().unwrap().len() > 0);
+    write(&kept.join("model.safetensors"), "damaged on the card");
+    site.expect(0, "deploy fetch run");
+    assert_eq!(
+        fs::read(kept.join("model.safetensors")).unwrap(),
+        fs::read(site.path("run/model.safetensors")).unwrap()
+    );
 }
 
 #[test]

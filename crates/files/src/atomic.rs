@@ -18,8 +18,7 @@ impl Replacement {
     /// # Errors
     /// When it cannot be made.
     pub fn create(path: &Path) -> io::Result<Self> {
-        let name = path.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
-        let partial = path.with_file_name(format!(".{}.part", name.to_string_lossy()));
+        let partial = partial_path(path)?;
         let file = File::create(&partial)?;
         Ok(Self { path: path.to_owned(), partial, file })
     }
@@ -71,7 +70,34 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     file.keep()
 }
 
-/// As [`replace`], for what is written again soon: after a power cut it may be the old file, but never half of one.
+/// As [`replace`], for a file that only its owner may read.
+#[doc(hidden)]
+#[cfg(unix)]
+pub fn replace_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    use std::os::unix::fs::OpenOptionsExt;
+    let partial = partial_path(path)?;
+    let _ = fs::remove_file(&partial);
+    let file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
+    let mut file = Replacement { path: path.to_owned(), partial, file };
+    file.write_all(bytes)?;
+    file.keep()
+}
+
+fn partial_path(path: &Path) -> io::Result<PathBuf> {
+    let name = path.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
+    Ok(path.with_file_name(format!(".{}.part", name.to_string_lossy())))
+}
+
+/// Moves a whole file, durably.
+#[doc(hidden)]
+pub fn move_file(from: &Path, to: &Path) -> io::Result<()> {
+    File::open(from)?.sync_all()?;
+    fs::rename(from, to)?;
+    to.parent().into_iter().for_each(sync_names);
+    Ok(())
+}
+
+/// As [`replace`], for what is written again soon: after a power cut it may be the old file, or empty.
 ///
 /// # Errors
 /// As [`replace`].
@@ -103,7 +129,8 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
 
 /// Names are durable once their folder is synced; systems that cannot open one do without.
 fn sync_names(folder: &Path) {
-    if let Ok(folder) = File::open(folder) {
+    // The parent of a bare file name is empty.
+    if let Ok(folder) = File::open(folder.join(".")) {
         let _ = folder.sync_all();
     }
 }

@@ -74,17 +74,22 @@ pub(super) async fn to_sites(
             Ok(wants_copy)
         }
     });
-    let (delivered, _) = (delivered.await, std::fs::remove_file(dir.join(PENDING)));
+    let delivered = delivered.await;
+    let mut is_pending = false;
     if delivered.iter().any(|copied| matches!(copied, Ok(true))) {
         cx.note("model on the hosts", &format!("~/{MODELS}/{}/{}", record.run, file::MODEL));
     }
     for (delivered, host) in delivered.iter().zip(&record.hosts) {
         if let Err(error) = delivered
+            && !host.is_vacant()
             && (roster.endpoint.is_some() || log.is_some())
             && !roster.is_revoked(&host.host)
         {
             cx.warn(&format!("{error}; `hcddl deploy fetch {}` sends it the model later", dir.display()));
-            let _ = std::fs::write(dir.join(PENDING), "");
+            is_pending = true;
         }
     }
+    let marker = dir.join(PENDING);
+    let _ =
+        if is_pending { hcddl_files::atomic::replace(&marker, b"") } else { std::fs::remove_file(marker) };
 }

@@ -4,7 +4,9 @@ use super::{Deployed, RunOptions, Status, known, results};
 use crate::app::{Context, Ending};
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::controller::action::Action;
+use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{Fleet, Hold, HoldError, HostState, Record};
+use hcddl_deploy::deploy::survey::SitesRecord;
 use std::path::{Path, PathBuf};
 
 /// Takes what is fetched while a controller is writing into the run directory.
@@ -26,6 +28,12 @@ pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Dep
     } else if dir.join(super::delivery::PENDING).exists() {
         let (_, _, fleet, reach) = known::open(cx, options).await?;
         connected = Some((fleet, reach));
+    } else if dir.join(SitesRecord::FILE).exists() && Roster::read(&dir)?.endpoint.is_some() {
+        // The next run may have the port by now.
+        match known::open(cx, options).await {
+            Ok((_, _, fleet, reach)) => connected = Some((fleet, reach)),
+            Err(error) => cx.warn(&format!("the sites' copies of the model are not verified: {error:#}")),
+        }
     }
     let results = results::gather_so_far(&dir, status.is_some(), cx)?;
     if let Some((fleet, _reach)) = connected {

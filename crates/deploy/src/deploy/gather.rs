@@ -192,7 +192,9 @@ fn read_bounded(path: &Path) -> std::io::Result<String> {
 fn copy_models(run: &Path, top: Option<&PathBuf>) -> anyhow::Result<()> {
     for name in [file::MODEL, file::BEST] {
         if let Some(from) = top.map(|life| life.join(name)).filter(|from| from.is_file()) {
-            fs::copy(&from, run.join(name)).with_context(|| format!("cannot copy `{}`", from.display()))?;
+            fs::read(&from)
+                .and_then(|bytes| hcddl_files::atomic::replace(&run.join(name), &bytes))
+                .with_context(|| format!("cannot copy `{}`", from.display()))?;
         }
     }
     Ok(())

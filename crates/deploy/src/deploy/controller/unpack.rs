@@ -95,7 +95,8 @@ pub(super) fn unpack(archive: &Path, expected: &Expected<'_>, staging: &Path, in
         paths.iter().try_for_each(|path| {
             let to = into.join(path);
             fs::create_dir_all(to.parent().unwrap_or(into))?;
-            fs::rename(staging.join(path), to)
+            // The host's own copy is removed next.
+            hcddl_files::atomic::move_file(&staging.join(path), &to)
         })
     });
     let removed = fs::remove_dir_all(staging);
@@ -139,7 +140,9 @@ fn stage(archive: &Path, expected: &Expected<'_>, staging: &Path) -> io::Result<
         }
         let size = entry.size();
         let mut file = File::create_new(&to)?;
-        io::copy(&mut entry.by_ref().take(size), &mut file)?;
+        if io::copy(&mut entry.by_ref().take(size), &mut file)? != size {
+            return Err(refused(format!("`{shown}` is cut short")));
+        }
     }
     Ok(taken)
 }

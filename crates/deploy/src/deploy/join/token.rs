@@ -5,8 +5,6 @@ use crate::deploy::versioned::{self, VersionedError};
 use crate::transport::Identity;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 const FORMAT: u64 = 1;
@@ -41,16 +39,8 @@ impl Token {
 
     /// Replaces the file atomically. It is never readable by others, not even while it is written.
     pub(super) fn write(&self, path: &Path) -> anyhow::Result<()> {
-        let partial = path.with_extension("part");
-        let write = || {
-            let _ = std::fs::remove_file(&partial);
-            let mut file =
-                std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial)?;
-            file.write_all(versioned::to_json(FORMAT, self).as_bytes())?;
-            file.sync_all()?;
-            std::fs::rename(&partial, path)
-        };
-        write().with_context(|| format!("cannot write `{}`", path.display()))
+        hcddl_files::atomic::replace_private(path, versioned::to_json(FORMAT, self).as_bytes())
+            .with_context(|| format!("cannot write `{}`", path.display()))
     }
 
     /// Reads a token of the controller or of devices.

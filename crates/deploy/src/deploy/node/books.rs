@@ -312,6 +312,8 @@ impl<'a> Books<'a> {
         if let Some(values) = best {
             self.save_model(file::BEST, values)?;
         }
+        self.dir.sync()?;
+        hcddl_files::atomic::sync_folder(&self.place.own)?;
         // The last file: who finds it takes the run for done.
         self.dir.write(NodeResult::FILE, &hcddl_files::json(&result))?;
         self.progress.state = if good { NodeState::Finished } else { NodeState::Failed };

@@ -55,5 +55,8 @@ impl Owner {
 
     pub fn ended(&self, reason: &hcddl_protocol::node::Reason) {
         self.journal.say(&format!("run {} ended {reason}", self.run));
+        if let Err(error) = hcddl_files::atomic::sync_folder(self.journal.dir()) {
+            tracing::warn!("cannot sync the site's records: {error}");
+        }
     }
 }

@@ -103,7 +103,7 @@ impl Remote {
         let script = format!(
             "{HASH}; umask 077; mkdir -p {folder} && part={path}.part$$ && trap 'rm -f \"$part\"' EXIT && {reader} > \"$part\" \
              && {{ [ \"$(hash \"$part\")\" = {hash} ] || {{ echo 'not all of it arrived' >&2; exit 1; }}; }} \
-             && chmod {mode} \"$part\" && mv \"$part\" {path}"
+             && chmod {mode} \"$part\" && sync \"$part\" && mv \"$part\" {path} && sync {folder}"
         );
         self.must("write a file", &script, bytes).await.map(drop)
     }
@@ -117,7 +117,7 @@ impl Remote {
         let script = format!(
             "umask 077; new={dir}.new && rm -rf \"$new\" && trap 'rm -rf \"$new\"' EXIT && mkdir -p \"$new\" \
              && tar -xpf - -C \"$new\" && {{ [ -f \"$new/\"{last} ] || {{ echo 'not all of it arrived' >&2; exit 1; }}; }} \
-             && rm -rf {dir} && mv \"$new\" {dir}"
+             && find \"$new\" ! -type l -exec sync {{}} + && rm -rf {dir} && mv \"$new\" {dir} && sync {dir}/.."
         );
         self.must("write the files of the run", &script, archive).await.map(drop)
     }

@@ -36,7 +36,9 @@ impl Journal {
             (SENT, "time,run,kind,bytes,receiver"),
             (STATISTICS, "time,statistic,of,released,withheld,least_support"),
         ];
-        let mut missing = headers.into_iter().filter(|(name, _)| !self.0.join(name).exists());
+        let mut missing = headers
+            .into_iter()
+            .filter(|(name, _)| !self.0.join(name).metadata().is_ok_and(|file| file.len() > 0));
         missing.try_for_each(|(name, header)| append(&self.0.join(name), header))
     }
 
@@ -81,11 +83,14 @@ impl Journal {
     }
 
     /// A script that stores its input in the folder of a run which the site took part in. Both names are quoted for the shell.
+    /// It replaces a file only if that no longer has the checksum with which it arrived.
     pub(in crate::deploy) fn keep_script(run: &str, name: &str, bytes: u64) -> String {
         format!(
-            "cd \"$HOME\"/.hcddl/site/runs/{run} 2>/dev/null && [ ! -s {name} ] || exec cat >/dev/null; \
-             head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && sync .part && mv .part {name} && sync . .. ../.. ../../*.csv && \
-             echo \"$(date -u +%Y%m%dT%H%M%SZ) received $PWD/\"{name} >>../../log.txt"
+            "is_intact() {{ [ -s {name} ] && {{ [ ! -s .{name}.sum ] || [ \"$(cksum <{name})\" = \"$(cat .{name}.sum)\" ]; }}; }}; \
+             cd \"$HOME\"/.hcddl/site/runs/{run} 2>/dev/null && ! is_intact || exec cat >/dev/null; \
+             head -c {bytes} >.part && [ $(wc -c <.part) -eq {bytes} ] && cksum <.part >.{name}.sum && \
+             sync .part .{name}.sum && mv .part {name} && \
+             echo \"$(date -u +%Y%m%dT%H%M%SZ) received $PWD/\"{name} >>../../log.txt && sync . .. ../.. ../../*.csv ../../log.txt"
         )
     }
 }
