@@ -104,7 +104,7 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         let every = self.settings.checkpoint_every;
         if self.plan.keeps_checkpoints(self.me)
             && every > 0
-            && commit.version.0.is_multiple_of(every)
+            && (commit.version.0.is_multiple_of(every) || self.is_checkpoint_overdue(now))
             && self.is_checkpoint_due(now)
         {
             let began = self.now();
@@ -129,6 +129,12 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
 }
 
 impl<W: World> Stage<'_, W> {
+    /// Ten commits may take ten hours, which a power cut must not cost.
+    fn is_checkpoint_overdue(&self, now: Time) -> bool {
+        self.settings.checkpoint_interval.is_none()
+            && now.since(self.checkpointed_at.unwrap_or(self.began())) >= Span::from_millis(600_000)
+    }
+
     /// Limits checkpoints by time, since frequent ones wear out flash storage.
     fn is_checkpoint_due(&self, now: Time) -> bool {
         let interval = self.settings.checkpoint_interval.unwrap_or_else(|| {
