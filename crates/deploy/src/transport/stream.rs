@@ -140,6 +140,11 @@ impl Metered {
         sockopt::set_tcp_keepcnt(&tcp, UNANSWERED_PROBES)?;
         let is_bbr = is_bbr(&tcp);
         let is_within = tcp.peer_addr()?.ip() == tcp.local_addr()?.ip();
+        // No probe is sent while data is unacknowledged, and the kernel would retry that for a quarter of an hour.
+        #[cfg(target_os = "linux")]
+        if !is_within {
+            sockopt::set_tcp_user_timeout(&tcp, KEEP_ALIVE.as_millis() as u32 * UNANSWERED_PROBES)?;
+        }
         let meter = Meter::new(totals.clone(), round_trip(&tcp).filter(|_| !is_within));
         let (counted, looked) = (Segments::default(), meter.start);
         Ok((Self { tcp, meter: meter.clone(), counted, looked, is_bbr, is_within }, meter))
