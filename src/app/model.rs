@@ -23,7 +23,10 @@ pub(super) fn load(cx: &Context<'_>, run_or_model: &Path, base: Option<&Path>) -
         Some(description) => description,
         None => rebuild(cx, &path).map_err(|error| fail(&format!("holds only weights, and {error:#}")))?,
     };
-    if let Some(base) = base {
+    // The file names a folder of the controller, or a hub that a site may not reach.
+    let kept = std::path::absolute(path.with_file_name(hcddl_deploy::deploy::site::Journal::BASE)).ok();
+    let kept = kept.filter(|kept| kept.is_dir() && pretrained::is_named(&description.model));
+    if let Some(base) = base.or(kept.as_deref()) {
         if !pretrained::is_named(&description.model) {
             return Err(fail(&"has no pretrained base; remove --base"));
         }

@@ -266,3 +266,27 @@ fn a_detached_run_restarts_a_site_that_returns() {
     let _west = clinics.join("west", "--own-program");
     clinics.trains("west");
 }
+
+#[test]
+fn a_site_predicts_with_its_fine_tuned_model_alone() {
+    let clinics = Clinics::new("{}");
+    let site = &clinics.site;
+    crate::finetune::write_model(&site.path("base"), hcddl_pretrained::Family::Llama);
+    write(&site.path("east/data/notes.txt"), crate::finetune::notes("cat"));
+    write(
+        &site.path("s.yml"),
+        "topology: flat(1)\nmodel: {name: pretrained, from: base}\ndeploy: {data: local}\n\
+        dataset: {name: documents, train: notes.txt, length: 8}\ntraining: {rounds: 1, batch_size: 2}",
+    );
+    let _east = clinics.join("east", "--own-program");
+    site.expect(0, &clinics.line("run", "--devices 1 --out run"));
+    let answer = |model: &std::path::Path| {
+        let output = site.command("east", "predict --prompt the").arg(model).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        output.stdout
+    };
+    let expected = answer(&site.path("run"));
+    site.expect(0, "deploy clean run --cache");
+    fs::remove_dir_all(site.path("base")).unwrap();
+    assert_eq!(answer(&site.run_dir("east/.hcddl/site").unwrap()), expected);
+}

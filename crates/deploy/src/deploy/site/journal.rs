@@ -19,6 +19,9 @@ const STATISTICS: &str = "statistics.csv";
 pub struct Journal(PathBuf);
 
 impl Journal {
+    /// Beside a fine-tuned model: the pretrained one that it needs.
+    pub const BASE: &str = ".base";
+
     /// That of this user.
     #[must_use]
     pub fn at_home() -> Self {
@@ -79,6 +82,7 @@ impl Journal {
         fs::create_dir_all(&own)?;
         // The nodes of one host start together.
         let _lock = Lock::take(&own)?;
+        keep_base(&dir.join("data"), &own.join(Self::BASE))?;
         hcddl_files::atomic::replace(&own.join("scenario.yml"), &fs::read(dir.join("scenario.yml"))?)
     }
 
@@ -111,6 +115,26 @@ impl Log for Journal {
     fn warn(&self, text: &str) {
         self.say(text);
     }
+}
+
+/// Hard links take no space, and outlast the cache.
+fn keep_base(pushed: &Path, kept: &Path) -> io::Result<()> {
+    if !pushed.join("config.json").exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(kept)?;
+    for entry in fs::read_dir(pushed)? {
+        let name = entry?.file_name();
+        let from = fs::canonicalize(pushed.join(&name))?;
+        let to = kept.join(&name);
+        if name != crate::deploy::bundle::INITIAL_MODEL && !to.exists() && fs::hard_link(&from, &to).is_err()
+        {
+            let mut copy = hcddl_files::atomic::Replacement::create(&to)?;
+            io::copy(&mut fs::File::open(from)?, &mut copy)?;
+            copy.keep()?;
+        }
+    }
+    hcddl_files::atomic::sync_folder(kept)
 }
 
 /// Others choose these names, and a spreadsheet may open them.
