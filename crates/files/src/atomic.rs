@@ -72,7 +72,6 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 /// As [`replace`], for a file that only its owner may read.
 #[doc(hidden)]
-#[cfg(unix)]
 pub fn replace_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt;
     let partial = partial_path(path)?;

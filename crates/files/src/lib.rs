@@ -5,6 +5,8 @@ pub mod bytes;
 pub mod columns;
 #[doc(hidden)]
 pub mod lock;
+#[doc(hidden)]
+pub mod volatile;
 
 /// What other processes of a run are started as: the program that the variable `HCDDL_PROGRAM` names, else this one. The module
 /// of Python sets it, since there this program is the interpreter.

@@ -1,6 +1,7 @@
 //! File access that cannot leave the served directory.
 
 use hcddl_domain::error::UserError;
+use hcddl_files::volatile;
 use serde_json::Value;
 use std::fmt::Display;
 use std::fs::{self, File, Metadata};
@@ -99,7 +100,8 @@ impl Folder {
 
     /// A text that changes whenever the file does; empty if there is no file.
     pub fn stamp(&self, name: &str) -> String {
-        let Ok(Some((_, file))) = self.resolve(name) else { return String::new() };
+        let Ok(Some((path, file))) = self.resolve(name) else { return String::new() };
+        let file = volatile::newer_copy(&path).and_then(|copy| copy.metadata().ok()).unwrap_or(file);
         format!("{}.{}.{}.{};", file.ino(), file.len(), file.ctime(), file.ctime_nsec())
     }
 
@@ -113,7 +115,7 @@ impl Folder {
         if !metadata.is_file() {
             return Err(ReadError::file(name, "it is not a regular file"));
         }
-        match File::open(path) {
+        match volatile::open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             opened => opened.map(Some).map_err(|error| ReadError::file(name, error)),
         }

@@ -105,6 +105,13 @@ pub struct NodeProgress {
     pub reason: Option<Reason>,
 }
 
+impl NodeProgress {
+    /// Without what also grows while the node waits.
+    pub(super) fn without_clocks(&self) -> Self {
+        Self { now: 0, bytes_sent: 0, ..self.clone() }
+    }
+}
+
 /// What a node's process is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

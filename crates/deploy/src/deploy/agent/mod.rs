@@ -91,7 +91,7 @@ impl Agent {
             Err(error) => io_error(&path)(error),
         })?;
         std::env::set_current_dir(dir).map_err(io_error(dir))?;
-        let sampler = Sampler::open(dir).map_err(io_error(&dir.join(sample::FILE)))?;
+        let sampler = Sampler::open(dir).map_err(io_error(&dir.join(sample::FILE)))?.batched();
         let listener = listen().map_err(io_error(&dir.join(socket::FILE)))?;
         let mine = deployment.nodes.iter().filter(|node| node.host == status.host);
         let before = std::mem::take(&mut status.nodes);
@@ -176,6 +176,7 @@ impl Agent {
             self.status.ended = Some(ended);
         }
         let _ = self.sampler.sample(&[]);
+        drop(self.sampler);
         // In this order: who finds no socket reads in the file that this supervisor has ended.
         publisher.publish(&self.status);
         let _ = std::fs::remove_file(socket::FILE);

@@ -126,7 +126,7 @@ impl Nodes {
     pub fn refresh(&mut self) {
         for node in &mut self.status {
             let file = self.dir.join("nodes").join(&node.name).join(node_file::PROGRESS);
-            let read = std::fs::read(file).ok();
+            let read = hcddl_files::volatile::read(&file).ok();
             let progress = read.and_then(|bytes| serde_json::from_slice::<NodeProgress>(&bytes).ok());
             node.progress = progress.or(node.progress.take());
             if node.ended.as_ref().is_some_and(|how| how.ends_with(FULL)) {

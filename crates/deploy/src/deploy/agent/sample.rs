@@ -3,14 +3,17 @@
 
 use super::power::Power;
 use super::throttling::Throttling;
+use hcddl_files::volatile::{VolatileFile, WriteSchedule};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// Name of the file in the directory of a run.
 pub const FILE: &str = "host.csv";
+/// Its last sample, which may not have been appended yet.
+pub(in crate::deploy) const LATEST: &str = "host-now.csv";
 
 /// Columns; those of power are of the host alone.
 pub const HEADER: &str =
@@ -24,7 +27,10 @@ const TEMPERATURE: &str = "/sys/class/thermal/thermal_zone0/temp";
 /// Writes a row for the host and one for each node at every call.
 #[derive(Debug)]
 pub struct Sampler {
-    file: File,
+    file: BufWriter<File>,
+    /// Without one, each sample is appended at once.
+    schedule: Option<WriteSchedule>,
+    latest: VolatileFile,
     started: Instant,
     /// Busy and total ticks of the host.
     host: Option<(u64, u64)>,
@@ -46,7 +52,21 @@ impl Sampler {
         }
         let power = Power::find(Path::new("/sys"));
         let throttling = Throttling::new(Path::new("/sys"), Path::new("vcgencmd"));
-        Ok(Self { file, started: Instant::now(), host: None, processes: BTreeMap::new(), power, throttling })
+        Ok(Self {
+            file: BufWriter::with_capacity(64 << 10, file),
+            schedule: None,
+            latest: VolatileFile::new(dir.join(LATEST)),
+            started: Instant::now(),
+            host: None,
+            processes: BTreeMap::new(),
+            power,
+            throttling,
+        })
+    }
+
+    /// Appends the samples in batches, and when no node is left.
+    pub(super) fn batched(self) -> Self {
+        Self { schedule: Some(WriteSchedule::default()), ..self }
     }
 
     /// Appends what is true now.
@@ -88,7 +108,11 @@ impl Sampler {
             });
             rows += &format!("{seconds:.1},{name},{cpu},{},,,,,\n", memory_of(*pid));
         }
-        self.file.write_all(rows.as_bytes())
+        self.file.write_all(rows.as_bytes())?;
+        if nodes.is_empty() || self.schedule.as_mut().is_none_or(|schedule| schedule.is_due(false)) {
+            self.file.flush()?;
+        }
+        self.latest.write(rows.as_bytes(), false)
     }
 }
 

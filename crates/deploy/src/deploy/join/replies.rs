@@ -8,7 +8,7 @@ use std::io;
 
 const STATUS: &str = "status";
 /// A status goes out twice a second, and must do so from a full disk. It is entered afterwards, in sums of this size.
-const STATUS_BYTES: u64 = 64 << 10;
+const STATUS_BYTES: u64 = 1 << 20;
 
 pub(super) struct Replies {
     journal: Option<Journal>,

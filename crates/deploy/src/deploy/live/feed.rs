@@ -4,6 +4,7 @@
 use crate::deploy::agent::{AgentStatus, LOG, sample};
 use crate::deploy::node_file;
 use hcddl_domain::text::in_cell;
+use hcddl_files::volatile;
 use hcddl_plan::measure::snapshot::Activity;
 use hcddl_runtime::record::live::{CsvTail, Tail};
 use hcddl_runtime::record::rundir::file;
@@ -60,7 +61,8 @@ impl Item {
 /// Positions in the files of the run in the current directory.
 #[derive(Default)]
 pub struct Feed {
-    load: Tail,
+    /// The last sample of the host that was sent.
+    load: String,
     log: Tail,
     nodes: BTreeMap<String, NodeFeed>,
 }
@@ -93,7 +95,9 @@ impl Feed {
     }
 
     fn load(&mut self) -> Option<Item> {
-        let text = sample::HEADER.to_owned() + &self.load.read_latest(Path::new(sample::FILE), 64 << 10);
+        let latest = String::from_utf8(volatile::read(Path::new(sample::LATEST)).ok()?).ok();
+        self.load = latest.filter(|latest| *latest != self.load)?;
+        let text = sample::HEADER.to_owned() + &self.load;
         let rows = hcddl_files::columns::read(
             &text,
             ["what", "cpu_percent", "memory_bytes", "temperature_c", "energy_j"],
@@ -106,7 +110,7 @@ impl Feed {
 impl NodeFeed {
     fn read(&mut self, node: &str, latest_incarnation: u32, items: &mut Vec<Item>) {
         let dir = Path::new("nodes").join(node);
-        let progress = std::fs::read(dir.join(node_file::PROGRESS)).unwrap_or_default();
+        let progress = volatile::read(&dir.join(node_file::PROGRESS)).unwrap_or_default();
         items.extend(
             serde_json::from_slice(&progress).ok().map(|usage| Item::Usage { node: node.to_owned(), usage }),
         );

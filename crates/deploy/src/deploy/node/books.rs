@@ -15,6 +15,7 @@ use crate::deploy::result::NodeResult;
 use crate::deploy::trace::{Row, Writer};
 use crate::transport::links::Traffic;
 use hcddl_domain::{Message, NodeId, Params, Span, Time, Version};
+use hcddl_files::volatile::VolatileFile;
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::outcome::{CommitRow, Observer, Progress};
@@ -45,6 +46,9 @@ pub(super) struct Books<'a> {
     dir: RunDir,
     pub progress: NodeProgress,
     usage: Usage,
+    progress_file: VolatileFile,
+    /// The last progress in that file, without its clocks.
+    published: NodeProgress,
     pace: Pace,
     trace_pace: Pace,
     /// When progress was last logged, and the commits then.
@@ -83,6 +87,8 @@ impl<'a> Books<'a> {
             dir,
             progress: NodeProgress { life: place.life, ..NodeProgress::default() },
             usage: Usage::default(),
+            progress_file: VolatileFile::new(place.own.join(crate::deploy::node_file::PROGRESS)),
+            published: NodeProgress::default(),
             pace: Pace::new(PROGRESS_EVERY),
             trace_pace: Pace::new(TRACE_EVERY),
             logged: (Time::ZERO, 0),
@@ -244,7 +250,7 @@ impl<'a> Books<'a> {
         self.probe.collect(&mut self.pool, &mut self.recorder, false);
         self.write_peer_reports()?;
         self.recorder.progress(&Progress::default());
-        if self.trace_pace.due() {
+        if self.trace_pace.due() && self.trace.has_news {
             self.trace.flush();
         }
         self.progress.now = now.0;

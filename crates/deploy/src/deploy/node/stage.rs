@@ -310,7 +310,9 @@ impl<'a, W: World> Stage<'a, W> {
         self.unrecorded.take().map_or(Ok(()), Err)?;
         self.exclude_revoked();
         if self.now() >= self.next_ping {
-            self.next_ping = self.now() + PING_EVERY;
+            // Each is a row of the trace, and a long run has enough of them.
+            self.next_ping =
+                self.now() + Span(self.world.age().0 / 100).clamp(PING_EVERY, PING_EVERY.times(10));
             let ping = Notice::Ping(self.now()).encode();
             self.above().into_iter().for_each(|node| self.world.notice(node, ping.clone()));
         }

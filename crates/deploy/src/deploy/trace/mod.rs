@@ -144,6 +144,8 @@ pub(crate) struct Writer {
     file: Option<BufWriter<File>>,
     rows: u64,
     line: String,
+    /// Whether the buffer holds more than pings, which are not worth a write of their own.
+    pub has_news: bool,
 }
 
 impl Writer {
@@ -156,12 +158,13 @@ impl Writer {
         let file = File::create(&path).with_context(|| format!("cannot create `{}`", path.display()))?;
         let mut file = BufWriter::new(file);
         writeln!(file, "{HEADER}").with_context(|| format!("cannot write `{}`", path.display()))?;
-        Ok(Self { file: Some(file), rows: 0, line: String::new() })
+        Ok(Self { file: Some(file), rows: 0, line: String::new(), has_news: false })
     }
 
     /// Appends a row, unless there are too many.
     pub fn push(&mut self, row: &Row) {
         self.rows += 1;
+        self.has_news |= !matches!(row, Row::Ping { .. });
         if self.rows > ROWS_MAX {
             self.flush();
             self.file = None;
@@ -195,6 +198,7 @@ impl Writer {
 
     /// Hands everything to the operating system.
     pub fn flush(&mut self) {
+        self.has_news = false;
         if self.file.as_mut().is_some_and(|file| file.flush().is_err()) {
             self.file = None;
         }

@@ -15,6 +15,7 @@ pub use tail::{CsvTail, Tail, evaluations};
 use super::rundir::file;
 use hcddl_files::atomic;
 use hcddl_files::lock::Lock;
+use hcddl_files::volatile::{self, VolatileFile};
 use hcddl_plan::plan::{Plan, Role};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -60,6 +61,11 @@ pub struct Live {
     pub final_state: State,
     next_writes: BTreeMap<&'static str, Instant>,
     has_warned: bool,
+    /// Of a deployment, whose controller may run on an SD card for weeks: each file, and the news at its last write.
+    volatile: Option<BTreeMap<&'static str, (VolatileFile, u64)>>,
+    /// Counts the frames that differ from the one before in more than their time.
+    news: u64,
+    last_frame: Frame,
 }
 
 impl Live {
@@ -78,6 +84,9 @@ impl Live {
             final_state: State::Ended,
             next_writes: BTreeMap::new(),
             has_warned: false,
+            volatile: matches!(kind, Kind::Deployment).then(BTreeMap::new),
+            news: 0,
+            last_frame: Frame::default(),
         })
     }
 
@@ -93,6 +102,10 @@ impl Live {
     /// Writes the status and the present frame, and the history if it is due.
     pub fn publish(&mut self, frame: &Frame) {
         (self.status.time_s, self.status.commits) = (frame.time_s, frame.commits);
+        if frame.commits != self.last_frame.commits || frame.states != self.last_frame.states {
+            self.news += 1;
+            self.last_frame.clone_from(frame);
+        }
         if self.history.take_urgency() || self.is_due(HISTORY) {
             self.write_history();
         }
@@ -128,7 +141,15 @@ impl Live {
     pub fn replace(&mut self, name: &'static str, bytes: &[u8]) {
         let pause = Duration::from_millis((bytes.len() / BYTES_PER_MS).min(10_000) as u64);
         self.next_writes.insert(name, Instant::now() + pause);
-        self.check(atomic::refresh(&self.path(name), bytes));
+        let path = self.path(name);
+        let written = match &mut self.volatile {
+            Some(files) => {
+                let (file, seen) = files.entry(name).or_insert_with(|| (VolatileFile::new(path), 0));
+                file.write(bytes, std::mem::replace(seen, self.news) != self.news)
+            }
+            None => atomic::refresh(&path, bytes),
+        };
+        self.check(written);
     }
 
     /// What an earlier writer left in a file, unless it is damaged.
@@ -155,6 +176,8 @@ impl Live {
 
 impl Drop for Live {
     fn drop(&mut self) {
+        // Everything reaches the disk before the lock is released.
+        self.volatile = None;
         if self.folder.is_dir() {
             self.write_history();
             self.status.state = self.final_state;
@@ -184,7 +207,7 @@ fn json(value: &impl Serialize) -> Vec<u8> {
 }
 
 fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_slice(&fs::read(path).ok()?).ok()
+    serde_json::from_slice(&volatile::read(path).ok()?).ok()
 }
 
 #[derive(Serialize)]

@@ -7,7 +7,6 @@ use hcddl_plan::measure::outcome::EvaluationRow;
 use hcddl_plan::release;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::fs;
 use std::path::Path;
 
 pub(super) const FILE: &str = "status.json";
@@ -77,8 +76,9 @@ impl Status {
     /// As [`Status::read`].
     pub fn read_json(folder: &Path) -> Result<Value, UserError> {
         let path = folder.join(FILE);
-        let (has_writer, bytes) =
-            lock::is_held_during(&folder.join(LOCK), || fs::read(&path).unwrap_or_default());
+        let (has_writer, bytes) = lock::is_held_during(&folder.join(LOCK), || {
+            hcddl_files::volatile::read(&path).unwrap_or_default()
+        });
         let mut value: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         release::check_format(&path, value["format"].as_u64().unwrap_or(FORMAT), FORMAT, None)?;
         if value["state"] == "running" && !has_writer {

@@ -2,8 +2,8 @@
 
 use super::Books;
 use crate::deploy::live::feed::Usage;
-use crate::deploy::node::write_progress;
 use crate::deploy::{NodeProgress, node_file};
+use anyhow::Context as _;
 use hcddl_domain::{Span, Time};
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::snapshot::Activity;
@@ -34,8 +34,9 @@ impl Books<'_> {
             (false, false) => Activity::Waiting,
         };
         let compute_s = account.computed(self.place.me, now).seconds();
+        let every = Span(now.0 / 10).clamp(Span::from_millis(10_000), Span::from_millis(300_000));
         if let Some((step, all)) =
-            step.filter(|_| step != self.usage.step && now.since(self.logged.0) >= Span::from_millis(10_000))
+            step.filter(|_| step != self.usage.step && now.since(self.logged.0) >= every)
         {
             self.logged.0 = now;
             tracing::info!(target: "progress", "step {step}/{all}");
@@ -43,8 +44,12 @@ impl Books<'_> {
         self.usage = Usage { activity, compute_s, client_fits: account.client_fits, step };
     }
 
-    pub(super) fn publish_progress(&self) -> anyhow::Result<()> {
-        write_progress(&self.place, &Published { progress: &self.progress, usage: self.usage })
+    pub(super) fn publish_progress(&mut self) -> anyhow::Result<()> {
+        let bytes = serde_json::to_vec(&Published { progress: &self.progress, usage: self.usage })?;
+        let before = std::mem::replace(&mut self.published, self.progress.without_clocks());
+        self.progress_file
+            .write(&bytes, before != self.published)
+            .with_context(|| format!("cannot write `{}`", self.place.own.join(node_file::PROGRESS).display()))
     }
 
     /// Logs every second at first, and less often as the run grows old, so that the log stays small.
