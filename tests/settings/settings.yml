@@ -277,6 +277,7 @@ groups:
     deploy.checkpoint_every: ['2', '3']
     deploy.checkpoint_interval: *timeouts
     deploy.restarts: ['1', '2']
+    deploy.members: ['[east, west]', '[north]']
     deploy.min_workers: ['4', '5']
     deploy.max_pause: [500ms, 2s]
     deploy.autostart: [systemd, cron]

@@ -31,6 +31,10 @@ pub fn check<'a>(
         loaded.use_own_program(&installer)?;
         let (target, options) = (&loaded, &options);
         let fleet = reach.connect(target.hosts.clone()).await?;
+        super::members::name_outsiders(cx, &reach, &target.session.plan, |name| {
+            target.hosts.iter().any(|host| host.name == name)
+        })
+        .await;
         let mut check = Check::inspect(target, options, &fleet).await?;
         // Pushed samples are measured before anything is installed. Other parcels depend on the survey.
         let parcel = target.session.plan.pushes_samples().then(|| check.parcel()).transpose()?;

@@ -8,6 +8,7 @@ mod fetch;
 mod hosts;
 pub(crate) mod known;
 pub(crate) mod logs;
+mod members;
 mod options;
 mod peers;
 pub(crate) mod programs;

@@ -23,6 +23,8 @@ pub struct Reach {
     way: Way,
     token: Option<PathBuf>,
     shared: Option<(ControlDir, PathBuf)>,
+    /// The devices without a place that have been dealt with.
+    pub outsiders: std::cell::RefCell<std::collections::BTreeSet<String>>,
 }
 
 enum Way {
@@ -73,6 +75,7 @@ impl Reach {
             way,
             token: endpoint.map(|(_, token)| token.clone()),
             shared: None,
+            outsiders: Default::default(),
         })
     }
 
@@ -93,6 +96,7 @@ impl Reach {
                 way: Way::Relayed(relay),
                 token: endpoint.map(|(_, token)| token),
                 shared: None,
+                outsiders: Default::default(),
             };
             let age = dir.join(RELAY).metadata()?.modified()?.elapsed().unwrap_or_default();
             reach.wait_for_devices(cx, record, RECONNECT.saturating_sub(age)).await?;
@@ -127,7 +131,7 @@ impl Reach {
         !matches!(self.way, Way::Ssh)
     }
 
-    async fn joined(&self) -> Vec<Joined> {
+    pub async fn joined(&self) -> Vec<Joined> {
         match &self.way {
             Way::Ssh => Vec::new(),
             Way::Endpoint(desk) => desk.wait(0, Duration::ZERO).await,

@@ -1,15 +1,17 @@
 //! Waits for devices to register, and orders them into a pool in which places may stay vacant.
 
 use super::reach::Reach;
-use super::{Hosts, JoinOptions, StartOptions};
+use super::{Hosts, JoinOptions, StartOptions, members};
 use crate::app::{Context, Usage, session};
-use hcddl_deploy::deploy::controller::Probe;
 use hcddl_deploy::deploy::controller::roster::{Roster, Shortage, listens, quorum};
+use hcddl_deploy::deploy::controller::{HostRecord, Probe, Record};
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::join::CONTROLLER;
 use hcddl_domain::NodeId;
 use hcddl_plan::plan::Plan;
+use hcddl_runtime::record::rundir::file;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// A device that is meant for a server has called by then, if it is running.
@@ -25,12 +27,39 @@ pub(super) async fn open(cx: &Context<'_>, options: &mut StartOptions) -> anyhow
     }
     let reach = Reach::open(&options.connection, roster.endpoint.as_ref()).await?;
     if let Hosts::Join(join) = &mut options.hosts {
-        let session = session::load(&options.scenario, &options.overrides, cx)?;
+        let mut session = session::load(&options.scenario, &options.overrides, cx)?;
         session.refuse_app("deploy", "deploy it with `flwr run`")?;
-        let (hosts, pins) = wait(cx, join, &reach, &session.plan).await?;
+        members::place(&mut session)?;
+        let (mut hosts, mut pins) = wait(cx, join, &reach, &session.plan).await?;
+        let is_inherited = !options.overrides.sets.iter().any(|set| set.starts_with("topology"));
+        if is_inherited && let Some(count) = grown(cx, options.scenario.path(), &session.plan, &hosts, &pins)
+        {
+            options.overrides.sets.push(format!("topology=flat({count})"));
+            (hosts, pins) =
+                wait(cx, join, &reach, &session::load(&options.scenario, &options.overrides, cx)?.plan)
+                    .await?;
+        }
         (join.joined, join.placement) = (hosts, pins.into_iter().collect());
     }
     Ok((reach, roster))
+}
+
+/// The number of sites, if a flat run without a list of members is continued with `--from` and more of them.
+fn grown(cx: &Context<'_>, scenario: &Path, plan: &Plan, pool: &[Host], pins: &Pins) -> Option<usize> {
+    let is_open =
+        scenario.ends_with(file::PLAN) && plan.reads_local_data() && plan.extension().members.is_empty();
+    let former = Record::read(scenario.parent().filter(|_| is_open)?).ok()?;
+    for HostRecord { host, .. } in former.hosts.iter().filter(|own| !own.is_vacant() && !own.host.local) {
+        if pool.iter().all(|device| device.name != host.name) {
+            cx.warn(&format!("`{}` took part in the former run, and has not registered; `deploy.members` makes a run wait for it", host.name));
+        }
+    }
+    let unpinned = pool.iter().filter(|device| pins.values().all(|name| *name != device.name)).count();
+    let sites = (unpinned + pins.len()).checked_sub(1)?;
+    let grows = plan.nodes.len() == plan.learning.shards + 1 && sites > plan.learning.shards;
+    grows
+        .then_some(sites)
+        .inspect(|sites| cx.note("topology", &format!("flat({sites}), since further sites have registered")))
 }
 
 /// Whether a host is the controller's own among registered devices.
@@ -115,7 +144,12 @@ async fn wait(
         true => format!("ADDRESS_OF_THIS_MACHINE:{}", address.port()),
         false => address.to_string(),
     };
-    cx.note("waiting", &format!("for {count} devices: hcddl node --join {reached} --token device.token"));
+    let listed = Vec::from_iter(named.iter().map(|name| name.as_str())).join(", ");
+    let listed = if listed.is_empty() { listed } else { format!(" ({listed})") };
+    cx.note(
+        "waiting",
+        &format!("for {count} devices{listed}: hcddl node --join {reached} --token device.token"),
+    );
     let (settings, begun, mut patience) = (&plan.deploy.settings, Instant::now(), join.patience);
     let (mut offers, mut complete_since) = (Offers::default(), None);
     loop {
@@ -132,6 +166,9 @@ async fn wait(
         {
             devices.push(controller());
         }
+        if pins.len() == plan.nodes.len() {
+            members::name_outsiders(cx, reach, plan, |name| pins.values().any(|own| own == name)).await;
+        }
         let pool = pool(plan, &devices, &pins);
         // Every site must take part in the agreement.
         let has_minimum = settings.min_workers.is_some() && pool.is_ok() && !plan.reads_local_data();
@@ -143,12 +180,13 @@ async fn wait(
             && (!has_room
                 || is_late
                 || complete_since.get_or_insert_with(Instant::now).elapsed() >= SERVER_GRACE);
-        if join
-            .devices
-            .map_or(is_complete || !plan.reads_local_data() && registered >= plan.nodes.len(), |count| {
-                registered >= count
-            })
-            || is_late && has_minimum
+        if join.devices.map_or(
+            is_complete
+                || !plan.reads_local_data()
+                    && plan.extension().members.is_empty()
+                    && registered >= plan.nodes.len(),
+            |count| registered >= count,
+        ) || is_late && has_minimum
         {
             cx.note("joined", &names);
             let next = "wait for more with --devices, or check the names in `deploy.placement`";
@@ -156,7 +194,7 @@ async fn wait(
         }
         anyhow::ensure!(
             !is_late,
-            "{registered} of {count} devices registered in time: {}; increase --patience to wait longer{}",
+            "{registered} of {count} devices{listed} registered in time: {}; increase --patience to wait longer{}",
             if names.is_empty() { "none" } else { &names },
             if plan.reads_local_data() {
                 ", and start each site with --data-dir"

@@ -117,6 +117,10 @@ async fn deploy(
     if let Some(Err(error)) = fleet.remotes.iter().find(|remote| remote.is_err() && plan.reads_local_data()) {
         anyhow::bail!("{error}; with `deploy.data: local`, every host must answer before the run starts");
     }
+    super::members::name_outsiders(cx, &reach, &target.session.plan, |name| {
+        target.hosts.iter().any(|host| host.name == name)
+    })
+    .await;
     absent::check(cx, &fleet, plan, |host| target.nodes_of(host))?;
     let probes = absent::probe_present(cx, &fleet).await?;
     let locations = controller::locate(&fleet, &probes).await;

@@ -1,8 +1,8 @@
 //! What is to be deployed where: the same for `check`, `plan`, `run` and `render`.
 
-use super::StartOptions;
 use super::programs::Installer;
 use super::registration::is_controller;
+use super::{StartOptions, members};
 use crate::app::session::{self, Session};
 use crate::app::{Context, Usage};
 use hcddl_deploy::deploy::controller::{Fleet, Probe};
@@ -78,6 +78,9 @@ impl<'a> Target<'a> {
         for warning in session.plan.warnings.iter().chain(&warnings).chain(&doubtful) {
             cx.warn(warning);
         }
+        if is_written {
+            members::place_in(&mut session, &pool)?;
+        }
         let seats = placement::place(&session.plan, &pool).map_err(|error| match error {
             PlacementError::Scenario(error) => session.option_error("deploy", error),
             error => UserError::in_file(&inventory, error.to_string(), ""),
@@ -95,9 +98,8 @@ impl<'a> Target<'a> {
         for (_, host) in
             pool.iter().enumerate().filter(|(at, _)| session.plan.reads_local_data() && !used.contains(at))
         {
-            if !is_written || data_dirs.contains_key(&host.name) {
-                let places = session.plan.learning.shards;
-                cx.warn(&format!("the site `{}` is left out, because `topology` has places for {places}; enlarge it, or choose the sites in `deploy.placement`", host.name));
+            if data_dirs.contains_key(&host.name) {
+                cx.warn(&members::why_left_out(&session.plan, &host.name));
             }
         }
         let place = |seat: Seat| {

@@ -22,10 +22,17 @@ pub(super) fn scenario(
     let name = scalar(name.split('.').find(|part| !part.is_empty()).unwrap_or("own-data"));
     let clients = recipe.clients;
     let dataset = dataset(layout, options, base, recipe)?;
+    let (topology, members) = match members(layout) {
+        Some(names) => (
+            "flat                  # a client for each of `deploy.members`".to_owned(),
+            format!("\n  members: [{names}]    # the names of the sites' devices"),
+        ),
+        None => (format!("flat({clients})"), String::new()),
+    };
     let division = match layout.sites() {
         Some(_) => format!(
             "# Each client has one subfolder.\nsites: {}\n\
-             # A deployed client reads the folder `hcddl_data` of the inventory on its own host.\ndeploy: {{data: local}}",
+             # A deployed client reads the folder `hcddl_data` of the inventory on its own host.\ndeploy:\n  data: local{members}",
             path(&layout.path, base)
         ),
         None if has_owners => "partition: natural              # a client for each `owner`".to_owned(),
@@ -44,7 +51,7 @@ pub(super) fn scenario(
 name: {name}
 seed: 1                         # seeds the test split, the initial weights and the timing
 
-topology: flat({clients})
+topology: {topology}
 
 dataset:
 {dataset}{division}
@@ -60,6 +67,14 @@ tiers:
 evaluation:
 {evaluation}"
     ))
+}
+
+/// The sites' folders, if devices can have their names.
+fn members(layout: &Layout) -> Option<String> {
+    let folders = hcddl_learn::sites::subfolders(&layout.path).ok()?;
+    let are_members =
+        layout.sites() == Some(folders.len()) && folders.keys().all(|name| hcddl_domain::name::is_name(name));
+    are_members.then(|| Vec::from_iter(folders.keys().map(|name| scalar(name))).join(", "))
 }
 
 fn dataset(

@@ -122,6 +122,7 @@ features:
   - chance: 0.15
     of:
       emulated network: {sets: [deploy.emulate_network=true]}
+      named members: {sets: ['deploy.members=[east, west]']}
       normalized weights:
         excludes: [peers, any policy, client privacy, secure aggregation]
         sets: [tiers.TIER.aggregator=normalized]

@@ -58,5 +58,11 @@ fn wrong_count(dir: &Path, folders: &BTreeMap<String, PathBuf>, nodes: usize) ->
     let mut names: Vec<&str> = folders.keys().take(NAMES_SHOWN).map(String::as_str).collect();
     names.extend((count > NAMES_SHOWN).then_some("..."));
     let message = format!("`{dir}` has {count} sites ({}) for {nodes} workers or peers", names.join(", "));
-    refusal("", message, format!("use one worker or peer per site, as in `topology: flat({count})`"))
+    refusal(
+        "",
+        message,
+        format!(
+            "use one worker or peer per site, as in `topology: flat({count})`, or list them all in `deploy.members`"
+        ),
+    )
 }

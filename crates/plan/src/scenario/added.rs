@@ -31,11 +31,14 @@ pub(super) struct DeployFile {
     /// Whether deployed nodes hold each message back by the latency and bandwidth of `network`, on top of the real network's.
     #[schemars(with = "Option<bool>")]
     pub emulate_network: bool,
+    /// The names of the devices or inventory hosts that train, such as `[east, west]`. They become the workers or peers in
+    /// alphabetical order. `topology: flat` without a number has one worker for each.
+    pub members: Option<Vec<String>>,
 }
 
 impl Default for DeployFile {
     fn default() -> Self {
-        Self { max_pause: Duration(Span::from_millis(3_600_000)), emulate_network: false }
+        Self { max_pause: Duration(Span::from_millis(3_600_000)), emulate_network: false, members: None }
     }
 }
 

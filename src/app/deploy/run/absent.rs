@@ -31,6 +31,7 @@ pub(super) fn unused(mut pool: Vec<Host>, used: &[Host]) -> Vec<Host> {
 
 pub(super) fn is_pinned(plan: &Plan, host: &Host) -> bool {
     plan.deploy.placement.iter().any(|(_, name)| *name == host.name)
+        || plan.extension().members.contains(&host.name)
 }
 
 /// Gives the place of an absent host to the first spare that answers. Returns whether there was one.

@@ -2,13 +2,14 @@
 
 use super::restore::add_fetched_files;
 use super::{Run, absent};
+use crate::app::deploy::members;
 use crate::app::deploy::programs::Destination;
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::controller::{self, HostRecord, Location, Parcel, Probe};
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::placement::Address;
 use hcddl_deploy::deploy::remote::Remote;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
@@ -50,17 +51,29 @@ impl Run<'_> {
 
     /// Never returns if no place is open.
     pub(super) async fn next_arrival(&self) -> Arrival {
-        let Some(parcel) = &self.parcel else { return std::future::pending().await };
         let mut failed: BTreeMap<String, Instant> = BTreeMap::new();
+        let mut told = BTreeSet::new();
         loop {
             failed.retain(|_, at| at.elapsed() < RETRY);
+            if !self.awaited().into_iter().any(|index| self.is_open(index)) {
+                members::name_outsiders(self.cx, &self.reach, self.plan, |name| {
+                    self.fleet.hosts.iter().any(|host| host.name == name)
+                })
+                .await;
+            }
             for index in self.awaited() {
+                let Some(parcel) = &self.parcel else { break };
                 let mut candidates = self.candidates(index).await.into_iter();
                 let Some(host) = candidates.find(|host| !failed.contains_key(&host.name)) else { continue };
                 let Some(remote) = self.reach.dial(&self.fleet, &host).await else { continue };
-                match self.set_up(index, &host, remote, parcel.clone()).await {
+                match self.set_up(index, &host, remote.clone(), parcel.clone()).await {
                     Ok(arrival) => return arrival,
-                    Err(error) => self.cx.warn(&format!("`{}` cannot join the run: {error:#}", host.name)),
+                    Err(error) => {
+                        let text = format!("`{}` cannot join the run: {error:#}", host.name);
+                        if told.insert(text.clone()) {
+                            members::warn_both(self.cx, &remote, text).await;
+                        }
+                    }
                 }
                 failed.insert(host.name, Instant::now());
             }
@@ -69,13 +82,18 @@ impl Run<'_> {
     }
 
     /// A place belongs to its host, unless no device has ever had it.
+    fn is_open(&self, index: usize) -> bool {
+        let own = &self.record.hosts[index].host;
+        own.reached_at.is_none() && !absent::is_pinned(self.plan, own)
+    }
+
     async fn candidates(&self, index: usize) -> Vec<Host> {
         let own = &self.record.hosts[index].host;
         if !self.reach.is_joined() {
             return vec![own.clone()];
         }
         let devices = self.reach.devices().await;
-        if own.reached_at.is_none() && !absent::is_pinned(self.plan, own) {
+        if self.is_open(index) {
             return absent::unused(devices, &self.fleet.hosts);
         }
         devices.into_iter().filter(|device| device.name == own.name).collect()

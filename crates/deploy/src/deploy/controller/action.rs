@@ -24,6 +24,7 @@ pub enum Action {
     Exclude { node: String },
     KeepModel { bytes: u64 },
     KeepScores { bytes: u64 },
+    Tell { text: String },
 }
 
 impl Action {
@@ -47,7 +48,8 @@ impl Action {
             | Self::Stop
             | Self::Clean { .. }
             | Self::KeepModel { .. }
-            | Self::KeepScores { .. } => None,
+            | Self::KeepScores { .. }
+            | Self::Tell { .. } => None,
         }
     }
 
@@ -68,6 +70,7 @@ impl Action {
             Self::Exclude { node } => format!("echo {} >>{dir}/{}", quote(node), crate::deploy::EXCLUDED),
             Self::KeepModel { bytes } => Journal::keep_script(&quote(run), "model.safetensors", *bytes),
             Self::KeepScores { bytes } => Journal::keep_script(&quote(run), "scores.json", *bytes),
+            Self::Tell { text } => Journal::tell_script(text),
             Self::Say { order } => format!("{talk} --say {}", quote(order)),
             Self::Status => format!("[ -d {dir} ] || exit 0; {talk} --status"),
             Self::Stop => format!("[ -d {dir} ] || exit 0; {talk} --stop"),

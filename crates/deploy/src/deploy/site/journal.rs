@@ -86,6 +86,14 @@ impl Journal {
         hcddl_files::atomic::replace(&own.join("scenario.yml"), &fs::read(dir.join("scenario.yml"))?)
     }
 
+    /// A script that enters a notice of the controller, as one line that cannot pass for the site's own.
+    pub(in crate::deploy) fn tell_script(text: &str) -> String {
+        let text = crate::deploy::remote::quote(&in_cell(text, 1000));
+        format!(
+            "printf '%s the controller says: %s\\n' \"$(date -u +%Y%m%dT%H%M%SZ)\" {text} >>\"$HOME\"/.hcddl/site/log.txt"
+        )
+    }
+
     /// A script that stores its input in the folder of a run which the site took part in. Both names are quoted for the shell.
     /// It replaces a file only if that no longer has the checksum with which it arrived.
     pub(in crate::deploy) fn keep_script(run: &str, name: &str, bytes: u64) -> String {

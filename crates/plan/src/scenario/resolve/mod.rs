@@ -13,6 +13,7 @@ mod lines;
 mod listed;
 mod machines;
 mod matrix;
+mod members;
 mod names;
 mod network;
 mod pause;
@@ -123,6 +124,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
     pause::complete(&mut cx, &mut plan);
+    plan.evaluation.extension.members = members::resolve(&cx)?;
     hardware::complete(&mut cx, &mut plan)?;
     python::warn(&mut cx);
     let servers = servers::of(&cx, &plan)?;
