@@ -17,6 +17,9 @@ use std::time::{Duration, Instant};
 /// A device that is meant for a server has called by then, if it is running.
 const SERVER_GRACE: Duration = Duration::from_secs(3);
 
+/// Begins the name of a place that any device may take.
+pub(super) const VACANT: &str = "vacant-";
+
 type Pins = BTreeMap<NodeId, String>;
 
 /// Opens the way to the hosts. With `--join`, the options then hold the devices that have registered.
@@ -152,6 +155,7 @@ async fn wait(
     );
     let (settings, begun, mut patience) = (&plan.deploy.settings, Instant::now(), join.patience);
     let (mut offers, mut complete_since) = (Offers::default(), None);
+    let mut had_minimum = false;
     loop {
         cx.check_cancelled()?;
         let (mut devices, mut pins) = (reach.devices().await, written.clone());
@@ -170,10 +174,17 @@ async fn wait(
             members::name_outsiders(cx, reach, plan, |name| pins.values().any(|own| own == name)).await;
         }
         let pool = pool(plan, &devices, &pins);
-        // Every site must take part in the agreement.
-        let has_minimum = settings.min_workers.is_some() && pool.is_ok() && !plan.reads_local_data();
-        if has_minimum {
-            patience = patience.min(begun.elapsed() + Duration::from_nanos(settings.start_timeout.0));
+        let has_minimum = settings.min_workers.is_some() && pool.is_ok();
+        let deadline = begun.elapsed() + Duration::from_nanos(settings.start_timeout.0);
+        if has_minimum && !std::mem::replace(&mut had_minimum, true) {
+            patience = patience.min(deadline);
+            let left = patience.saturating_sub(begun.elapsed()).as_secs_f64();
+            if registered < count {
+                cx.note(
+                    "quorum",
+                    &format!("{names}; the run starts when all have registered, or in {left:.0} s"),
+                );
+            }
         }
         let is_late = begun.elapsed() >= patience;
         let is_complete = pool.as_ref().is_ok_and(|pool| pool.len() == devices.len())
@@ -197,7 +208,7 @@ async fn wait(
             "{registered} of {count} devices{listed} registered in time: {}; increase --patience to wait longer{}",
             if names.is_empty() { "none" } else { &names },
             if plan.reads_local_data() {
-                ", and start each site with --data-dir"
+                ", and start each site with --data-dir; `deploy.min_workers` starts with fewer"
             } else {
                 ", or set `deploy.min_workers` to start with fewer"
             }
@@ -226,7 +237,7 @@ fn pool(plan: &Plan, devices: &[Host], pinned: &Pins) -> Result<Vec<Host>, Short
     }
     quorum(plan, &vacant)?;
     for (position, id) in unpinned.iter().enumerate().filter(|(_, id)| vacant.contains(id)) {
-        free.insert(position, placeholder(format!("vacant-{}", plan.nodes[id.index()].name)));
+        free.insert(position, placeholder(format!("{VACANT}{}", plan.nodes[id.index()].name)));
     }
     Ok([free, named].concat())
 }

@@ -114,8 +114,11 @@ async fn deploy(
         absent::replace(cx, (&reach, &mut fleet), plan, index, &roster.spares).await;
     }
     target.hosts.clone_from(&fleet.hosts);
-    if let Some(Err(error)) = fleet.remotes.iter().find(|remote| remote.is_err() && plan.reads_local_data()) {
-        anyhow::bail!("{error}; with `deploy.data: local`, every host must answer before the run starts");
+    let needs_all = plan.reads_local_data() && plan.deploy.settings.min_workers.is_none();
+    if let Some(Err(error)) = fleet.remotes.iter().find(|remote| remote.is_err() && needs_all) {
+        anyhow::bail!(
+            "{error}; with `deploy.data: local`, every host must answer before the run starts, unless `deploy.min_workers` is set"
+        );
     }
     super::members::name_outsiders(cx, &reach, &target.session.plan, |name| {
         target.hosts.iter().any(|host| host.name == name)

@@ -23,6 +23,8 @@ impl<'a> Session<'a> {
         let read = |name: &str| Some((name.to_owned(), std::fs::read(run.join(name)).ok()?));
         self.surveyed =
             read(SitesRecord::FILE).or_else(|| read(UNVERIFIED)).map(OnceLock::from).unwrap_or_default();
+        self.plan.evaluation.extension.has_late_sites =
+            record.as_ref().is_some_and(|own| own.federation.has_late_sites());
         let Some(sites) = &mut self.plan.learning.sites else { return Ok(self) };
         sites.recorded = record.map(|record| Arc::new(record.federation));
         if copy.is_some() && (is_deployed || !sites.dir.as_deref().is_some_and(Path::is_dir)) {

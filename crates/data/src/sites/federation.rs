@@ -31,6 +31,9 @@ pub struct SiteRecord {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<Snapshot>,
+    /// It was away when the others agreed, so the servers began without its size.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_late: bool,
 }
 
 impl SiteRecord {
@@ -46,7 +49,15 @@ impl SiteRecord {
             units: Self::units_of(data),
             snapshot: data.snapshots().first().cloned(),
             fingerprint: None,
+            is_late: false,
         }
+    }
+
+    /// Whether its place is still waiting for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_absent(&self) -> bool {
+        self.is_late && self.train == 0
     }
 
     fn units_of(data: &DataSet) -> Option<u32> {
@@ -112,6 +123,23 @@ impl Description {
         own
     }
 
+    /// Keeps a place for a site that is away, whose samples will be like these.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_absent(&self, name: String) -> Self {
+        let record = SiteRecord {
+            name,
+            train: 0,
+            test: 0,
+            has_validation: false,
+            fingerprint: None,
+            units: None,
+            snapshot: None,
+            is_late: true,
+        };
+        Self { record, warnings: Released::default(), window_moments: Released::default(), ..self.clone() }
+    }
+
     /// What was withheld has a count of 0.
     fn moments(&self, len: usize) -> Vec<Moments> {
         (0..len).map(|at| self.window_moments.get(&at).copied().unwrap_or_default()).collect()
@@ -169,6 +197,29 @@ impl Federation {
             shape,
             scale,
         })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_late_sites(&self) -> bool {
+        self.sites.iter().any(|site| site.is_late)
+    }
+
+    /// Gives a site the place that was kept for it, and returns its warnings. The schema and the place's name stay, since running
+    /// nodes have them.
+    #[doc(hidden)]
+    pub fn admit(&mut self, shard: usize, site: Description) -> Result<Vec<String>, OptionError> {
+        if site.shape != self.shape {
+            let message =
+                format!("its samples are {}, those of the others {}", site.shape.input, self.shape.input);
+            return Err(refusal("", message, "set `resize` for the next run"));
+        }
+        let name = self.sites[shard].name.clone();
+        let warnings: Vec<String> =
+            site.warnings.iter().map(|warning| format!("site `{name}`: {warning}")).collect();
+        self.warnings.extend_from_slice(&warnings);
+        self.sites[shard] = SiteRecord { name, is_late: true, ..site.record };
+        Ok(warnings)
     }
 
     /// The dataset of a process without samples, and a source for each site.

@@ -83,7 +83,7 @@ fn find(
                 )
             })
     };
-    federation.sites.iter().map(take).collect()
+    federation.sites.iter().filter(|site| !site.is_absent()).map(take).collect()
 }
 
 fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
@@ -93,7 +93,8 @@ fn join(federation: &Federation, sets: Vec<DataSet>) -> Partitioned {
     let owners = (0..).zip(&sizes).flat_map(|(site, size)| std::iter::repeat_n(site, *size as usize));
     let empty = DataSet::clone(&federation.remote_sources().0);
     let (mut train, mut test, mut validation) = (Vec::new(), Vec::new(), Vec::new());
-    for (mut data, site) in sets.into_iter().zip(0..) {
+    let present = (0..).zip(&federation.sites).filter(|(_, site)| !site.is_absent());
+    for (mut data, (site, _)) in sets.into_iter().zip(present) {
         if let Some(units) = data.validation.as_mut().map(Samples::ensure_units) {
             units.sites = vec![site; units.keys.len()];
         }

@@ -106,6 +106,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let bytes_by_tier = traces::bytes_by_tier(plan, &counted);
     let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
     at_peers.complete(&mut told);
+    sites::add_late_sizes(plan, &mut told);
     told.evaluation
         .iter_mut()
         .for_each(|details| details.count_commits(plan, &sites::committed_updates(run, plan)));

@@ -2,6 +2,7 @@
 
 mod codecs;
 mod evaluation;
+mod late;
 mod parts;
 mod privacy;
 mod quorum;
@@ -35,6 +36,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use codecs::codecs;
+#[doc(hidden)]
+pub use late::late_obstacle;
 
 /// Builds the nodes of a plan.
 pub struct Factory<'a> {
@@ -229,15 +232,11 @@ impl<'a> Factory<'a> {
 
     /// What updates of these children of a tier's servers count.
     fn counting<'b>(&self, tier: &TierPlan, children: impl IntoIterator<Item = &'b NodeId>) -> Counting {
-        let fold = self.registry.folds.resolve(&tier.fold);
-        let fold = fold.and_then(|(row, choice)| (row.build)(&choice, self.registry));
         match tier.update {
-            _ if tier.alike || !fold.is_ok_and(|rule| rule.counts_samples()) => Counting::Alike,
+            _ if !late::counts_samples(tier, self.registry) => Counting::Alike,
             UpdateKind::Gradient => Counting::Behind,
             // Secure aggregation scales by the largest count, which it must know in advance.
-            _ if self.learner.capabilities().reported_sizes.is_some() && tier.secure.is_none() => {
-                Counting::Behind
-            }
+            _ if self.has_reported_sizes() && tier.secure.is_none() => Counting::Behind,
             UpdateKind::Delta | UpdateKind::Model => self.held(children),
         }
     }
@@ -312,11 +311,7 @@ impl<'a> Factory<'a> {
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
             _ => Server::new(config, policy, init, None),
         };
-        Ok(Box::new(
-            server
-                .with_quorum(quorum)
-                .with_reported_sizes(self.learner.capabilities().reported_sizes.is_some()),
-        ))
+        Ok(Box::new(server.with_quorum(quorum).with_reported_sizes(self.has_reported_sizes())))
     }
 
     /// A new policy, and whether it commits in rounds.
@@ -386,11 +381,14 @@ impl<'a> Factory<'a> {
             codec_up,
             codec_down,
         };
-        Ok(Box::new(match begin {
+        let worker = match begin {
             Begin::Continue(NodeState::Worker(state)) => Worker::new(config, Some(*state)),
             Begin::Restart(Some(NodeState::Worker(state))) => Worker::restarted(config, *state),
             _ => Worker::new(config, None),
-        }))
+        };
+        Ok(Box::new(
+            worker.with_reported_size(self.workers_report_sizes().then(|| self.learner.shard_len(id) as u32)),
+        ))
     }
 
     fn peer(

@@ -33,6 +33,8 @@ pub struct Extension {
     /// How long a server waits for workers. Runs of 0.2.0 never pause.
     pub max_pause: Option<hcddl_domain::Span>,
     pub emulates_network: bool,
+    /// Whether a deployment began without some sites, and so without their sizes.
+    pub has_late_sites: bool,
     /// `deploy.members`, sorted.
     pub members: BTreeSet<String>,
     /// Under a privacy budget, the updates that each client of a server gives to one commit if all are equally fast.

@@ -74,6 +74,7 @@ enum Phase {
 pub struct Worker {
     config: WorkerConfig,
     state: WorkerState,
+    reported_size: Option<u32>,
 }
 
 impl Worker {
@@ -91,7 +92,14 @@ impl Worker {
             queued: None,
             jobs: Jobs::default(),
         });
-        Self { config, state }
+        Self { config, state, reported_size: None }
+    }
+
+    /// Lets its updates report the size of its dataset, instead of the samples behind each.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_reported_size(self, reported_size: Option<u32>) -> Self {
+        Self { reported_size, ..self }
     }
 
     /// A worker that starts again from a durable state: what it has learned to remember survives, what it was doing does
@@ -220,7 +228,7 @@ impl Worker {
             version: assignment.version,
             base: assignment.version,
             root: assignment.root,
-            samples: trained.samples,
+            samples: self.reported_size.filter(|_| trained.samples > 0).map_or(trained.samples, u64::from),
             steps: if void { 0 } else { trained.steps },
             loss: trained.loss,
             detail: Progress { clock: self.state.clock, ..assignment.detail.into() }.into(),

@@ -2,13 +2,14 @@
 
 use super::restore::add_fetched_files;
 use super::{Run, absent};
-use crate::app::deploy::members;
 use crate::app::deploy::programs::Destination;
+use crate::app::deploy::{members, survey};
 use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::controller::{self, HostRecord, Location, Parcel, Probe};
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::placement::Address;
-use hcddl_deploy::deploy::remote::Remote;
+use hcddl_deploy::deploy::remote::{Remote, RemoteError};
+use hcddl_deploy::deploy::survey::SitesRecord;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -47,6 +48,20 @@ impl Run<'_> {
         let is_awaited =
             |host: &HostRecord| host.is_vacant() || self.roster.outdated.contains(&host.host.name);
         (0..self.record.hosts.len()).filter(|index| is_awaited(&self.record.hosts[*index])).collect()
+    }
+
+    /// Leaves the sites that were away at the start to [`Run::next_arrival`], where a refusal does not end the run.
+    pub(super) fn defer_late_sites(&mut self) {
+        let Ok(sites) = SitesRecord::read(&self.dir, self.plan) else { return };
+        for (host, remote) in self.record.hosts.iter().zip(&mut self.fleet.remotes) {
+            if !survey::late::absent_shards(&sites, self.plan, host).is_empty() {
+                *remote = Err(RemoteError::Unreachable {
+                    host: host.host.name.clone(),
+                    problem: "it has not joined".to_owned(),
+                }
+                .into());
+            }
+        }
     }
 
     /// Never returns if no place is open.
@@ -124,6 +139,9 @@ impl Run<'_> {
         let path = self.installer.install(to).await?;
         self.installer.finish();
         let host = HostRecord { host: host.clone(), base, program: path, nodes: before.nodes.clone() };
+        if self.plan.reads_local_data() {
+            survey::late::enrol(self.cx, self.plan, &self.dir, &remote, &host, &mut parcel).await?;
+        }
         let listens = |node| controller::roster::listens(self.plan, hcddl_domain::NodeId(node as u32));
         reseat(&mut parcel.deployment, &host, &address, listens);
         parcel.common.retain(|(path, _)| path != Deployment::FILE);

@@ -177,6 +177,7 @@ impl Run<'_> {
         }
         check_inputs(session, &self.dir)?;
         self.replace_absent_hosts().await?;
+        self.defer_late_sites();
         for index in (0..told.len()).filter(|index| told[*index] == Some(None)) {
             self.check_replaceable(index)?;
         }

@@ -1,5 +1,6 @@
 //! Asks the hosts about data that stays on them, for `deploy check` and before a run.
 
+pub(super) mod late;
 mod replicas;
 mod sites;
 

@@ -1,6 +1,7 @@
 //! `deploy.data: local`: the sites summarise their data, agree on a schema, and load their data under it.
 
 use super::Survey;
+use crate::app::deploy::registration;
 use hcddl_deploy::deploy::survey::{DataDir, SitesRecord, Task};
 use hcddl_domain::OptionError;
 use hcddl_learn::sites::{Description, Federation, SiteReader, SiteRecord, SiteSummary, assign, name_of};
@@ -19,7 +20,7 @@ impl Survey<'_> {
         );
         let Some(federation) = self.federation(&reader).await else { return Ok(()) };
         for (host, SiteRecord { name, train, test, .. }) in
-            self.site_hosts().into_iter().zip(&federation.sites)
+            self.present_hosts().into_iter().zip(federation.sites.iter().filter(|site| !site.is_absent()))
         {
             self.findings[host]
                 .facts
@@ -45,10 +46,11 @@ impl Survey<'_> {
         let mut sites: Vec<Description> =
             self.ask_sites(|data_dir| Task::Describe(data_dir, schema.clone())).await?;
         let names = self.make_unique(sites.iter_mut().map(|site| &mut site.record.name).collect());
+        self.keep_places(&mut sites);
         Federation::new(schema, sites).map_err(|error| self.report(&error, &names)).ok()
     }
 
-    /// One reply per shard, or `None` if any is missing.
+    /// One reply per site that is not absent, or `None` if any is missing.
     async fn ask_sites<T: DeserializeOwned + Send + 'static>(
         &mut self,
         task: impl Fn(DataDir) -> Task,
@@ -58,7 +60,7 @@ impl Survey<'_> {
         let mut replies: Vec<_> =
             replies.into_iter().map(|reply| reply.unwrap_or_default().into_iter()).collect();
         let mut all = Vec::new();
-        for host in self.site_hosts() {
+        for host in self.present_hosts() {
             let (reply, problems) = (replies[host].next(), &mut self.findings[host].problems);
             if reply.is_none() && problems.is_empty() {
                 problems.push(
@@ -68,6 +70,37 @@ impl Survey<'_> {
             all.push(reply);
         }
         all.into_iter().collect()
+    }
+
+    /// The host of each site that must answer. With `deploy.min_workers`, those that cannot be reached need not.
+    fn present_hosts(&self) -> Vec<usize> {
+        let mut hosts = self.site_hosts();
+        let answers = |host: &usize| self.fleet.remotes[*host].is_ok();
+        if self.target.session.plan.deploy.settings.min_workers.is_some() && hosts.iter().any(answers) {
+            hosts.retain(answers);
+        }
+        hosts
+    }
+
+    /// An absent site is named after its host, or after its node if any device may take the place.
+    fn keep_places(&self, sites: &mut Vec<Description>) {
+        let present = self.present_hosts();
+        let nodes = self.target.session.plan.nodes.iter().filter(|node| node.shard.is_some());
+        for (shard, (host, node)) in self
+            .site_hosts()
+            .into_iter()
+            .zip(nodes)
+            .enumerate()
+            .filter(|(_, (host, _))| !present.contains(host))
+        {
+            let host = &self.target.hosts[host].name;
+            let is_unfit =
+                host.starts_with(registration::VACANT) || sites.iter().any(|site| site.record.name == *host);
+            sites.insert(
+                shard,
+                sites[0].of_absent(if is_unfit { node.name.to_string() } else { host.clone() }),
+            );
+        }
     }
 
     /// The host of each shard.
@@ -98,10 +131,12 @@ impl Survey<'_> {
         all
     }
 
-    /// Sites are named after their folders, or after their hosts if two folders share a name such as `data`.
+    /// Sites are named after their folders, or after their hosts if these are listed members or two folders share a name such as `data`.
     fn make_unique(&self, mut names: Vec<&mut String>) -> Vec<String> {
-        if names.iter().collect::<BTreeSet<_>>().len() < names.len() {
-            let hosts = self.site_hosts();
+        let hosts = self.present_hosts();
+        let members = &self.target.session.plan.extension().members;
+        let are_members = hosts.iter().all(|host| members.contains(&self.target.hosts[*host].name));
+        if are_members || names.iter().collect::<BTreeSet<_>>().len() < names.len() {
             for (name, host) in names.iter_mut().zip(&hosts) {
                 let is_alone = hosts.iter().filter(|other| *other == host).count() == 1;
                 let host = &self.target.hosts[*host].name;
@@ -113,7 +148,7 @@ impl Survey<'_> {
 
     /// Files a mismatch under the host of the site that it names first.
     fn report(&mut self, error: &OptionError, names: &[String]) {
-        let hosts = self.site_hosts();
+        let hosts = self.present_hosts();
         let named = names
             .iter()
             .zip(&hosts)

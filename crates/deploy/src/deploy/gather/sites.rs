@@ -94,3 +94,14 @@ pub(super) fn committed_updates(run: &std::path::Path, plan: &Plan) -> Vec<u64> 
     }
     plan.nodes.iter().map(|node| counts[node.name.as_str()]).collect()
 }
+
+/// The root began without them.
+pub(super) fn add_late_sizes(plan: &Plan, summary: &mut Summary) {
+    let recorded = plan.learning.sites.iter().flat_map(|sites| &sites.recorded).flat_map(|all| &all.sites);
+    for site in
+        summary.evaluation.iter_mut().flat_map(|all| &mut all.sites).filter(|site| site.train_samples == 0)
+    {
+        site.train_samples =
+            recorded.clone().find(|own| own.name == site.name).map_or(0, |own| own.train.into());
+    }
+}

@@ -22,7 +22,11 @@ pub(super) fn scenario(run: &Path, registry: &Registry) -> Result<(Written, Plan
     if pushed.symlink_metadata().is_ok() {
         written.file.training.init_from = Some(pushed);
     }
-    let (plan, _) = Provenance::of_run(run)?.defaults(run, 0)?.resolve(&mut written, registry)?;
+    let (mut plan, _) = Provenance::of_run(run)?.defaults(run, 0)?.resolve(&mut written, registry)?;
+    if run.join(survey::SitesRecord::FILE).exists() {
+        plan.evaluation.extension.has_late_sites =
+            survey::SitesRecord::read(run, &plan)?.federation.has_late_sites();
+    }
     Ok((written, plan))
 }
 

@@ -1,0 +1,56 @@
+//! A site that was away at the start loads its data under the schema that the others agreed on.
+
+use crate::app::Context;
+use hcddl_deploy::deploy::controller::{HostRecord, Parcel};
+use hcddl_deploy::deploy::remote::Remote;
+use hcddl_deploy::deploy::survey::{Request, SitesRecord, Task};
+use hcddl_learn::sites::Description;
+use hcddl_plan::factory::late_obstacle;
+use hcddl_plan::plan::Plan;
+use std::path::Path;
+
+/// The shards of a host that have not been described yet.
+pub fn absent_shards(sites: &SitesRecord, plan: &Plan, host: &HostRecord) -> Vec<usize> {
+    let own = plan.nodes.iter().filter(|node| host.nodes.iter().any(|name| node.name == *name.as_str()));
+    own.filter_map(|node| Some(node.shard? as usize))
+        .filter(|shard| sites.federation.sites[*shard].is_absent())
+        .collect()
+}
+
+/// Enters a host's sites in the record of the run in `dir`, and puts that record into the host's parcel.
+pub async fn enrol(
+    cx: &Context<'_>,
+    plan: &Plan,
+    dir: &Path,
+    remote: &Remote,
+    host: &HostRecord,
+    parcel: &mut Parcel,
+) -> anyhow::Result<()> {
+    let mut sites = SitesRecord::read(dir, plan)?;
+    let shards = absent_shards(&sites, plan, host);
+    let folder = sites.data_dirs.iter().find(|own| own.nodes.iter().any(|node| host.nodes.contains(node)));
+    if let Some(folder) = folder.filter(|_| !shards.is_empty()) {
+        if let Some(obstacle) = late_obstacle(plan, cx.registry) {
+            anyhow::bail!(
+                "{obstacle} needs every site's size from the start; it can take part in the next run"
+            );
+        }
+        let task = Task::Describe(folder.clone(), sites.federation.schema.clone());
+        let described: Vec<Description> =
+            Request::new(plan, plan.learning.dataset()?, task).ask(remote, &host.program).await?;
+        for (shard, site) in shards.into_iter().zip(described) {
+            cx.step(
+                "data",
+                &format!(
+                    "{}: {} training and {} test samples",
+                    host.host.name, site.record.train, site.record.test
+                ),
+            );
+            sites.federation.admit(shard, site)?.iter().for_each(|warning| cx.warn(warning));
+        }
+        hcddl_files::atomic::replace(&dir.join(SitesRecord::FILE), sites.to_json().as_bytes())?;
+    }
+    parcel.common.retain(|(path, _)| path != SitesRecord::FILE);
+    parcel.common.push((SitesRecord::FILE.to_owned(), sites.to_json().into_bytes()));
+    Ok(())
+}
