@@ -60,9 +60,12 @@ pub(super) fn settle(
     summary.metrics = std::mem::take(&mut summary.metrics).into_iter().map(rename).collect();
     let scored = match saved {
         // The saved model is then the first peer's, and every peer has the whole test set.
-        None if plan.learning.sites.is_none() => {
-            gathered.nodes[0].as_ref().map(|first| (first.metrics.clone(), first.evaluation.clone()))
-        }
+        None if plan.learning.sites.is_none() => gathered
+            .nodes
+            .iter()
+            .flatten()
+            .next()
+            .map(|first| (first.metrics.clone(), first.evaluation.clone())),
         // Exact scores would be outside the epsilon.
         Some((learner, model)) if plan.privacy().site_scores.multiplier().is_none() => {
             let with_samples =

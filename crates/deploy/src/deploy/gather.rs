@@ -76,7 +76,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let at_peers = sites::PeerEvaluations::read(plan, learner, &lives, &mut warnings);
     tables::write(run, plan, &lives, &tops, &observed, &at_peers.rounds, &mut warnings)?;
     let last: Vec<&PathBuf> = tops.iter().filter_map(|top| lives[*top].last()).collect();
-    copy_models(run, last.first().copied())?;
+    copy_models(run, speaker(&tops, &nodes).and_then(|top| lives[*top].last()))?;
     let weight_digest = match (&tops[..], learner) {
         ([root], _) => nodes[*root].as_ref().and_then(|root| root.weight_digest.clone()),
         (peers, Some(learner)) if peers.iter().all(|peer| nodes[*peer].is_some()) => {
@@ -125,6 +125,11 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     let configuring_s = traces::configuring_s(&observed);
     let energy = energy::told(&hosts);
     Ok(Gathered { summary, nodes, best_accuracy, warnings, configuring_s, energy })
+}
+
+/// The node whose result is the run's: the root, or the first peer that has survived.
+fn speaker<'a>(tops: &'a [usize], nodes: &[Option<NodeResult>]) -> Option<&'a usize> {
+    tops.iter().find(|top| nodes[**top].is_some()).or(tops.first())
 }
 
 /// What the nodes of a fetched run reported at their ends.
@@ -224,7 +229,7 @@ fn summary(
     // What devices say is not trusted to add up.
     let sum = |of: fn(&NodeResult) -> u64| there.iter().fold(0u64, |sum, node| sum.saturating_add(of(node)));
     let empty = NodeResult::default();
-    let root = tops.first().and_then(|top| nodes[*top].as_ref()).unwrap_or(&empty);
+    let root = speaker(tops, nodes).and_then(|top| nodes[*top].as_ref()).unwrap_or(&empty);
     let mut dropped: BTreeMap<String, u64> = BTreeMap::new();
     for (why, count) in there.iter().flat_map(|node| &node.dropped) {
         let dropped = dropped.entry(in_cell(why, WORD_MAX)).or_insert(0);
@@ -261,7 +266,7 @@ fn summary(
             traces::on_one_clock(observed, (top as u32, life), own).or(Some(own))
         }
     };
-    let seconds = tops.first().and_then(|top| on_clock(*top, root.seconds)).unwrap_or(root.seconds);
+    let seconds = speaker(tops, nodes).and_then(|top| on_clock(*top, root.seconds)).unwrap_or(root.seconds);
     Ok(Summary {
         // The first peer that gets there ends the run.
         time_to_target_s: tops

@@ -5,7 +5,7 @@ use crate::app::deploy::upkeep::Upkeep;
 use crate::app::deploy::{Deployed, Status, delivery, known, results};
 use crate::app::{Ending, Event};
 use hcddl_deploy::deploy::agent::Ended;
-use hcddl_deploy::deploy::controller::roster::Roster;
+use hcddl_deploy::deploy::controller::roster::{Roster, quorum};
 use hcddl_deploy::deploy::controller::{End, Following, HostState, Mode, Record};
 use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_deploy::deploy::remote::RemoteError;
@@ -86,13 +86,20 @@ impl Run<'_> {
         }
     }
 
-    /// Whether every node has a result. A scenario that states a minimum of workers accepts vacant places, and none misses a revoked device.
+    /// A scenario that states a minimum of workers needs no more than that. Servers pause below it, so a root that has finished had it.
+    fn has_kept_quorum(&self, gathered: &Gathered) -> bool {
+        let lost =
+            (0..).map(NodeId).zip(&gathered.nodes).filter(|(_, result)| result.is_none()).map(|(id, _)| id);
+        let pauses = self.plan.peers.is_none() && self.plan.learning.split.is_none();
+        self.plan.deploy.settings.min_workers.is_some()
+            && gathered.summary.reason.is_complete()
+            && (pauses || quorum(self.plan, &lost.collect()).is_ok())
+    }
+
+    /// Whether every node has a result, except those of revoked devices.
     fn is_complete(&self, gathered: &Gathered) -> bool {
-        let vacant = self.record.hosts.iter().filter(|host| {
-            host.is_vacant() && self.plan.deploy.settings.min_workers.is_some()
-                || self.roster.is_revoked(&host.host)
-        });
-        let excused: Vec<NodeId> = vacant.flat_map(|host| absent::ids(self.plan, &host.nodes)).collect();
+        let revoked = self.record.hosts.iter().filter(|host| self.roster.is_revoked(&host.host));
+        let excused: Vec<NodeId> = revoked.flat_map(|host| absent::ids(self.plan, &host.nodes)).collect();
         (0..).map(NodeId).zip(&gathered.nodes).all(|(id, result)| result.is_some() || excused.contains(&id))
     }
 
@@ -169,6 +176,7 @@ impl Run<'_> {
         let ending = match end {
             End::Interrupted => Ending::Interrupted,
             _ if stalled || by_others.is_some() => Ending::Failed,
+            _ if gathered.as_ref().is_some_and(|gathered| self.has_kept_quorum(gathered)) => Ending::Done,
             _ if succeeded(&self.record, &states) && complete && fetched => Ending::Done,
             _ => Ending::Failed,
         };

@@ -46,7 +46,8 @@ pub struct DeployFile {
     /// How often in a row a crashed node or a rebooted host is restarted; 0 disables restarts.
     pub restarts: u32,
     /// The fewest reachable workers or peers with which a run starts or resumes. With fewer workers, servers pause, also in a
-    /// simulation. If unset, one is enough, but a run in which some never took part exits with 1.
+    /// simulation. A run that kept them succeeds. If unset, one is enough, but local data needs all sites at the start, and a
+    /// run that ends without some exits with 1.
     pub min_workers: Option<u32>,
     /// Install a `systemd` user service or a `cron` entry that rejoins the run after a reboot. The run then continues
     /// without a controller.
