@@ -30,8 +30,9 @@ impl Run<'_> {
             if absent::can_rejoin(self.cx, self.plan)? { self.plan.deploy.settings.restarts } else { 0 };
         let mirror = Arc::clone(&self.mirror);
         mirror.start(&self.record);
-        let mut following =
-            Following::new(&self.record, Mode::Control { restarts }).with_mirror(Some(Arc::clone(&mirror)));
+        let mut following = Following::new(&self.record, Mode::Control { restarts })
+            .with_patience(self.plan.extension().max_pause)
+            .with_mirror(Some(Arc::clone(&mirror)));
         let (cx, is_apart) = (self.cx, AtomicBool::new(false));
         let show = |record: &Record, hosts: &[HostState]| {
             let mut nodes = hosts
@@ -115,11 +116,11 @@ impl Run<'_> {
                 .await;
             self.record.detached = true;
             self.record.write(&self.dir)?;
-            let root = self.record.root.clone().unwrap_or_default();
+            let root = self.record.root.as_ref().map_or("every peer".to_owned(), |root| format!("`{root}`"));
             let dir = self.dir.display();
             self.cx.problem(
                 &format!(
-                    "`{root}` is lost ({how}); the other nodes wait for it: `hcddl deploy run --resume {dir}` starts it \
+                    "{root} is lost ({how}); the other nodes wait for it: `hcddl deploy run --resume {dir}` starts it \
                      again from its last checkpoint, `hcddl deploy clean {dir}` ends the run"
                 ),
             );

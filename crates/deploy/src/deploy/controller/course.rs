@@ -92,6 +92,9 @@ pub struct Course {
     /// The host that carries it.
     root_host: Option<usize>,
     root_ended: Option<Time>,
+    /// How long the host of the root, or those of all peers, may be out of reach.
+    pub patience: Option<Span>,
+    unheard_since: Option<Time>,
 }
 
 impl Course {
@@ -100,7 +103,7 @@ impl Course {
         let states = vec![HostState::default(); record.hosts.len()];
         let carries = |root: &String| record.hosts.iter().position(|host| host.nodes.contains(root));
         let (root, root_host) = (record.root.clone(), record.root.as_ref().and_then(carries));
-        Self { states, root, root_host, root_ended: None }
+        Self { states, root, root_host, root_ended: None, patience: None, unheard_since: None }
     }
 
     /// A host says something, or cannot be heard.
@@ -112,6 +115,13 @@ impl Course {
     pub fn end(&mut self, now: Time, is_interrupted: bool) -> Option<End> {
         if is_interrupted {
             return Some(End::Interrupted);
+        }
+        let essential = self.root_host.map_or(&self.states[..], |host| &self.states[host..=host]);
+        self.unheard_since =
+            self.unheard_since.or(Some(now)).filter(|_| essential.iter().all(|host| host.problem.is_some()));
+        if self.unheard_since.zip(self.patience).is_some_and(|(since, patience)| now.since(since) > patience)
+        {
+            return Some(End::RootLost("no answer for longer than `deploy.max_pause`".to_owned()));
         }
         if let Some((host, node)) = self.root.as_deref().and_then(|name| find(&self.states, name)) {
             let how = node.ended.clone().filter(|_| node.pid.is_none());

@@ -81,6 +81,13 @@ impl Following {
         Self { mirror, ..self }
     }
 
+    /// See [`Course::patience`].
+    #[must_use]
+    pub fn with_patience(mut self, patience: Option<hcddl_domain::Span>) -> Self {
+        self.course.patience = patience;
+        self
+    }
+
     /// Follows a host. Without a connection, it is dialled over SSH.
     pub fn attach(&mut self, fleet: &Fleet, record: &Record, index: usize, remote: Option<Remote>) {
         self.course.states[index] = HostState::default();
