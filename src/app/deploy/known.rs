@@ -115,8 +115,10 @@ pub async fn asked(fleet: &Fleet, record: &Record) -> Vec<HostState> {
 }
 
 pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stopped> {
-    let (_, record, fleet, _reach) = open(cx, options).await?;
+    let (dir, record, fleet, _reach) = open(cx, options).await?;
     let stopped = stop_all(cx, &fleet, &record).await;
+    // It would start a host that returns later.
+    super::detached::dismiss(&dir);
     fleet.close().await;
     Ok(Stopped { record, ending: ending(stopped.iter().all(Option::is_some)) })
 }

@@ -3,7 +3,6 @@
 mod build;
 pub(crate) mod check;
 mod delivery;
-pub(crate) mod endpoint;
 mod fetch;
 mod hosts;
 pub(crate) mod known;
@@ -30,6 +29,7 @@ pub use hosts::{Hosts, InventoryOptions, JoinOptions};
 pub use options::{Connection, Programs, RunOptions, StartOptions};
 #[doc(hidden)]
 pub use programs::python::set_python_bridge;
+pub(crate) use run::detached;
 
 use crate::app::{Context, Ending, Error};
 use hcddl_deploy::deploy::controller::{HostState, Record};

@@ -1,6 +1,7 @@
 //! Starts a deployment and follows it to its end.
 
 mod absent;
+pub(crate) mod detached;
 mod first_commit;
 mod follow;
 mod late;
@@ -45,8 +46,8 @@ struct Run<'a> {
     fleet: Fleet,
     interrupt: Arc<AtomicBool>,
     mirror: Arc<Mirror>,
-    /// Nobody else writes into `dir`.
-    _hold: Hold,
+    /// Nobody else writes into `dir`. A detached run leaves it to `fetch` and `watch`.
+    hold: Option<Hold>,
 }
 
 pub async fn start(options: &StartOptions, cx: &Context<'_>) -> anyhow::Result<Deployed> {
@@ -148,7 +149,7 @@ async fn deploy(
         record,
         fleet,
         interrupt,
-        _hold: hold,
+        hold: Some(hold),
     };
     run.mirror.start(&run.record);
     let started = run.start(&probes, parcel).await;
@@ -171,11 +172,7 @@ async fn deploy(
     }
     if options.detach {
         let detached = run.result(Ending::Done);
-        run.fleet.close().await;
-        if run.reach.is_joined() {
-            drop(run.reach);
-            super::endpoint::spawn(&run.installer.local_program()?, &run.dir).await?;
-        }
+        run.detach().await?;
         return Ok(detached);
     }
     let deployed = run.follow().await?;

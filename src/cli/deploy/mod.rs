@@ -76,7 +76,7 @@ enum What {
     Render(render::RenderArgs),
     /// Cross-compile the programs for devices, after an install from source
     Build(build::BuildArgs),
-    /// Keep the registration endpoint of a detached run open
+    /// Control a detached run
     #[command(hide = true)]
     Endpoint {
         /// Directory of the run
@@ -98,7 +98,7 @@ pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending>
         Some(What::Fetch(args)) => known::fetch(args, registry),
         Some(What::Build(args)) => build::execute(args, registry),
         Some(What::Endpoint { dir }) => {
-            crate::app::deploy::endpoint::serve(&super::terminal::context(registry), dir)
+            crate::app::deploy::detached::serve(&super::terminal::context(registry), dir, std::io::stdin())
                 .map(|()| Ending::Done)
         }
         Some(What::Token(args)) => token::execute(args),

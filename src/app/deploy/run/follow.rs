@@ -28,11 +28,11 @@ impl Run<'_> {
     ) -> anyhow::Result<(End, Vec<HostState>)> {
         let restarts =
             if absent::can_rejoin(self.cx, self.plan)? { self.plan.deploy.settings.restarts } else { 0 };
-        let mirror = Arc::clone(&self.mirror);
-        mirror.start(&self.record);
+        let mirror =
+            self.hold.as_ref().map(|_| Arc::clone(&self.mirror)).inspect(|mirror| mirror.start(&self.record));
         let mut following = Following::new(&self.record, Mode::Control { restarts })
             .with_patience(self.plan.extension().max_pause)
-            .with_mirror(Some(Arc::clone(&mirror)));
+            .with_mirror(mirror.clone());
         let (cx, is_apart) = (self.cx, AtomicBool::new(false));
         let show = |record: &Record, hosts: &[HostState]| {
             let mut nodes = hosts
@@ -44,9 +44,9 @@ impl Run<'_> {
                 nodes.any(|node| !node.lost.is_empty() || node.life > 0 && node.bytes_received == 0),
                 Ordering::SeqCst,
             );
-            mirror.update(record, hosts);
+            mirror.as_ref().inspect(|mirror| mirror.update(record, hosts));
             show(record, hosts);
-            mirror.working().inspect(|text| cx.emit(Event::Working(text)));
+            mirror.as_ref().and_then(|mirror| mirror.working()).inspect(|text| cx.emit(Event::Working(text)));
         };
         let awaited = self.awaited();
         for index in (0..self.record.hosts.len()).filter(|index| !awaited.contains(index)) {

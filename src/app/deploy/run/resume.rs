@@ -73,7 +73,7 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     let programs = Programs { python: roster.python.clone(), ..programs.clone() };
     let installer = Installer::new(cx, &programs, Some(&session), restore::is_local(&record))?;
     restore::relocate(&mut record, &dir, &installer)?;
-    crate::app::deploy::endpoint::dismiss(&dir);
+    super::detached::dismiss(&dir);
     let mut reach = reopen(options, &mut roster, (&record, &deployment), cx).await?;
     reach.share(&dir)?;
     let devices = reach.devices().await;
@@ -93,7 +93,7 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
         record,
         fleet,
         interrupt,
-        _hold: hold,
+        hold: Some(hold),
     };
     let _tensorboard = crate::app::tensorboard::follow(cx, &run.dir, options.tensorboard);
     let told = run.ask_hosts().await;
