@@ -121,7 +121,16 @@ fn a_local_run_ends_with_its_results_and_nothing_else() {
     files.sort();
     assert_eq!(
         files,
-        ["deploy.json", "deployment.json", "hosts", "live", "nodes", "plan.yml", "provenance.json"]
+        [
+            "deploy.json",
+            "deployment.json",
+            "hosts",
+            "live",
+            "nodes",
+            "plan.yml",
+            "provenance.json",
+            "roster.json"
+        ]
     );
     assert_eq!(
         fs::read_to_string(site.path("out/nodes/worker2/log.txt")).unwrap(),

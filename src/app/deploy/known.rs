@@ -176,14 +176,15 @@ pub async fn end(
     let may_clean: Vec<bool> = ends
         .map(|(stopped, fetched)| Closing { is_stopped: stopped.is_some(), is_fetched: *fetched }.may_clean())
         .collect();
-    let cleaned = clean_all(cx, fleet, record, false, &may_clean).await && !may_clean.contains(&false);
+    // Noted first: after a power cut, `--resume` must know why a host has no files.
+    let cleaned = note_fetched(dir, record, &may_clean).is_ok()
+        && clean_all(cx, fleet, record, false, &may_clean).await
+        && !may_clean.contains(&false);
     let fetched = fetched.into_iter().all(|fetched| fetched);
     let last = stopped.into_iter().map(Option::flatten).collect();
     let mut record = record.clone();
     record.cleaned = cleaned;
-    let written = record
-        .write(dir)
-        .and_then(|()| if cleaned { Ok(()) } else { note_fetched(dir, &record, &may_clean) });
+    let written = record.write(dir);
     if !cleaned || written.is_err() {
         let dir = dir.display();
         let text = format!(

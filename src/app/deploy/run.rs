@@ -133,9 +133,11 @@ async fn deploy(
     }
     let programs = installer.install_all(&fleet, &locations).await?;
     super::survey::before_run(&target, &fleet, &programs).await?;
-    let (dir, record, parcel) = prepare(options, &target, learner, &locations, &programs)?;
+    // Until all are supplied, so that `--resume` repeats a push that broke off.
+    roster.outdated = target.hosts.iter().map(|host| host.name.clone()).collect();
+    roster.fetched.clone_from(&roster.outdated);
+    let (dir, record, parcel) = prepare(options, &target, &roster, learner, &locations, &programs)?;
     let hold = Hold::take(&dir, false)?;
-    roster.write(&dir)?;
     reach.share(&dir)?;
     let mut run = Run {
         cx,
@@ -194,6 +196,7 @@ async fn deploy(
 fn prepare(
     options: &StartOptions,
     target: &Target<'_>,
+    roster: &Roster,
     learner: Option<Arc<dyn Learner>>,
     locations: &[Location],
     programs: &[Option<String>],
@@ -227,6 +230,7 @@ fn prepare(
         cleaned: false,
         hosts: hosts.collect(),
     };
+    roster.write(dir.path())?;
     dir.write(file::PLAN, &target.session.effective()?)?;
     target.session.record(&dir, learner.as_deref())?;
     // The parcel holds the data once more.

@@ -207,7 +207,7 @@ fn check_privacy_counts(plan: &Plan, dir: &Path) -> anyhow::Result<()> {
     let has = |file| plan.nodes.iter().any(|node| dir.join("nodes").join(&node.name).join(file).is_file());
     let has_counts = has(node_file::LEDGER) || has(node_file::SPENT);
     anyhow::ensure!(
-        plan.learning.rule.privacy.is_none() || has_counts,
+        plan.learning.rule.privacy.is_none() || has_counts || !has(node_file::ORDER),
         "`{}` does not record how much of their privacy budgets the clients have spent, so it cannot be resumed; start a new run",
         dir.display()
     );

@@ -1,17 +1,18 @@
 //! Resumes a deployment.
 
 use super::{Run, absent, restore, succeeded};
+use crate::app::Context;
 use crate::app::deploy::programs::Installer;
 use crate::app::deploy::reach::{RECONNECT, Reach};
-use crate::app::deploy::{Deployed, Programs, RunOptions, known, results};
+use crate::app::deploy::{Deployed, Programs, RunOptions, delivery, known, results};
 use crate::app::session::{self, Session};
-use crate::app::{Context, Ending};
-use hcddl_deploy::deploy::Deployment;
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
+use hcddl_deploy::deploy::gather::Gathered;
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::live::Mirror;
+use hcddl_deploy::deploy::{Deployment, node};
 use hcddl_plan::release;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
@@ -97,9 +98,11 @@ pub async fn resume(options: &RunOptions, programs: &Programs, cx: &Context<'_>)
     };
     let _tensorboard = crate::app::tensorboard::follow(cx, &run.dir, options.tensorboard);
     let told = run.ask_hosts().await;
-    if is_over(&run.record, &told) {
+    if let Some(deployed) = run.conclude().await? {
+        return Ok(deployed);
+    } else if is_over(&run.record, &told) {
         cx.step("run", "it has finished; fetching its results");
-    } else if let Some(ended) = run.final_results(&told)? {
+    } else if let Some(ended) = run.final_results(&told).await? {
         return Ok(ended);
     } else {
         run.restart(&session, deployment, &told).await?;
@@ -141,8 +144,31 @@ impl Run<'_> {
         told.await.into_iter().map(Result::ok).collect()
     }
 
+    /// Does what is left to do after a finished root was fetched: hosts were away, or the controller lost power.
+    async fn conclude(&self) -> anyhow::Result<Option<Deployed>> {
+        let root = self.record.root.as_ref();
+        let host =
+            self.record.hosts.iter().position(|host| root.is_some_and(|root| host.nodes.contains(root)));
+        let has_finished = root.is_some_and(|root| node::is_over(&self.dir.join("nodes").join(root)));
+        if !has_finished || !host.is_some_and(|host| self.is_fetched(host)) {
+            return Ok(None);
+        }
+        if !self.record.cleaned {
+            self.end().await;
+        }
+        self.report_fetched(results::gather(&self.dir, self.cx)?).await.map(Some)
+    }
+
+    async fn report_fetched(&self, gathered: Gathered) -> anyhow::Result<Deployed> {
+        self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");
+        self.mirror.finish(Some(&gathered.summary));
+        delivery::to_sites(self.cx, &self.fleet, &self.record, &self.dir, &gathered.summary).await;
+        let ending = known::ending(gathered.summary.reason.is_complete());
+        Ok(Deployed { results: Some(gathered), ..self.result(ending) })
+    }
+
     /// The results of a run that was removed from its hosts and cannot continue.
-    fn final_results(&self, told: &[Answer]) -> anyhow::Result<Option<Deployed>> {
+    async fn final_results(&self, told: &[Answer]) -> anyhow::Result<Option<Deployed>> {
         let is_discarded = self.dir.join(known::DISCARDED).exists();
         if !self.record.cleaned && !told.contains(&Some(None)) {
             return Ok(None);
@@ -159,10 +185,7 @@ impl Run<'_> {
         if !is_discarded && (has_crashed || gathered.summary.end().is_resumable()) {
             return Ok(None);
         }
-        self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");
-        self.mirror.finish(Some(&gathered.summary));
-        let ending = if gathered.summary.reason.is_complete() { Ending::Done } else { Ending::Failed };
-        Ok(Some(Deployed { results: Some(gathered), ..self.result(ending) }))
+        self.report_fetched(gathered).await.map(Some)
     }
 
     async fn restart(

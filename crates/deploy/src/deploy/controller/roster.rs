@@ -16,7 +16,7 @@ use std::{fs, io};
 const FILE: &str = "roster.json";
 const FORMAT: u64 = 1;
 
-/// `roster.json` in the local run directory. A run that needs none of this has no such file.
+/// `roster.json` in the local run directory. Runs of 0.3.0 that needed none of this lack it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Roster {

@@ -116,7 +116,9 @@ pub fn run(dir: &Path, name: &str, registry: &Registry, interrupt: Arc<AtomicBoo
 
 /// Whether the run had ended by itself when a node ended: who starts that again must not lose its results. A node ends after the
 /// one above it has written its own, so that nobody is missed.
-fn is_over(own: &Path) -> bool {
+#[doc(hidden)]
+#[must_use]
+pub fn is_over(own: &Path) -> bool {
     let read = |path: PathBuf| fs::read_to_string(path).ok();
     let lives = read(own.join(node_file::LIVES)).and_then(|text| text.trim().parse::<u32>().ok());
     let last = lives.and_then(|lives| lives.checked_sub(1)).map(|life| own.join(format!("life{life}")));
