@@ -16,14 +16,13 @@ pub fn run(cx: &Context<'_>, dir: &Path, node: &str) -> anyhow::Result<Ending> {
     Ok(if ended_well { Ending::Done } else { Ending::Failed })
 }
 
-/// Registers with a controller and serves its runs until the call is cancelled.
-pub fn join(
-    cx: &Context<'_>,
+/// Checks how a device wants to register. Returns its token and its name.
+pub fn identify(
     address: &str,
     token: &Path,
     name: Option<&str>,
-    mut terms: Terms,
-) -> anyhow::Result<()> {
+    terms: &mut Terms,
+) -> anyhow::Result<(Token, String)> {
     let token = Token::read(token, "device")?;
     if let Some((given, own)) = name.zip(token.name()).filter(|(given, own)| given != own) {
         return Err(
@@ -51,6 +50,18 @@ pub fn join(
             format!("--name: a device name may contain letters, digits, `.`, `_` and `-`, found `{name}`");
         return Err(Usage(text).into());
     }
+    Ok((token, name))
+}
+
+/// Registers with a controller and serves its runs until the call is cancelled.
+pub fn join(
+    cx: &Context<'_>,
+    address: &str,
+    token: &Path,
+    name: Option<&str>,
+    mut terms: Terms,
+) -> anyhow::Result<()> {
+    let (token, name) = identify(address, token, name, &mut terms)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let identity = token.identity();
     let served = runtime.block_on(async {

@@ -16,8 +16,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
 /// Parses a command line. Building the help of all commands is slow, so that happens only if clap has something to print.
 pub(super) fn parse(arguments: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Cli, clap::Error> {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    Cli::try_parse_from(&arguments)
-        .map_err(|error| documented().try_get_matches_from(&arguments).err().unwrap_or(error))
+    let cli = Cli::try_parse_from(&arguments)
+        .map_err(|error| documented().try_get_matches_from(&arguments).err().unwrap_or(error))?;
+    let words = arguments.iter().skip(1).filter(|word| *word != "--autostart");
+    Ok(Cli { service_arguments: words.map(|word| word.to_string_lossy().into_owned()).collect(), ..cli })
 }
 
 fn documented() -> Command {

@@ -62,6 +62,9 @@ pub struct Cli {
     /// What to do.
     #[command(subcommand)]
     command: Command,
+    /// The command line for a service of `--autostart`.
+    #[arg(skip)]
+    service_arguments: Vec<String>,
     /// Log more to stderr (-v for progress, -vv for every event).
     #[arg(short, long, global = true, action = ArgAction::Count)]
     verbose: u8,
@@ -277,7 +280,9 @@ fn perform(cli: Cli, registry: &Registry) -> anyhow::Result<Ending> {
         _ => None,
     };
     let registry = imported.as_ref().unwrap_or(registry);
-    let ending = view::during(cli.command.viewed(), registry, || execute(cli.command, registry));
+    let ending = view::during(cli.command.viewed(), registry, || {
+        execute(cli.command, &cli.service_arguments, registry)
+    });
     // Callers downcast to the cause.
     ending.map_err(|error| app::Error::from(error).0)
 }
@@ -303,7 +308,7 @@ fn key_for(error: &clap::Error) -> Option<String> {
     Some(format!("`{key}` is a key of the scenario: --set {key}=VALUE"))
 }
 
-fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
+fn execute(command: Command, service_arguments: &[String], registry: &Registry) -> anyhow::Result<Ending> {
     match command {
         Command::Sim(args) => sim::execute(&args, registry),
         Command::Study(args) => study::execute(&args, registry),
@@ -317,7 +322,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Init(args) => init::execute(args, registry),
         Command::Import(args) => import::execute(&args, registry),
         Command::Test(args) => test::execute(&args, registry),
-        Command::Node(args) => node::execute(&args, registry),
+        Command::Node(args) => node::execute(&args, service_arguments, registry),
         Command::Profile(args) => profile::execute(&args, registry),
         Command::Replay(args) => replay::execute(&args, registry),
         Command::Attack(args) => attack::execute(&args, registry),
@@ -326,7 +331,7 @@ fn execute(command: Command, registry: &Registry) -> anyhow::Result<Ending> {
         Command::Compare(args) => compare::execute(&args),
         Command::Predict(args) => predict::execute(args, registry),
         Command::Export(args) => export::execute(&args, registry),
-        Command::Deploy(args) => deploy::execute(&args, registry),
+        Command::Deploy(args) => deploy::execute(&args, service_arguments, registry),
         Command::Survey => deploy::survey(registry),
         Command::StudyWorker(args) => engine::work(&args, registry),
         Command::Agent(args) => deploy::agent(&args),

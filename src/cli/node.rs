@@ -1,9 +1,11 @@
 //! `hcddl node RUN_DIR NAME` and `hcddl node --join ADDRESS`
 
 use crate::app;
+use crate::app::deploy::autostart;
 use crate::cli::terminal::context;
 use crate::cli::{Ending, Usage};
 use clap::Args;
+use hcddl_deploy::deploy::agent::autostart::Service;
 use hcddl_deploy::deploy::join::Terms;
 use hcddl_deploy::deploy::site::Policy;
 use hcddl_plan::registry::Registry;
@@ -35,6 +37,12 @@ pub struct NodeArgs {
     /// The rules that this site applies to every run, in YAML; implies --own-program
     #[arg(long, value_name = "FILE", requires = "data_dir")]
     policy: Option<PathBuf>,
+    /// Do this in a systemd user service, which also starts at boot
+    #[arg(long, requires = "join")]
+    autostart: bool,
+    /// Stop and remove that service
+    #[arg(long, group = "site", exclusive = true)]
+    remove_autostart: bool,
     /// Print what this scenario would take from --data-dir under --policy or the default rules, and send nothing
     #[arg(long, value_name = "SCENARIO", group = "site", conflicts_with_all = ["dir", "node"], requires = "data_dir")]
     preview: Option<PathBuf>,
@@ -47,7 +55,10 @@ impl NodeArgs {
     }
 }
 
-pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
+pub fn execute(args: &NodeArgs, service_arguments: &[String], registry: &Registry) -> anyhow::Result<Ending> {
+    if args.remove_autostart {
+        return autostart::remove(&context(registry), &Service::of_device()).map(|()| Ending::Done);
+    }
     let policy = args.policy.as_deref().map(Policy::read).transpose()?;
     if let (Some(scenario), Some(folder)) = (&args.preview, &args.data_dir) {
         let policy = policy.unwrap_or_else(Policy::floor);
@@ -55,12 +66,17 @@ pub fn execute(args: &NodeArgs, registry: &Registry) -> anyhow::Result<Ending> {
         return Ok(Ending::Done);
     }
     if let (Some(address), Some(token)) = (&args.join, &args.token) {
-        let terms = Terms {
+        let mut terms = Terms {
             own_program: args.own_program || policy.is_some(),
             data_dir: args.data_dir.clone(),
             token: Some(std::path::absolute(token)?),
             policy,
         };
+        if args.autostart {
+            app::node::identify(address, token, args.name.as_deref(), &mut terms)?;
+            return autostart::install(&context(registry), &Service::of_device(), service_arguments)
+                .map(|()| Ending::Done);
+        }
         crate::cli::interrupt::announce_as(if args.data_dir.is_some() {
             "leaving the run; nothing more is sent"
         } else {

@@ -3,6 +3,7 @@
 use super::reach::Reach;
 use super::{RunOptions, Status, Stopped};
 use crate::app::{Context, Ending, Usage};
+use hcddl_deploy::deploy::agent::autostart::Service;
 use hcddl_deploy::deploy::agent::status::FILE as STATUS;
 use hcddl_deploy::deploy::agent::{AgentStatus, Order};
 use hcddl_deploy::deploy::controller::roster::Roster;
@@ -115,6 +116,7 @@ pub async fn asked(fleet: &Fleet, record: &Record) -> Vec<HostState> {
 }
 
 pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stopped> {
+    Service::of_run(&find(&options.run)?).disable()?;
     let (dir, record, fleet, _reach) = open(cx, options).await?;
     let stopped = stop_all(cx, &fleet, &record).await;
     // It would start a host that returns later.
@@ -125,6 +127,7 @@ pub async fn stop(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<Stop
 
 pub async fn clean(cx: &Context<'_>, options: &RunOptions, cache: bool) -> anyhow::Result<Stopped> {
     let _hold = Hold::take(&find(&options.run)?, options.take_over)?;
+    Service::of_run(&find(&options.run)?).disable()?;
     let (dir, mut record, fleet, reach) = open(cx, options).await?;
     if !record.cleaned {
         hcddl_files::atomic::replace(&dir.join(DISCARDED), b"")?;

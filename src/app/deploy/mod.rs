@@ -1,5 +1,6 @@
 //! Training on real hosts, or with processes on this machine.
 
+pub(crate) mod autostart;
 mod build;
 pub(crate) mod check;
 mod delivery;

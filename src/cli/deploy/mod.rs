@@ -84,10 +84,14 @@ enum What {
     },
 }
 
-pub fn execute(args: &DeployArgs, registry: &Registry) -> anyhow::Result<Ending> {
+pub fn execute(
+    args: &DeployArgs,
+    service_arguments: &[String],
+    registry: &Registry,
+) -> anyhow::Result<Ending> {
     match &args.what {
-        None => run::execute(&args.run, registry),
-        Some(What::Run(args)) => run::execute(args, registry),
+        None => run::execute(&args.run, service_arguments, registry),
+        Some(What::Run(args)) => run::execute(args, service_arguments, registry),
         Some(What::Check(args)) => check::execute(args, registry),
         Some(What::Plan(args)) => plan::execute(args, registry),
         Some(What::Status(args)) => known::status(args, registry),

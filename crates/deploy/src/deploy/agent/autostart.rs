@@ -1,6 +1,8 @@
-//! `deploy.autostart`: a systemd user service or a crontab entry that starts a run's supervisor at boot.
+//! `deploy.autostart`: a systemd user service or a crontab entry that starts a run's supervisor at boot. `--autostart`
+//! does the same for a site or a controller.
 
 use crate::deploy::remote::{quote, sha256};
+use crate::deploy::site::home;
 use hcddl_files::atomic;
 use hcddl_plan::plan::Autostart;
 use std::fs;
@@ -16,6 +18,87 @@ const SCRIPT: &str = "boot.sh";
 /// # Errors
 /// The host has no cron, or starts no user services at boot.
 pub fn install(kind: Autostart, dir: &Path) -> io::Result<()> {
+    let [program, run, log] = [hcddl_files::program()?, dir.to_owned(), dir.join(super::LOG)]
+        .map(|path| quote(&path.to_string_lossy()));
+    let command = format!("exec {program} agent --boot {run} >>{log} 2>&1");
+    install_entry(kind, dir, &command, "supervisor", "on-abnormal")
+}
+
+/// A command of the user that systemd keeps running, also after a reboot.
+pub struct Service {
+    role: &'static str,
+    dir: PathBuf,
+}
+
+impl Service {
+    /// A user has one, as there is one journal.
+    #[must_use]
+    pub fn of_device() -> Self {
+        Self { role: "device", dir: home().join("autostart/device") }
+    }
+
+    /// The controller of the run in this local directory.
+    #[must_use]
+    pub fn of_run(run: &Path) -> Self {
+        let run = fs::canonicalize(run).or_else(|_| std::path::absolute(run)).unwrap_or_default();
+        Self { role: "controller", dir: home().join("autostart").join(entry_name(&run)) }
+    }
+
+    #[must_use]
+    pub fn name(&self) -> String {
+        entry_name(&self.dir)
+    }
+
+    #[must_use]
+    pub fn is_installed(&self) -> bool {
+        self.dir.join(SCRIPT).exists()
+    }
+
+    /// Writes, enables and starts the unit. The command runs in the current directory.
+    pub fn install(&self, words: &[String]) -> io::Result<()> {
+        let folder = quote(&std::env::current_dir()?.to_string_lossy());
+        let command = Vec::from_iter(words.iter().map(|word| quote(word))).join(" ");
+        fs::create_dir_all(&self.dir)?;
+        install_entry(
+            Autostart::Systemd,
+            &self.dir,
+            &format!("cd {folder} && exec {command}"),
+            self.role,
+            "on-failure",
+        )?;
+        systemctl(&["daemon-reload"])
+            .and_then(|()| systemctl(&["restart", &self.name()]))
+            .inspect_err(|_| _ = self.disable())
+    }
+
+    /// Removes the unit. Its process goes on.
+    pub fn disable(&self) -> io::Result<()> {
+        remove(Autostart::Systemd, &self.dir)?;
+        let _ = fs::remove_dir(&self.dir);
+        Ok(())
+    }
+
+    /// Stops and removes the unit.
+    pub fn remove(&self) -> io::Result<()> {
+        let stopped = systemctl(&["stop", &self.name()]);
+        self.disable()?;
+        stopped.and_then(|()| systemctl(&["daemon-reload"]))
+    }
+}
+
+fn systemctl(words: &[&str]) -> io::Result<()> {
+    let problem = match Command::new("systemctl").arg("--user").args(words).output() {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(io::Error::other(format!(
+        "`systemctl --user {}` failed: {problem}; log in as this user, not through `su` or `sudo`",
+        words.join(" ")
+    )))
+}
+
+fn install_entry(kind: Autostart, dir: &Path, command: &str, role: &str, restart: &str) -> io::Result<()> {
     let script = dir.join(SCRIPT).display().to_string();
     // Cron and systemd each give these a meaning of their own, also within quotes.
     if script.contains(['%', '$', '\\', '"', '\'', '\n']) {
@@ -26,16 +109,17 @@ pub fn install(kind: Autostart, dir: &Path) -> io::Result<()> {
     if kind == Autostart::Cron {
         let mut table = without_entry(&read_crontab()?, dir);
         table.extend(format!("@reboot /bin/sh '{script}' # {}\n", entry_name(dir)).bytes());
-        write_script(dir)?;
+        write_script(dir, command)?;
         return write_crontab(&table);
     }
     check_lingering()?;
-    write_script(dir)?;
+    write_script(dir, command)?;
     let [link, unit] = unit_paths(dir)?;
     link.parent().map_or(Ok(()), fs::create_dir_all)?;
-    atomic::replace(&unit, unit_text(&script).as_bytes())?;
+    atomic::replace(&unit, unit_text(&script, role, restart).as_bytes())?;
     remove_if_there(&link)?;
-    std::os::unix::fs::symlink(unit, link)
+    std::os::unix::fs::symlink(unit, &link)?;
+    link.parent().map_or(Ok(()), atomic::sync_folder)
 }
 
 /// Removes the entry of the run in `dir`, if it has one.
@@ -59,19 +143,28 @@ fn entry_name(dir: &Path) -> String {
 }
 
 /// Nothing sets the environment at boot, so the script repeats what the nodes depend on.
-fn write_script(dir: &Path) -> io::Result<()> {
-    let is_kept =
-        |name: &str| name.starts_with("HCDDL_") || ["PATH", "PYTHONPATH", "LD_LIBRARY_PATH"].contains(&name);
+fn write_script(dir: &Path, command: &str) -> io::Result<()> {
+    let is_kept = |name: &str| {
+        let names = [
+            "PATH",
+            "PYTHONPATH",
+            "LD_LIBRARY_PATH",
+            "HTTPS_PROXY",
+            "NO_PROXY",
+            "HF_HOME",
+            "HF_HUB_CACHE",
+            "ANSIBLE_CONFIG",
+        ];
+        name.starts_with("HCDDL_") || names.contains(&name.to_uppercase().as_str())
+    };
     let variables = std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_kept));
     let exports: Vec<String> = variables
         .map(|(name, value)| {
             format!("export {}\n", quote(&format!("{}={}", name.display(), value.display())))
         })
         .collect();
-    let [program, run, log] = [hcddl_files::program()?, dir.to_owned(), dir.join(super::LOG)]
-        .map(|path| quote(&path.to_string_lossy()));
-    let text = format!("{}exec {program} agent --boot {run} >>{log} 2>&1\n", exports.concat());
-    atomic::replace(&dir.join(SCRIPT), text.as_bytes())
+    // A proxy's address may hold a password.
+    atomic::replace_private(&dir.join(SCRIPT), format!("{}{command}\n", exports.concat()).as_bytes())
 }
 
 fn read_crontab() -> io::Result<Vec<u8>> {
@@ -115,7 +208,7 @@ fn check_lingering() -> io::Result<()> {
         return Ok(());
     }
     Err(io::Error::other(
-        "systemd does not start this user's services at boot; run `sudo loginctl enable-linger $USER` there, or use `cron`",
+        "systemd does not start this user's services at boot; run `sudo loginctl enable-linger $USER` on that machine",
     ))
 }
 
@@ -127,10 +220,10 @@ fn unit_paths(dir: &Path) -> io::Result<[PathBuf; 2]> {
 }
 
 /// `ConditionHost` is for homes that several hosts share. Without `OOMPolicy`, one killed node would end them all.
-fn unit_text(script: &str) -> String {
+fn unit_text(script: &str, role: &str, restart: &str) -> String {
     format!(
-        "[Unit]\nDescription=hcddl supervisor\nConditionHost={}\n\n\
-         [Service]\nExecStart=/bin/sh \"{script}\"\nKillMode=mixed\nOOMPolicy=continue\nRestart=on-abnormal\n\n\
+        "[Unit]\nDescription=hcddl {role}\nConditionHost={}\nStartLimitIntervalSec=300\nStartLimitBurst=20\n\n\
+         [Service]\nExecStart=/bin/sh \"{script}\"\nKillMode=mixed\nOOMPolicy=continue\nRestart={restart}\nRestartSec=5\nSuccessExitStatus=130\n\n\
          [Install]\nWantedBy=default.target\n",
         rustix::system::uname().nodename().to_string_lossy()
     )
