@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+mod clinics;
 mod controller;
 mod evaluation;
 mod federation;
@@ -26,6 +27,7 @@ mod hostile;
 mod joined;
 mod led;
 mod live;
+mod members;
 mod observed;
 mod privacy;
 mod programs;

@@ -1,72 +1,9 @@
 //! Sites with rules and records of their own, around a server on the controller's host.
 
-use super::site::{Background, Site};
+use super::clinics::{Clinics, ENDLESS, PRIVATE};
 use crate::common::eventually;
 use crate::sites::write;
 use std::fs;
-
-const SCENARIO: &str = "topology: flat(2)\nmodel: softmax\ndataset: {name: table, label: state}\n\
-    training: {rounds: 3, batch_size: 8, local: {steps: 1}}\ntiers: {global: {policy: fedavg}}\n\
-    devices: {workers: fixed(30ms)}\ndeploy: {data: local, paced: true, threads: 1, detection: 3s, heartbeat: 300ms, start_timeout: 8s}\n";
-const ENDLESS: &str = "--set training.rounds=100000";
-const PRIVATE: &str = r#"--set training.privacy={"clip":1,"noise":2} --set dataset.schema={"classes":["ill","well"],"features":[{"name":"pulse"}]}"#;
-
-struct Clinics {
-    site: Site,
-    address: String,
-}
-
-impl Clinics {
-    fn new(policy: &str) -> Self {
-        let site = Site::new("");
-        write(&site.path("s.yml"), SCENARIO);
-        write(&site.path("policy.yml"), policy);
-        for name in ["east", "west"] {
-            let row = |i: usize| {
-                format!(
-                    "Person-{name}{i},{},w{},{}\n",
-                    60 + i % 2 * 25 + i % 7,
-                    i % 3,
-                    ["well", "ill"][i % 2]
-                )
-            };
-            write(
-                &site.path(&format!("{name}/data/rows.csv")),
-                format!("name,pulse,ward,state\n{}", (0..60).map(row).collect::<String>()),
-            );
-        }
-        site.expect(0, "deploy token tokens --device east --device west --device server");
-        Self { site, address: format!("127.0.0.1:{}", hcddl::transport::free_ports(1).unwrap()[0]) }
-    }
-
-    fn join(&self, name: &str, terms: &str) -> Background {
-        let data = if name == "server" { String::new() } else { format!("--data-dir {name}/data") };
-        self.site
-            .spawn(name, &format!("node --join {} --token tokens/{name}.token {data} {terms}", self.address))
-    }
-
-    /// `east` has the policy, and `west` the floor.
-    fn join_both(&self) -> [Background; 2] {
-        [self.join("east", "--policy policy.yml"), self.join("west", "--own-program")]
-    }
-
-    fn line(&self, command: &str, more: &str) -> String {
-        format!("deploy {command} s.yml --join {} --token tokens/controller.token {more}", self.address)
-    }
-
-    fn updates(&self, name: &str) -> usize {
-        fs::read_to_string(self.site.path(name).join(".hcddl/site/sent.csv"))
-            .unwrap_or_default()
-            .matches(",update,")
-            .count()
-    }
-
-    #[track_caller]
-    fn trains(&self, name: &str) {
-        let before = self.updates(name);
-        assert!(eventually(|| self.updates(name) > before + 10));
-    }
-}
 
 #[test]
 fn sites_keep_the_model_and_a_second_run_starts_from_it() {
@@ -248,14 +185,6 @@ fn one_token_on_two_machines_is_reported() {
 }
 
 #[test]
-fn a_site_without_a_place_is_named() {
-    let clinics = Clinics::new("{}");
-    let _sites = clinics.join_both();
-    let said = clinics.site.expect(0, &clinics.line("check", "--devices 2 --set topology=flat(1)"));
-    assert!(said.contains("the site `west` is left out"), "{said}");
-}
-
-#[test]
 fn a_detached_run_restarts_a_site_that_returns() {
     let clinics = Clinics::new("{}");
     let [_east, west] = clinics.join_both();
@@ -281,7 +210,12 @@ fn a_site_predicts_with_its_fine_tuned_model_alone() {
     let _east = clinics.join("east", "--own-program");
     site.expect(0, &clinics.line("run", "--devices 1 --out run"));
     let answer = |model: &std::path::Path| {
-        let output = site.command("east", "predict --prompt the").arg(model).output().unwrap();
+        let output = site
+            .command("east", "predict --max-tokens 3")
+            .arg(model)
+            .arg("east/data/notes.txt")
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
         output.stdout
     };

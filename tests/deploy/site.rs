@@ -112,14 +112,19 @@ impl Background {
     }
 
     #[track_caller]
-    pub fn interrupt(mut self) {
-        signal(&self.0.id().into(), Signal::INT);
+    pub fn exits(mut self, code: i32) {
         assert_eq!(
             end_of(&mut self.0).unwrap().code(),
-            Some(130),
+            Some(code),
             "{}",
             fs::read_to_string(&self.1).unwrap()
         );
+    }
+
+    #[track_caller]
+    pub fn interrupt(self) {
+        signal(&self.0.id().into(), Signal::INT);
+        self.exits(130);
     }
 }
 
