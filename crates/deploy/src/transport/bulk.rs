@@ -16,6 +16,7 @@ use hcddl_domain::{Body, Message, Params};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -70,6 +71,8 @@ pub(super) enum Envelope {
     Message { life: u32, ordinal: u64 },
     /// Nothing; the receiver says that it has come this far.
     Mark,
+    /// Nothing. Between two proxies, the probes of neither kernel pass.
+    Alive,
 }
 
 /// Why a stream ends.
@@ -114,6 +117,8 @@ pub(super) struct Reader<R> {
     frames: Framing<FramedRead<R, LengthDelimitedCodec>, Envelope>,
     limits: Limits,
     room: Room,
+    /// Whether it waits for room, so that silence is not the connection's fault.
+    pub is_full: Arc<AtomicBool>,
     encrypted: bool,
 }
 
@@ -122,15 +127,18 @@ impl<R: AsyncRead + Unpin> Reader<R> {
     pub fn new(io: R, encrypted: bool, early: BytesMut, limits: Limits, room: Room) -> Self {
         let mut frames = FramedRead::new(io, lengths(ENVELOPE_BYTES_MAX));
         *frames.read_buffer_mut() = early;
-        Self { frames: framing(frames, ENVELOPE_BYTES_MAX), limits, room, encrypted }
+        Self { frames: framing(frames, ENVELOPE_BYTES_MAX), limits, room, is_full: Arc::default(), encrypted }
     }
 
     /// The next thing; `None` at the end of the stream.
     pub async fn next(&mut self) -> Result<Option<Incoming>, BulkError> {
-        let (life, ordinal) = match self.frames.next().await.transpose()? {
-            None => return Ok(None),
-            Some(Envelope::Mark) => return Ok(Some(Incoming::Mark)),
-            Some(Envelope::Message { life, ordinal }) => (life, ordinal),
+        let (life, ordinal) = loop {
+            match self.frames.next().await.transpose()? {
+                Some(Envelope::Alive) => {}
+                None => return Ok(None),
+                Some(Envelope::Mark) => return Ok(Some(Incoming::Mark)),
+                Some(Envelope::Message { life, ordinal }) => break (life, ordinal),
+            }
         };
         let mut passed = Passed::new(self.encrypted);
         let mut frame = vec![0; HEAD];
@@ -139,7 +147,9 @@ impl<R: AsyncRead + Unpin> Reader<R> {
         frame.resize(size, 0);
         self.fill(&mut frame[HEAD..], &mut passed).await?;
         let mut heads = Heads::read(&frame, &self.limits)?;
+        self.is_full.store(true, Ordering::Relaxed);
         let credit = self.room.take(heads.payload_bytes()).await;
+        self.is_full.store(false, Ordering::Relaxed);
         let mut bodies = Vec::with_capacity(heads.bodies.len());
         for head in std::mem::take(&mut heads.bodies) {
             bodies.push(self.body(head, &mut passed).await?);
@@ -196,6 +206,10 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
     pub fn new(io: W, encrypted: bool) -> Self {
         let frames = FramedWrite::new(io, lengths(ENVELOPE_BYTES_MAX));
         Self { frames: framing(frames, ENVELOPE_BYTES_MAX), encrypted }
+    }
+
+    pub async fn keep_alive(&mut self) -> Result<(), BulkError> {
+        Ok(self.frames.send(Envelope::Alive).await?)
     }
 
     /// Asks the receiver to say that it has come this far.

@@ -12,10 +12,17 @@ use super::wire;
 use hcddl_domain::{Lane, NodeId};
 use ractor::ActorRef;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+
+/// Longer than the default `deploy.detection`, so that it hides no dead control connection.
+const KEEP_ALIVE: Duration = Duration::from_secs(30);
+/// So many of these intervals without a single byte end a connection.
+const STALLED_INTERVALS: u32 = 4;
 
 /// Two ends that talk.
 pub(super) struct Together {
@@ -31,7 +38,7 @@ pub(super) struct Together {
     pub line: Option<Line>,
     pub dialling: Option<Task>,
     _session: ControlSession,
-    _tasks: [Task; 2],
+    _tasks: [Task; 3],
 }
 
 impl Together {
@@ -48,6 +55,7 @@ impl Together {
         let encrypted = process.tls.is_some();
         let reader = Reader::new(read, encrypted, early, process.limits, room.clone());
         let (queue, queued) = unbounded_channel();
+        let watching = Task::spawn(watch(meters.clone(), reader.is_full.clone(), connection, edge.clone()));
         let reading = Task::spawn(read_bulk(reader, (process.clone(), node), connection, edge.clone()));
         let writing =
             Task::spawn(write_bulk(Writer::new(write, encrypted), queued, connection, edge.clone()));
@@ -61,7 +69,7 @@ impl Together {
             line: None,
             dialling: None,
             _session: session,
-            _tasks: [reading, writing],
+            _tasks: [reading, writing, watching],
         }
     }
 
@@ -117,6 +125,33 @@ impl Together {
 enum ToWrite {
     Message(Outgoing),
     Mark,
+    Alive,
+}
+
+/// Heartbeats tell only that one of the two lanes works.
+async fn watch(
+    [control, bulk]: [Arc<Meter>; 2],
+    is_full: Arc<AtomicBool>,
+    connection: u64,
+    edge: EdgeSender,
+) {
+    let lane = tokio::select! {
+        () = until_stalled(&control, || false) => "control",
+        () = until_stalled(&bulk, || is_full.load(Ordering::Relaxed)) => "tensor",
+    };
+    let why = format!("the {lane} connection has carried nothing for {:?}", KEEP_ALIVE * STALLED_INTERVALS);
+    tracing::warn!("{why}; connecting again");
+    edge.tell(EdgeEvent::Lost { connection, why });
+}
+
+/// It counts intervals, so the time in which this process is suspended counts once.
+async fn until_stalled(meter: &Meter, is_excused: impl Fn() -> bool) {
+    let mut silent = 0;
+    while silent < STALLED_INTERVALS {
+        let heard = meter.heard();
+        tokio::time::sleep(KEEP_ALIVE).await;
+        silent = if meter.heard() == heard && !is_excused() { silent + 1 } else { 0 };
+    }
 }
 
 async fn read_bulk<R: AsyncRead + Unpin>(
@@ -145,10 +180,13 @@ async fn write_bulk<W: AsyncWrite + Unpin>(
     connection: u64,
     edge: EdgeSender,
 ) {
-    while let Some(next) = queue.recv().await {
+    while let Some(next) =
+        tokio::time::timeout(KEEP_ALIVE, queue.recv()).await.unwrap_or(Some(ToWrite::Alive))
+    {
         let sent = match &next {
             ToWrite::Message(outgoing) => writer.send(outgoing.stamp, &outgoing.message).await,
             ToWrite::Mark => writer.mark().await,
+            ToWrite::Alive => writer.keep_alive().await,
         };
         match sent {
             Ok(()) => {}

@@ -42,7 +42,8 @@ impl<'a> Contact<'a> {
         self.is_connected = false;
         let address = self.address;
         match error.kind() {
-            ErrorKind::ConnectionRefused => {
+            // A proxy in front of the controller accepts the connection, and closes it.
+            ErrorKind::ConnectionRefused | ErrorKind::UnexpectedEof => {
                 self.say(&format!("not connected: no controller listens at {address}; waiting for one"))
             }
             ErrorKind::TimedOut => tracing::warn!(

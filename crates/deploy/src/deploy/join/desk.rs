@@ -214,6 +214,10 @@ impl Devices {
         self.known().get(name).is_some_and(|device| device.is_restricted)
     }
 
+    pub(super) fn sends_heartbeats(&self, name: &str) -> bool {
+        self.known().get(name).is_some_and(|device| device.claims.sends_heartbeats())
+    }
+
     /// Passes a node's stream on, until it ends or a token at either end is revoked.
     async fn pass_on(
         &self,

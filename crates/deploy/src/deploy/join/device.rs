@@ -1,7 +1,7 @@
 //! The device's end: waits for scripts and runs them.
 
 use super::contact::{Contact, GONE};
-use super::frame::{Frame, hear, say};
+use super::frame::{Frame, PROCESS_BYTES, hear, say, with_heartbeats};
 use super::replies::Replies;
 use super::{restricted, tunnel};
 use crate::deploy::site::{self, Device, Journal, Policy};
@@ -81,7 +81,7 @@ pub async fn serve_on(
         consent: consent.as_ref().map(|(_, file)| file.path().to_owned()),
     });
     let device = device.map(|device| serde_json::to_string(&device)).transpose()?;
-    let process = crate::deploy::controller::random_hex(8).map_err(io::Error::other)?;
+    let process = crate::deploy::controller::random_hex(PROCESS_BYTES).map_err(io::Error::other)?;
     let mut pause = REDIAL.0;
     let mut contact = Contact::new(address, terms.journal());
     while !interrupt.load(Ordering::SeqCst) {
@@ -167,22 +167,22 @@ async fn run(
     terms: &Terms,
     device: Option<String>,
     mut script: String,
-    mut connection: Box<dyn Connection>,
+    connection: Box<dyn Connection>,
 ) -> io::Result<()> {
+    let (mut reader, mut writer) = split(connection);
     let mut replies = Replies::to(&script, terms.journal());
     if terms.own_program {
-        match restricted::handle(terms, &script, &mut connection).await {
+        match with_heartbeats(&mut writer, restricted::handle(terms, &script, &mut reader)).await? {
             Ok(Some(own)) => script = own,
-            Ok(None) => return conclude(connection, &Frame::Exit(Some(0))).await,
+            Ok(None) => return conclude(reader.unsplit(writer), &Frame::Exit(Some(0))).await,
             Err(error) => {
                 tracing::warn!("refused a request: {error}");
                 let refusal = Frame::Failed(format!("the device refused: {error}"));
                 replies.record(&refusal)?;
-                return conclude(connection, &refusal).await;
+                return conclude(reader.unsplit(writer), &refusal).await;
             }
         }
     }
-    let (reader, mut writer) = split(connection);
     let mut shell = Command::new("sh");
     if !terms.own_program {
         // pip's `hcddl` names itself there, and would then run the nodes instead of the pushed program.
@@ -224,7 +224,7 @@ async fn bridge(
     let output = tokio::spawn(forward(stdout, frames.clone(), Frame::Output));
     let error = tokio::spawn(forward(stderr, frames.clone(), Frame::Error));
     let write = async {
-        while let Some(frame) = queue.recv().await {
+        while let Some(frame) = with_heartbeats(&mut writer, queue.recv()).await? {
             replies.record(&frame)?;
             say(&mut writer, &frame).await?;
         }

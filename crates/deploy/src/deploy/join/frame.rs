@@ -7,6 +7,26 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// Most bytes of a frame.
 const BYTES_MAX: u32 = 1 << 20;
 
+/// Between two heartbeats of a device that works on a request.
+const HEARTBEAT: std::time::Duration = std::time::Duration::from_secs(5);
+/// Bytes of the random number of a device's process. Devices up to 0.3.0 have fewer, and send no heartbeats. Their controllers
+/// would refuse any other change of the greeting.
+pub(super) const PROCESS_BYTES: usize = 12;
+
+/// Sends heartbeats until `work` is done.
+pub(super) async fn with_heartbeats<T>(
+    to: &mut (impl AsyncWrite + Unpin),
+    work: impl Future<Output = T>,
+) -> io::Result<T> {
+    let mut work = std::pin::pin!(work);
+    loop {
+        match tokio::time::timeout(HEARTBEAT, &mut work).await {
+            Ok(done) => return Ok(done),
+            Err(_) => say(to, &Frame::Alive).await?,
+        }
+    }
+}
+
 /// One frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Frame {

@@ -69,6 +69,9 @@ async fn answer(mut stream: UnixStream, devices: Arc<Devices>) -> io::Result<()>
         Ok(device) => tokio::io::split(device),
         Err(why) => return say(&mut stream, &Frame::Failed(why)).await,
     };
+    if devices.sends_heartbeats(&name) {
+        say(&mut stream, &Frame::Alive).await?;
+    }
     let (mut from_client, mut to_client) = stream.split();
     // A script may end without reading its input; its output must still arrive.
     tokio::select! {

@@ -10,11 +10,11 @@ use crate::deploy::controller::action::Action;
 use crate::deploy::controller::{HostRecord, fetch, probe};
 use crate::deploy::inventory::Host;
 use crate::deploy::remote::{Remote, RemoteError, pack_script, quote, sha256};
-use crate::transport::door::Connection;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
+use tokio::io::AsyncRead;
 
 const INPUT_BYTES_MAX: usize = 1 << 30;
 
@@ -77,7 +77,7 @@ pub(super) enum Refusal {
 pub(super) async fn handle(
     terms: &Terms,
     text: &str,
-    connection: &mut Box<dyn Connection>,
+    connection: &mut (impl AsyncRead + Unpin),
 ) -> Result<Option<String>, Refusal> {
     let request = serde_json::from_str(text).map_err(|_| Refusal::Code)?;
     let home = std::env::var("HOME").map_err(|_| io::Error::other("HOME is not set"))?;
@@ -127,7 +127,7 @@ fn checked(name: &str) -> Result<&str, Refusal> {
     }
 }
 
-async fn read_input(connection: &mut Box<dyn Connection>) -> Result<Vec<u8>, Refusal> {
+async fn read_input(connection: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, Refusal> {
     let mut input = Vec::new();
     loop {
         match hear(connection).await? {

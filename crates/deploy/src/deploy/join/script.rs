@@ -4,11 +4,15 @@ use super::desk::{Joined, Route};
 use super::frame::{Frame, hear, say};
 use super::relay;
 use crate::transport::door::Connection;
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex, split};
 use tokio::sync::oneshot;
 
 /// Bytes of a stream in one frame, and in each pipe.
 const CHUNK: usize = 64 << 10;
+
+/// A proxy keeps the connection to a device that has lost power. A whole frame fits into this time at 10 kbit/s.
+const SILENCE: Duration = Duration::from_secs(60);
 
 /// A script that runs on a device.
 pub struct Script {
@@ -50,6 +54,8 @@ impl Joined {
                 .await
                 .map_err(|error| format!("the controller has ended: {error}"))?,
         };
+        let has_heartbeats =
+            matches!(&self.route, Route::Direct(devices) if devices.sends_heartbeats(&self.name));
         let revoked = self.clone().until_revoked();
         let (stdin, input) = duplex(CHUNK);
         let (stdout, output) = duplex(CHUNK);
@@ -58,7 +64,7 @@ impl Joined {
         connection.flush().await.map_err(|error| error.to_string())?;
         tokio::spawn(async move {
             let exit = tokio::select! {
-                exit = bridge(connection, input, output, error) => exit,
+                exit = bridge(connection, has_heartbeats, input, output, error) => exit,
                 () = revoked => Err("its token was revoked".to_owned()),
             };
             // Nobody may be waiting for the end any more.
@@ -70,6 +76,7 @@ impl Joined {
 
 async fn bridge(
     connection: Box<dyn Connection>,
+    mut has_heartbeats: bool,
     mut input: impl AsyncRead + Unpin,
     output: impl AsyncWrite + Unpin,
     error: impl AsyncWrite + Unpin,
@@ -88,7 +95,12 @@ async fn bridge(
     let listen = async {
         let (mut output, mut error) = (Some(output), Some(error));
         loop {
-            match hear(&mut reader).await {
+            let heard = tokio::select! {
+                heard = hear(&mut reader) => heard,
+                () = tokio::time::sleep(SILENCE), if has_heartbeats => return Err(format!("the device has been silent for {SILENCE:?}")),
+            };
+            match heard {
+                Ok(Frame::Alive) => has_heartbeats = true,
                 Ok(Frame::Output(bytes)) => pass(&mut output, &bytes).await,
                 Ok(Frame::Error(bytes)) => pass(&mut error, &bytes).await,
                 Ok(Frame::Exit(code)) => return Ok(code),

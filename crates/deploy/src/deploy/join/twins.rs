@@ -36,6 +36,10 @@ impl Claims {
         }
     }
 
+    pub fn sends_heartbeats(&self) -> bool {
+        self.current.len() >= 2 * super::frame::PROCESS_BYTES
+    }
+
     pub fn accept(&mut self, process: &str) {
         let claim = self.judge(process);
         let before = Some(std::mem::replace(&mut self.current, process.to_owned()));
