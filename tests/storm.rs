@@ -57,6 +57,17 @@ fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
 }
 
 #[test]
+fn survivors_finish_or_end_resumably_whoever_is_lost() {
+    let failure = |weather: Weather| {
+        let why = run(&weather, place().path()).err()?;
+        Some(format!("seed {}: {why}\n{}{:?}", weather.seed, weather.scenario, weather.faults))
+    };
+    let failures: Vec<String> =
+        (0..sweep::size(12, 400)).map(Weather::of_losses).filter_map(failure).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
 fn a_seed_says_everything_that_happens() {
     let dir = place();
     for seed in 0..sweep::size(4, 40) {

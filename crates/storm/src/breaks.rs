@@ -37,6 +37,7 @@ impl World<'_> {
                     self.tear(NodeId(node));
                 }
                 self.slots[node as usize].is_powered = false;
+                self.slots[node as usize].is_lost |= down == super::losses::FOR_GOOD;
                 self.push(self.now + millis(down), Event::Revive(NodeId(node)));
             }
             Fault::Pause { node, pause } => {

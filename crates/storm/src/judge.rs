@@ -22,6 +22,13 @@ pub(super) fn judge(world: &World<'_>, ready: &Ready, dir: &Path) -> Result<Repo
     if bytes > STATE_MAX {
         return Err(format!("the state of {} grew to {bytes} bytes", plan.nodes[node.index()].name));
     }
+    let lives = world.slots.iter().map(|slot| u64::from(slot.lives)).sum();
+    let report =
+        |commits, end| Report { events: world.events, lives, commits, seconds: world.now.seconds(), end };
+    // The log of a lost machine is lost with it.
+    if world.weather.has_losses() {
+        return Ok(report(world.check_survivors()?, "without the lost nodes".to_owned()));
+    }
     let logs = Logs::read(dir, plan).map_err(|error| error.to_string())?;
     let replayed = replay(plan, &ready.registry, Arc::clone(&ready.learner), &logs, 1, None);
     let replayed = replayed.map_err(|error| error.to_string())?;
@@ -75,8 +82,7 @@ pub(super) fn judge(world: &World<'_>, ready: &Ready, dir: &Path) -> Result<Repo
     if plan.peers.is_none() && (commits != rounds || end != "as configured") {
         return Err(format!("{commits} commits of {rounds}: {end}"));
     }
-    let lives = world.slots.iter().map(|slot| u64::from(slot.lives)).sum();
-    Ok(Report { events: world.events, lives, commits, seconds: world.now.seconds(), end })
+    Ok(report(commits, end))
 }
 
 /// In one life of a server nothing counts twice: no worker or peer contributes twice what it made of one version.

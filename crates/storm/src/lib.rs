@@ -12,6 +12,7 @@ mod edge;
 mod federation;
 pub mod fleet;
 mod judge;
+mod losses;
 pub mod plain;
 mod processes;
 mod shrink;

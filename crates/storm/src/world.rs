@@ -2,9 +2,10 @@
 
 use super::desk::Desk;
 use super::edge::{Content, Edge, side_of};
+use super::losses::FOR_GOOD;
 use super::weather::Weather;
 use hcddl_deploy::deploy::node::checkpoint;
-use hcddl_deploy::deploy::node::stage::Stage;
+use hcddl_deploy::deploy::node::stage::{ORPHAN, Stage};
 use hcddl_deploy::deploy::node::world::{Asked, Done, Happening};
 use hcddl_deploy::transport::rules::{Timing, Told};
 use hcddl_domain::{NodeId, Span, Stream, Time};
@@ -44,7 +45,10 @@ impl Ready {
         let written = written.map_err(|error| error.to_string())?;
         let plan = hcddl_plan::scenario::resolve(&written, &registry).map_err(|error| error.to_string())?;
         let shards = plan.nodes.iter().map(|node| node.shard).collect();
-        let learner = Arc::new(Quadratic::random(PARAMETERS, shards, 1.0, weather.seed));
+        let learner: Arc<dyn Learner> = match plan.learning.split {
+            Some(_) => written.learner(&plan, &registry).map_err(|error| error.to_string())?,
+            None => Arc::new(Quadratic::random(PARAMETERS, shards, 1.0, weather.seed)),
+        };
         let settings = plan.deploy.settings.clone();
         Ok(Self { plan, registry, learner, settings })
     }
@@ -62,6 +66,8 @@ pub(super) struct Slot<'a> {
     pub lives: u32,
     pub(super) is_powered: bool,
     pub(super) is_full: bool,
+    /// Its machine never returns.
+    pub(super) is_lost: bool,
     pub(super) paused_until: Option<Time>,
     pub(super) isolated_until: Time,
     /// What has come while it was paused.
@@ -163,6 +169,7 @@ impl<'a> World<'a> {
             lives: 0,
             is_powered: true,
             is_full: false,
+            is_lost: false,
             paused_until: None,
             isolated_until: Time::ZERO,
             inbox: VecDeque::new(),
@@ -213,15 +220,18 @@ impl<'a> World<'a> {
     pub fn run(&mut self) -> Result<(), String> {
         let mut calm = Time::ZERO;
         for (at, fault) in &self.weather.faults {
-            calm = calm.max(*at + Span::from_millis(fault.lasts()));
+            calm = calm.max(*at + Span::from_millis(fault.lasts() % FOR_GOOD));
         }
         while let Some(((at, _), event)) = self.heap.pop_first() {
             self.now = at;
-            if at > calm + HANG {
+            let is_orphaned = self.ready.plan.peers.is_none() && self.slots[0].is_lost;
+            if at > calm + HANG + if is_orphaned { ORPHAN.times(2) } else { Span::ZERO } {
                 return Err(self.hang());
             }
             let tops = || self.slots.iter().enumerate().filter(|(i, _)| self.is_top(NodeId(*i as u32)));
-            if self.over_since.is_none() && tops().any(|(_, slot)| slot.ended.is_some()) {
+            // No controller ends the peers that a loss has cut off from the others.
+            let is_stopped = self.ready.plan.peers.is_none() || !self.weather.has_losses();
+            if self.over_since.is_none() && is_stopped && tops().any(|(_, slot)| slot.ended.is_some()) {
                 self.over_since = Some(at);
             }
             if self.over_since.is_some_and(|since| at > since + GRACE) {
@@ -231,7 +241,7 @@ impl<'a> World<'a> {
             }
             let Some(event) = self.defer(event) else { continue };
             self.happen(event)?;
-            if self.slots.iter().all(|slot| slot.ended.is_some()) {
+            if self.slots.iter().all(|slot| slot.ended.is_some() || slot.is_lost) {
                 return Ok(());
             }
         }
@@ -264,7 +274,7 @@ impl<'a> World<'a> {
             }
             Event::Revive(node) => {
                 let slot = &mut self.slots[node.index()];
-                (slot.is_powered, slot.is_full) = (true, false);
+                (slot.is_powered, slot.is_full) = (!slot.is_lost, false);
                 match &mut slot.stage {
                     Some(stage) => {
                         stage.world.disk_full = false;

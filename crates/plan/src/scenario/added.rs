@@ -25,7 +25,8 @@ pub(super) struct AddedKeys {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct DeployFile {
-    /// How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be resumed.
+    /// How long a server waits for enough workers, also in a simulation, and a controller for the root or any peer. A deployment
+    /// then ends, and can be resumed.
     #[schemars(with = "Option<Duration>")]
     pub max_pause: Duration,
     /// Whether deployed nodes hold each message back by the latency and bandwidth of `network`, on top of the real network's.

@@ -161,6 +161,14 @@ impl Run<'_> {
             delivery::to_sites(cx, &self.fleet, &self.record, &self.dir, summary).await;
             if summary.end().is_resumable() && summary.reason.problem().is_some() {
                 cx.note("to continue", &format!("hcddl deploy run --resume {}", self.dir.display()));
+            } else if !summary.reason.is_complete()
+                && summary.commits > 0
+                && !absent::can_rejoin(cx, self.plan)?
+            {
+                cx.note(
+                    "to continue from its model",
+                    &format!("hcddl deploy run --from {}", self.dir.display()),
+                );
             }
         }
         let roster = Roster::read(&self.dir)?;

@@ -38,6 +38,10 @@ pub(super) enum Notice {
         /// Which life of this node reads that clock.
         life: u32,
     },
+    /// Peers that a finished one has lost.
+    Lost(BTreeSet<NodeId>),
+    /// This local server, or one below it, has lost all its clients: to the parent, again and again.
+    Deserted,
 }
 
 impl Notice {
@@ -146,6 +150,7 @@ impl<W: World> Stage<'_, W> {
                 self.over.get_or_insert(End { reason, is_good: true });
             }
             Notice::Spent => self.spent(),
+            Notice::Deserted => self.waiting.deserted = Some((from, self.now())),
             Notice::Understood => _ = self.understood.insert(from),
             Notice::Ping(sent) => {
                 let (here, life) = (self.now(), self.place.life);
@@ -157,6 +162,10 @@ impl<W: World> Stage<'_, W> {
                 self.books.round_trip(self.name(from), back.since(sent));
             }
             Notice::Finished(peers) => self.peers_finished(peers),
+            Notice::Lost(peers) => {
+                self.lost_peers.extend(peers);
+                self.peers_finished(BTreeSet::new());
+            }
             Notice::Failed(why) if self.plan.peers.is_none() => self.fail(why),
             Notice::Failed(why) if self.over.is_none() => {
                 tracing::error!("{} says: {why}", self.name(from));
@@ -171,6 +180,12 @@ impl<W: World> Stage<'_, W> {
     pub(super) fn say_again(&mut self, neighbour: NodeId) {
         if !self.finished_peers.is_empty() {
             self.world.notice(neighbour, Notice::Finished(self.finished_peers.clone()).encode());
+        }
+        if !self.lost_peers.is_empty() {
+            self.world.notice(neighbour, Notice::Lost(self.lost_peers.clone()).encode());
+        }
+        if self.parent() == Some(neighbour) && self.is_deserted() {
+            self.world.notice(neighbour, Notice::Deserted.encode());
         }
         if self.is_spent && self.parent() == Some(neighbour) {
             self.world.notice(neighbour, Notice::Spent.encode());
@@ -192,14 +207,31 @@ impl<W: World> Stage<'_, W> {
         if self.finished_peers.contains(&self.me) {
             // Whoever is lost now will not finish.
             self.finished_peers.extend(&self.lost);
+            self.lost_peers.extend(&self.lost);
         }
         if self.finished_peers.len() > before {
             let notice = Notice::Finished(self.finished_peers.clone()).encode();
             self.above().into_iter().for_each(|peer| self.world.notice(peer, notice.clone()));
         }
-        if self.finished_peers.len() == self.plan.nodes.len() {
+        if self.finished_peers.len() == self.plan.nodes.len()
+            || self.finished_peers.is_superset(&self.reachable_peers())
+        {
+            self.above().into_iter().for_each(|peer| self.say_again(peer));
             self.over.get_or_insert(End::of(Reason::Rounds));
         }
+    }
+
+    /// Losses may have split the graph, and no word comes from its other parts.
+    fn reachable_peers(&self) -> BTreeSet<NodeId> {
+        let mut reached = BTreeSet::from([self.me]);
+        let mut pending = vec![self.me];
+        while let Some(peer) = pending.pop() {
+            let neighbours = self.plan.nodes[peer.index()].neighbours.iter().map(|other| other.node);
+            pending.extend(
+                neighbours.filter(|other| !self.lost_peers.contains(other) && reached.insert(*other)),
+            );
+        }
+        reached
     }
 
     /// A peer knows why the run is over for all: its neighbours hear it, and tell theirs.

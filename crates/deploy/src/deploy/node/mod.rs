@@ -28,6 +28,7 @@ mod routes;
 #[doc(hidden)]
 pub mod stage;
 mod timers;
+mod waiting;
 #[doc(hidden)]
 pub mod world;
 

@@ -8,6 +8,7 @@ use super::ending::{AGAIN, End, Farewell, Notice};
 use super::jobs::Jobs;
 use super::late::Late;
 use super::timers::Timers;
+use super::waiting::Waiting;
 use super::world::{Done, Happening, World};
 use super::{Place, limits};
 use crate::deploy::deployment::NodeState;
@@ -70,6 +71,9 @@ pub struct Stage<'a, W: World> {
     /// Since when the parent is lost.
     pub(super) orphan_since: Option<Time>,
     pub(super) finished_peers: BTreeSet<NodeId>,
+    /// Those of them that count as finished because they are lost.
+    pub(super) lost_peers: BTreeSet<NodeId>,
+    pub(super) waiting: Waiting,
     /// Events that follow from effects, before anything from outside.
     pub(super) next: VecDeque<(What, Event)>,
     /// How the run is over.
@@ -99,7 +103,7 @@ const LOOK_EVERY: Span = Span::from_millis(100);
 /// Between two measurements of the round trip to the neighbours.
 const PING_EVERY: Span = Span::from_millis(100);
 /// How long a node waits for a parent that is lost, and may be resumed by hand.
-const ORPHAN: Span = Span::from_millis(3_600_000);
+pub const ORPHAN: Span = Span::from_millis(3_600_000);
 
 impl<'a, W: World> Stage<'a, W> {
     /// A node in its place, before its first event; `runner` is empty.
@@ -159,6 +163,8 @@ impl<'a, W: World> Stage<'a, W> {
             unrecorded: None,
             orphan_since: None,
             finished_peers: BTreeSet::new(),
+            lost_peers: BTreeSet::new(),
+            waiting: Waiting::default(),
             next: VecDeque::new(),
             over: None,
             is_spent: false,
@@ -335,6 +341,8 @@ impl<'a, W: World> Stage<'a, W> {
             self.fail(why);
         } else if self.world.is_interrupted() {
             self.over = Some(End::of(Reason::Interrupted));
+        } else {
+            self.limit_waiting();
         }
         if self.over.is_some() {
             return Ok(());
