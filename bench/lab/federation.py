@@ -36,12 +36,6 @@ class Federation(Lab):
 
     address = 11
 
-    def home(self, host: str) -> Path:
-        return self.out / "lab/hosts" / host / "home"
-
-    def on(self, host: str, line: str) -> None:
-        self.do("exec", host, "env", "HOME=/home/pi", "sh", "-c", f"cd; {line}", self.hcddl)
-
     def set_up(self) -> None:
         self.do("up", 5)
         self.do("nat", "h1", "forward")
@@ -90,6 +84,7 @@ class Federation(Lab):
             self.address = 100 + turn
             self.do("router", "h1", "sh", "-c", f"ip addr flush eth0; ip addr add 10.77.0.{self.address}/24 dev eth0")
             self.publish_address()
+            self.do("router", "h5", "sh", "-c", "pkill -HUP --ns $$ --nslist net -x squid")
         elif fault == "restart_controller":
             self.on("h1", "kill -9 $(cat pid); sleep 5")
             self.control("--resume disk/run")

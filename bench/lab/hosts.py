@@ -32,6 +32,12 @@ class Lab:
         with (self.out / "log.txt").open("a") as log:
             subprocess.run(command, env=env, cwd=self.out, check=True, stdout=log, stderr=log)
 
+    def home(self, host: str) -> Path:
+        return self.out / "lab/hosts" / host / "home"
+
+    def on(self, host: str, line: str) -> None:
+        self.do("exec", host, "env", "HOME=/home/pi", "sh", "-c", f"cd; {line}", self.hcddl)
+
     def run(self, command: str, scenario: str, out: str, *more: object) -> None:
         hosts = INVENTORY if command in ("deploy", "profile") else ()
         self.do("ctl", "env", f"HOME={self.out / 'lab'}", self.hcddl, command, scenario, *hosts, "--out", out, *more)

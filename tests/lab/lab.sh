@@ -16,7 +16,10 @@
 #                       firewalled (admits SSH only), link-local (loses IPv4, and is fe80::K)
 #   link hA hB          a second network between two hosts, on which hK is 10.79.0.K
 #   nat hK WAY          move hK behind a router that takes its address. `out` lets it reach port 443; `proxy` only through
-#                       proxy.py; `forward` also forwards port 443 to its port 7600
+#                       squid; `forward` also forwards port 443 to its port 7600; `shared` does that through nginx, by name.
+#                       Every router forgets a connection after 8 s of silence, and then drops its packets
+#   card hK             give hK an empty home on a disk image      written hK     the bytes that have reached the image
+#   unplug hK           as `crash`, but without a last packet, and the image lacks what was not synced
 #   router hK CMD..     run CMD on that router       power hK       as `boot`, without waiting for SSH
 #
 # LAB_PRIVATE: a directory of the controller that no host sees.
@@ -90,6 +93,7 @@ END
 #!/bin/bash
 mount --make-rprivate /
 mount -t tmpfs tmpfs /run
+mount -t tmpfs tmpfs /dev/shm
 mkdir -p /run/sshd /run/ssh
 cp $root/ssh/hostkey /run/ssh/ && chmod 600 /run/ssh/hostkey
 for file in passwd group shadow; do mount --bind $root/etc/\$file /etc/\$file; done
@@ -97,8 +101,11 @@ mount -t tmpfs -o mode=755 tmpfs /home
 mkdir /home/$user
 mount --bind $root/home /home/$user
 ${LAB_PRIVATE:+mount -t tmpfs tmpfs $LAB_PRIVATE}
+[ ! -s $dir/names ] || mount --bind $dir/names /etc/hosts
 hostname $name
 cd /
+nft delete table inet off 2>/dev/null
+HOME=/home/$user $here/bin/systemctl --user default
 trap 'exit 0' TERM
 /usr/sbin/sshd -D -e -f $root/sshd_config >>$root/sshd.log 2>&1 &
 while :; do wait; sleep 3600 & wait \$!; done
@@ -186,9 +193,10 @@ down() {
     for name in $(ls "$dir/hosts" 2>/dev/null || true); do
         undelay "$name" 2>/dev/null || true
         crash "$name"
+        [ ! -f "$dir/hosts/$name/card" ] || umount -l "$dir/hosts/$name/home"
     done
     for ns in $(ip netns list | awk '{print $1}' | grep -E "^$prefix-(switch|ctl|h[0-9]+|h[0-9]+-router)$" || true); do
-        [[ $ns != *-router ]] || ip netns pids "$ns" | xargs -r kill
+        [[ $ns != *-router ]] || ip netns pids "$ns" | xargs -r kill -9 || true
         ip netns del "$ns"
     done
     rm -rf "$dir"
@@ -286,48 +294,37 @@ link() {
     done
 }
 
-# Every such host has the same private address, as in different organisations.
-nat() {
-    local host router allowed='iif lan tcp dport 443 accept' forwarded=
-    host=$(namespace "$1")
-    router=$host-router
-    ip netns add "$router"
-    ip -n "$host" link set eth0 netns "$router"
-    join_net "$router" "$1"
-    ip link add lan netns "$router" type veth peer name eth0 netns "$host"
-    ip -n "$router" addr add 192.168.1.1/24 dev lan
-    ip -n "$host" addr add 192.168.1.2/24 dev eth0
-    ip -n "$router" link set lan up
-    ip -n "$host" link set eth0 up
-    ip -n "$host" route add default via 192.168.1.1
-    ip netns exec "$router" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
-    case $2 in
-        out) ;;
-        forward) forwarded='iif eth0 tcp dport 443 dnat to 192.168.1.2:7600' ;;
-        proxy)
-            allowed=
-            setsid ip netns exec "$router" python3 "$here/proxy.py" "$dir/names" </dev/null >>"$dir/proxy.log" 2>&1 & ;;
-        *) fail "no way out is called $2" ;;
-    esac
-    ip netns exec "$router" nft -f - <<END
-table ip router {
-    chain in { type nat hook prerouting priority -100; $forwarded
-    }
-    chain out { type nat hook postrouting priority 100; oif eth0 masquerade; }
-    chain through {
-        type filter hook forward priority 0; policy drop
-        ct state established,related accept
-        ct status dnat accept
-        $allowed
-    }
+card() {
+    local root=$dir/hosts/$1
+    crash "$1"
+    truncate -s 256M "$root/card"
+    mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 "$root/card"
+    mount -o loop,noatime "$root/card" "$root/home"
+    boot "$1"
 }
-END
+
+written() { awk '{print $7 * 512}' "/sys/block/$(basename "$(findmnt -no SOURCE "$dir/hosts/$1/home")")/stat"; }
+
+# The image holds only what has reached the block device. Unmounting would add the rest, so the host goes on with a copy.
+unplug() {
+    local root=$dir/hosts/$1 before=
+    on "$1" nft 'table inet off { chain out { type filter hook output priority 0; policy drop; }; }'
+    crash "$1"
+    until [ "$before" = "$(written "$1")" ]; do
+        before=$(written "$1")
+        cp "$root/card" "$root/copy"
+    done
+    umount -l "$root/home"
+    mv "$root/copy" "$root/card"
+    mount -o loop,noatime "$root/card" "$root/home"
 }
+
+. "$here/routers.sh"
 
 command=${1:-help}
 shift || true
 case $command in
-    up | down | partition | heal | rate | delay | crash | link | nat) "$command" "$@" ;;
+    up | down | partition | heal | rate | delay | crash | link | nat | card | written | unplug) "$command" "$@" ;;
     make) make_kind "$@" ;;
     ctl) exec ip netns exec "$controller" "$@" ;;
     router) exec ip netns exec "$(namespace "$1")-router" "${@:2}" ;;
@@ -335,5 +332,5 @@ case $command in
     isolate) ip -n "$switch" link set "p-$1" down ;;
     power) boot "$1" ;;
     boot) boot "$1"; wait_for_ssh "$1" ;;
-    *) sed -n '2,24p' "$0" ;;
+    *) sed -n '2,27p' "$0" ;;
 esac
