@@ -145,3 +145,50 @@ fn a_controller_stops_waiting_for_a_server_that_stays_away() {
     controller.says("--resume");
     controller.exits(1);
 }
+
+/// `east` has a thousand times the values of `west`, and comes late. Returns the clinics after the run.
+fn with_other_units(dataset: &str) -> Clinics {
+    let clinics = Clinics::new("{}");
+    for (name, unit) in [("east", 1000), ("west", 1)] {
+        let row = |i: usize| {
+            format!("2026-01-01 {:02}:{:02}:00,{},{}\n", i / 60, i % 60, (50 + i * 7 % 31) * unit, i % 2)
+        };
+        write(
+            &clinics.site.path(&format!("{name}/data/rows.csv")),
+            format!("at,weight,state\n{}", (0..900).map(row).collect::<String>()),
+        );
+    }
+    write(
+        &clinics.site.path("s.yml"),
+        read(&clinics, "s.yml").replace("label: state", dataset).replace("softmax", "mlp"),
+    );
+    let _west = clinics.join("west", "--own-program");
+    let controller = clinics.site.spawn(
+        "controller",
+        &clinics.line("run", &format!("{QUORUM} {ENDLESS} --set training.optimizer.lr=1e-6")),
+    );
+    clinics.trains("west");
+    let _east = clinics.join("east", "--own-program");
+    clinics.trains("east");
+    controller.interrupt();
+    clinics
+}
+
+#[test]
+fn a_late_table_is_compared_with_the_others() {
+    let said = read(&with_other_units("label: state, skip: [at]"), "controller.txt");
+    assert!(said.contains("unit"), "{said}");
+}
+
+#[test]
+fn a_late_log_gets_the_scale_that_it_would_have_had() {
+    let clinics = with_other_units("time: at, forecast: weight, scaling: site");
+    let scale = |run: &str| {
+        let model = fs::read(clinics.site.path(run).join("model.safetensors")).unwrap();
+        let description = hcddl_learn::saved::description(&model).unwrap().unwrap();
+        let scales = &description.signature.log().unwrap().1.scales;
+        assert_eq!(scales[0].site, "east");
+        scales[0].std[0] / scales[1].std[0]
+    };
+    assert!((scale("run") - 1000.0).abs() < 1.0, "{}", scale("run"));
+}

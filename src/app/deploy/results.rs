@@ -34,6 +34,9 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     if plan.peers.is_some() && !is_running {
         super::peers::settle(dir, &session, learner.as_ref(), &mut gathered)?;
     }
+    if let Some(learner) = learner.as_deref().filter(|_| plan.extension().has_late_sites) {
+        describe_models(dir, learner)?;
+    }
     label_models(dir, &gathered.summary)?;
     if !is_running {
         write_series(dir, &session, &gathered.summary)?;
@@ -52,6 +55,19 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
             .with_context(|| format!("cannot write `{}`", path.display()))?;
     }
     Ok(gathered)
+}
+
+/// The root began without the scales of late sites.
+fn describe_models(dir: &Path, learner: &dyn hcddl_learn::Learner) -> anyhow::Result<()> {
+    use hcddl_learn::safetensors::{load_trainable, model_to_bytes};
+    for path in [file::MODEL, file::BEST].map(|name| dir.join(name)).iter().filter(|path| path.exists()) {
+        let bytes = load_trainable(path, learner)
+            .and_then(|values| model_to_bytes(learner, &values))
+            .map_err(anyhow::Error::msg)?;
+        hcddl_files::atomic::replace(path, &bytes)
+            .with_context(|| format!("cannot write `{}`", path.display()))?;
+    }
+    Ok(())
 }
 
 /// No node knows the epsilon of the whole run.

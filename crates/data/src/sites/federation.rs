@@ -178,9 +178,15 @@ impl Federation {
         }
         if let SiteSchema::Table(agreed) = &mut schema {
             let len = agreed.schema.windowing().map_or(0, |how| how.unscaled().std.len());
-            let ignored = agreed
-                .schema
-                .set_scales(sites.iter().map(|site| (site.record.name.clone(), site.moments(len))).collect());
+            // The stand-in of an absent site must not pass for its own scale, which later runs would keep.
+            let has_scale = |name: &str| {
+                agreed.schema.windowing().is_some_and(|how| how.scales.iter().any(|own| own.site == name))
+            };
+            let name = |site: &SiteRecord| {
+                site.name.clone() + if site.is_absent() && !has_scale(&site.name) { " (absent)" } else { "" }
+            };
+            let moments = sites.iter().map(|site| (name(&site.record), site.moments(len))).collect();
+            let ignored = agreed.schema.set_scales(moments);
             agreed.warnings.extend(ignored);
         }
         let first = &sites[0];
@@ -205,7 +211,7 @@ impl Federation {
         self.sites.iter().any(|site| site.is_late)
     }
 
-    /// Gives a site the place that was kept for it, and returns its warnings. The schema and the place's name stay, since running
+    /// Gives a site the place that was kept for it, and returns its warnings. The columns and the place's name stay, since running
     /// nodes have them.
     #[doc(hidden)]
     pub fn admit(&mut self, shard: usize, site: Description) -> Result<Vec<String>, OptionError> {
@@ -215,8 +221,27 @@ impl Federation {
             return Err(refusal("", message, "set `resize` for the next run"));
         }
         let name = self.sites[shard].name.clone();
-        let warnings: Vec<String> =
+        let mut warnings: Vec<String> =
             site.warnings.iter().map(|warning| format!("site `{name}`: {warning}")).collect();
+        if let SiteSchema::Table(agreed) = &mut self.schema
+            && let Some(how) = agreed
+                .schema
+                .windowing()
+                .filter(|how| how.scales.len() > 1 && !site.window_moments.is_empty())
+        {
+            // The scales of the other names exist, and so they stay.
+            let own = site.moments(how.unscaled().std.len());
+            let mut moments: Vec<_> =
+                how.scales.iter().map(|scale| (scale.site.clone(), own.clone())).collect();
+            moments[shard].0.clone_from(&name);
+            warnings.extend(
+                agreed
+                    .schema
+                    .set_scales(moments)
+                    .into_iter()
+                    .filter(|text| text.contains(&format!("at `{name}`"))),
+            );
+        }
         self.warnings.extend_from_slice(&warnings);
         self.sites[shard] = SiteRecord { name, is_late: true, ..site.record };
         Ok(warnings)

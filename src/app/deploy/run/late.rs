@@ -140,7 +140,16 @@ impl Run<'_> {
         self.installer.finish();
         let host = HostRecord { host: host.clone(), base, program: path, nodes: before.nodes.clone() };
         if self.plan.reads_local_data() {
-            survey::late::enrol(self.cx, self.plan, &self.dir, &remote, &host, &mut parcel).await?;
+            survey::late::enrol(
+                self.cx,
+                self.plan,
+                &self.dir,
+                &remote,
+                &host,
+                (&self.fleet, &self.record),
+                &mut parcel,
+            )
+            .await?;
         }
         let listens = |node| controller::roster::listens(self.plan, hcddl_domain::NodeId(node as u32));
         reseat(&mut parcel.deployment, &host, &address, listens);
