@@ -86,6 +86,7 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
         _ => None,
     };
     warnings.extend(undone::lost_commits(run, plan));
+    warnings.extend(sites::inherited_weight(plan, &nodes));
     warnings.extend(observed.cut_off.iter().map(|(node, at)| {
         format!(
             "the trace of {} is full: traffic by tier, links, timeline and estimated energy leave out what it did after {:.0} s",

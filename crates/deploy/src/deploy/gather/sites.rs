@@ -105,3 +105,20 @@ pub(super) fn add_late_sizes(plan: &Plan, summary: &mut Summary) {
             recorded.clone().find(|own| own.name == site.name).map_or(0, |own| own.train.into());
     }
 }
+
+/// In a flat run a lost site's weight goes to all others, which users expect of a tree too.
+pub(super) fn inherited_weight<T>(plan: &Plan, results: &[Option<T>]) -> Option<String> {
+    plan.learning.sites.as_ref().filter(|_| !plan.extension().has_late_sites)?;
+    let mut lost =
+        plan.nodes.iter().zip(results).filter(|(node, result)| node.shard.is_some() && result.is_none());
+    lost.find_map(|(node, _)| {
+        let server = &plan.nodes[node.parent?.index()];
+        let above = &plan.tiers[plan.nodes[server.parent?.index()].role.tier()?];
+        (above.update != hcddl_domain::work::UpdateKind::Gradient && server.children.len() > 1).then(|| {
+            format!(
+                "{} kept its weight without {}, so its other sites counted for more",
+                server.name, node.name
+            )
+        })
+    })
+}
