@@ -62,6 +62,10 @@ pub enum Legacy {
     NoisyScoresWithoutClasses,
     /// A privacy budget leaves the noise multiplier at 1, and may allow no job.
     UncalibratedNoise,
+    /// Personal layers travel in every message.
+    PersonalLayersSent,
+    /// A user's training loop gets the same batches in every pass, and counts as the steps that it was asked for.
+    ImitatedLoaders,
 }
 
 impl Legacy {
@@ -86,6 +90,8 @@ impl Legacy {
             | Self::FloorsCountRows
             | Self::NoisyScoresWithoutClasses
             | Self::UncalibratedNoise
+            | Self::PersonalLayersSent
+            | Self::ImitatedLoaders
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

@@ -1,13 +1,14 @@
 //! The codecs of a plan, and what updates that travel in pieces need around servers and children.
 
 use super::Factory;
-use crate::plan::{NodePlan, Plan, Role};
+use crate::plan::{NodePlan, Plan, Role, TierPlan};
 use crate::registry::Registry;
-use hcddl_domain::{NodeId, OptionError};
+use hcddl_domain::{NodeId, OptionError, Params};
 use hcddl_learn::Learner;
-use hcddl_protocol::compress::{Codec, Pieces, fitted};
+use hcddl_protocol::compress::{Codec, Pieces, SharedOnly, fitted};
 use hcddl_protocol::node::Node;
 use hcddl_protocol::node::lossy::{Lossy, LossyConfig, LossyState};
+use hcddl_protocol::node::work::UpdateKind;
 use std::sync::Arc;
 
 /// The codecs of a plan, for models of this learner; behind them those for each part of a model that several servers hold
@@ -20,7 +21,7 @@ pub fn codecs(
     registry: &Registry,
     learner: &dyn Learner,
 ) -> Result<Vec<Arc<dyn Codec>>, OptionError> {
-    if plan.codecs.is_empty() {
+    if plan.codecs.is_empty() && plan.extension().local_layers_tier.is_none() {
         return Ok(Vec::new());
     }
     let codec =
@@ -36,14 +37,51 @@ pub fn codecs(
             codecs.extend(fit(cut.tensors_of(part), &cut.within(part, &statistics)));
         }
     }
+    codecs.extend(without_local_layers(plan, registry, learner, &usual)?);
     Ok(codecs)
+}
+
+/// For each tier, the codec of its updates and that of its models. Servers keep the initial values of personal layers.
+fn without_local_layers(
+    plan: &Plan,
+    registry: &Registry,
+    learner: &dyn Learner,
+    usual: &[Arc<dyn Codec>],
+) -> Result<Vec<Arc<dyn Codec>>, OptionError> {
+    let Some(tier) = plan.extension().local_layers_tier.map(|tier| &plan.tiers[tier]) else {
+        return Ok(Vec::new());
+    };
+    let tensors = learner.tensors();
+    let statistics = learner.statistics();
+    let method = registry.method_of_tier(tier)?.map(|method| method.fitted_to_roles(&tensors, &statistics));
+    let method =
+        method.transpose().map_err(|error| error.below(&format!("tiers.{}.policy", tier.name)))?.flatten();
+    let local = method.as_ref().and_then(|method| method.local_ranges()).unwrap_or_default();
+    let model = if plan.timing_only {
+        Params::absent(learner.params_len())
+    } else {
+        Params::new(learner.init(plan.seeds.init))
+    };
+    // A delta holds the values of running statistics.
+    let no_change = statistics.iter().fold(model.zeros(), |all, range| all.with(range, &model.part(range)));
+    let codec = |inner: Option<u16>, filler: &Params| -> Arc<dyn Codec> {
+        let inner = inner.map(|index| Arc::clone(&usual[usize::from(index)]));
+        Arc::new(SharedOnly::new(inner, &tensors, &statistics, local, filler.clone()))
+    };
+    let of_tier = |tier: &TierPlan| {
+        [
+            codec(tier.compress_up, if tier.update == UpdateKind::Model { &model } else { &no_change }),
+            codec(tier.compress_down, &model),
+        ]
+    };
+    Ok(plan.tiers.iter().flat_map(of_tier).collect())
 }
 
 impl Factory<'_> {
     /// How encodings of each codec travel, for the lengths that there are.
     pub(super) fn in_pieces(&self) -> Vec<Option<Pieces>> {
         let codecs = codecs(self.plan, self.registry, self.learner).unwrap_or_default();
-        let len = |at: usize| match (at / self.plan.codecs.len(), &self.cut) {
+        let len = |at: usize| match (at / self.plan.codecs.len().max(1), &self.cut) {
             (part @ 1.., Some(cut)) => cut.len_of(part - 1),
             _ => self.init.len(),
         };

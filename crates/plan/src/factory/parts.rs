@@ -84,6 +84,12 @@ impl Factory<'_> {
     /// The codecs between a server and its children, as the server or a child knows them: children of several servers leave them to
     /// what is around them.
     pub(super) fn codecs(&self, server: NodeId, of_server: bool) -> (Option<u16>, Option<u16>) {
+        if let Some(tier) =
+            self.plan.extension().local_layers_tier.and(self.plan.nodes[server.index()].role.tier())
+        {
+            let up = (self.plan.codecs.len() + 2 * tier) as u16;
+            return (Some(up), Some(up + 1));
+        }
         let tier = self.tier_of(server);
         let part = self.cut.as_ref().and_then(|_| self.plan.holders().position(|holder| holder == server));
         let known = |codec: Option<u16>| match part {

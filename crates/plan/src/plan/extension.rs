@@ -28,6 +28,8 @@ pub struct Extension {
     pub free_links: BTreeSet<(NodeId, NodeId)>,
     pub selection: Selection,
     pub saves_own_models: bool,
+    /// The tier whose policy names the layers that no message carries.
+    pub local_layers_tier: Option<usize>,
     /// Whether the clients are the owners of a central table's rows, and are scored like sites.
     pub scores_owners: bool,
     /// How long a server waits for workers. Runs of 0.2.0 never pause.

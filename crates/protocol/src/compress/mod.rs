@@ -13,12 +13,15 @@ mod natural;
 mod power_sgd;
 mod qsgd;
 mod random_k;
+mod shared;
 mod sign;
 mod terngrad;
 mod top_k;
 mod two_bit;
 
 pub use apart::fitted;
+#[doc(hidden)]
+pub use shared::SharedOnly;
 pub use top_k::TopK;
 pub use two_bit::TwoBit;
 

@@ -2,7 +2,7 @@
 //! same features (Arivazhagan et al.: Federated Learning with Personalization Layers, arXiv 1912.00818), or the batch norms, where
 //! what they see looks different (Li et al.: FedBN, arXiv 2102.07623).
 //!
-//! The server has values for these layers too, those of the start: they travel, and mean nothing.
+//! The server has values for these layers too, those of the start: they do not travel (`compress/shared.rs`), and mean nothing.
 
 use super::fedavg::averaging;
 use super::local::{Given, Leaves, Made, Steps, Vectors};
@@ -147,6 +147,10 @@ impl LocalMethod for FedPer {
         // What is the child's own has not changed for the server.
         let since = self.with_own(given.model, &[made.end]);
         Leaves { kept: vec![made.end.to_vec()], since, ..Leaves::default() }
+    }
+
+    fn local_ranges(&self) -> Option<&[Range<usize>]> {
+        Some(&self.own)
     }
 
     fn personal(&self) -> bool {

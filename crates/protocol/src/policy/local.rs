@@ -91,6 +91,12 @@ pub trait LocalMethod: Send + Sync + std::fmt::Debug {
     fn personal(&self) -> bool {
         false
     }
+    /// Where the values lie that only its clients need, ascending, once it is fitted. `None` if it never has any.
+    #[doc(hidden)]
+    fn local_ranges(&self) -> Option<&[Range<usize>]> {
+        None
+    }
+
     /// That model, made of the server's and what the child keeps.
     fn own(&self, model: &[f32], kept: &[&[f32]]) -> Option<Vec<f32>> {
         let _ = (model, kept);

@@ -106,12 +106,12 @@ fn predict(device: &Profile, learner: &dyn Learner, batch: usize) -> Option<Pred
 
 impl<'a> Compute<'a> {
     pub fn new(plan: &'a Plan, learner: &dyn Learner, codecs: &[Arc<dyn Codec>]) -> Self {
-        let codecs = codecs.iter().map(|c| c.cost_per_element()).collect();
+        let codecs: Vec<_> = codecs.iter().map(|c| c.cost_per_element()).collect();
         let mut nodes_of_host = vec![0u32; plan.hosts.len()];
         plan.nodes.iter().for_each(|n| nodes_of_host[n.host.index()] += 1);
         // Servers and peers encode and decode for many others at once.
         let mut several = vec![false; plan.hosts.len()];
-        let coding = plan.nodes.iter().filter(|node| !plan.codecs.is_empty() && node.role != Role::Worker);
+        let coding = plan.nodes.iter().filter(|node| !codecs.is_empty() && node.role != Role::Worker);
         coding.for_each(|node| several[node.host.index()] = true);
         // A site evaluates on a thread of its own, which slows its training only if the device has no other.
         let sites = SiteJobs::of(plan, learner);

@@ -18,6 +18,7 @@ mod names;
 mod network;
 mod pause;
 mod peers;
+mod personal;
 mod platform;
 mod privacy;
 mod python;
@@ -123,6 +124,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     evaluation::complete(&mut cx, &mut plan)?;
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
+    personal::complete(&mut cx, &mut plan);
     pause::complete(&mut cx, &mut plan);
     plan.evaluation.extension.members = members::resolve(&cx)?;
     hardware::complete(&mut cx, &mut plan)?;
