@@ -13,8 +13,9 @@ from typing import Any
 
 import numpy as np
 
+from ._code_walk import variables
 from ._errors import HcddlWarning
-from ._fingerprint import variables
+from ._jobs import SecretSeed, seed_of, seeded
 from ._state import State, Vector, checksum, from_floats, to_bytes, to_floats
 
 PAYLOAD = "payload:"

@@ -107,11 +107,12 @@ impl<'a> Study<'a> {
     #[doc(hidden)]
     pub fn check_code(&self, dir: &StudyDir) -> Result<Option<String>, UserError> {
         let (name, left) = (dir.path().display().to_string(), dir.pending().len());
-        let mut all = self.inputs.iter().enumerate().filter(|_| left < dir.json.numbers().len());
-        all.find_map(|(index, today)| {
+        let all = self.inputs.iter().enumerate().filter(|_| left < dir.json.numbers().len());
+        let warnings = all.filter_map(|(index, today)| {
             self.provenance.check_code(&name, index, &today.fingerprints, left == 0).transpose()
-        })
-        .transpose()
+        });
+        let warnings = warnings.collect::<Result<std::collections::BTreeSet<_>, _>>()?;
+        Ok(warnings.into_iter().reduce(|all, next| all + "\n" + &next))
     }
 
     /// Writes the version, the defaults and the fingerprints of the data into the study's directory.
