@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import math
 import threading
@@ -102,8 +103,10 @@ class Adapter:
         self._attributes = getattr(rule, "__dict__", {}) if self._is_watched and not hasattr(rule, "func") else {}
         self._commits = 0
 
-    def start(self, state: Vector | None, commit: dict[str, Any] | None) -> Job:
-        return Job(self, state, Commit(**commit) if commit else None)
+    def start(self, state: Vector | None, commit: dict[str, Any] | None, seed: int | None, node: int) -> Job:
+        # A Flower strategy has the generators of its server.
+        stream = seed_of(SecretSeed() if seed is None else seed, "rule", node) if self._is_watched else None
+        return Job(self, state, Commit(**commit) if commit else None, stream)
 
     def __call__(self, *arguments: Any) -> Any:
         """Inside another aggregator, which keeps no state for it."""
@@ -146,15 +149,20 @@ class Job:
     adapter: Adapter
     state: Vector | None
     commit: Commit | None
+    seed: int | None
     model: Vector | None = None
 
     def __call__(self, changes: Vector, weights: Vector, model: Vector) -> Any:
         state, commit = from_floats(self.state), self.commit
         if commit:
             given = commit.named(model.copy()), commit.updates(changes, weights, model), state.setdefault("own", {})
-            self.model = commit.flat(self.adapter.call(state, *given), model)
+            self.model = commit.flat(self._call(state, *given), model)
             result = self.model - model
         else:
-            result = self.adapter.call(state, changes, weights, model)
+            result = self._call(state, changes, weights, model)
         self.state = to_floats(state)
         return result
+
+    def _call(self, state: State, *arguments: Any) -> Any:
+        with contextlib.nullcontext() if self.seed is None else seeded(seed_of(self.seed, state.get("commits", 0))):
+            return self.adapter.call(state, *arguments)

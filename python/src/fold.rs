@@ -143,7 +143,7 @@ impl FoldRule for InPython {
             let state =
                 before.as_ref().and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
             let commit = self.is_named.then(|| self.describe(py, &job, statistics, names)).transpose()?;
-            self.object.call_method1(py, "start", (state, commit)).map(Arc::new)
+            self.object.call_method1(py, "start", (state, commit, names.seed, job.by.0)).map(Arc::new)
         });
         let Some(running) = running else { return fold::run(job, statistics) };
         job.rule = Arc::new(Self { object: Arc::clone(&running), ..self.clone() });

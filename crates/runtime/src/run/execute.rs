@@ -88,6 +88,7 @@ impl Tools {
                 tensors,
                 clients: registry.host.iter().flat_map(|_| &plan.nodes).map(|node| node.shard).collect(),
                 hides_losses: plan.is_private(),
+                seed: Some(plan.seeds.data),
             }),
             lies: plan.attacks.as_slice().into(),
             batches: timed.map(|node| batch.min(learner.shard_len(NodeId(node))) as u32).collect(),
@@ -107,6 +108,11 @@ impl Tools {
             private_ancestors: plan.private_ancestors(),
             trains_secretly: plan.trains_secretly(),
         })
+    }
+
+    /// Keeps the draws of a user's server rule from following the scenario's seeds.
+    pub fn unseed_rules(&mut self) {
+        Arc::make_mut(&mut self.names).seed = None;
     }
 
     /// The tools of a process that holds one site under its owner's rules.

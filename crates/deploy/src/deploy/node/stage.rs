@@ -114,7 +114,7 @@ impl<'a, W: World> Stage<'a, W> {
         let StageParts { place, plan, registry, learner, settings, saved } = parts;
         let (me, life) = (place.me, place.life);
         let init = Params::new(learner.init(plan.seeds.init));
-        let tools = Tools::new(plan, registry, Arc::clone(learner))
+        let mut tools = Tools::new(plan, registry, Arc::clone(learner))
             .map_err(|error| anyhow::anyhow!("{error}"))?
             .behind(super::admission::gate(plan, me));
         let offset = saved.as_ref().map_or(Time::ZERO, |saved| saved.now);
@@ -128,6 +128,9 @@ impl<'a, W: World> Stage<'a, W> {
             _ => NoiseSource::secret(world.secret()),
         };
         let factory = factory.with_secret(world.secret()).with_noise(noise);
+        if factory.noise().is_secret() {
+            tools.unseed_rules();
+        }
         let mut core = Core::new(plan, factory, runner, tools);
         core.counts_acks = plan.network.reliable;
         books.probe.evaluator.noise = core.factory.noise().in_incarnation(life);
@@ -275,7 +278,11 @@ impl<'a, W: World> Stage<'a, W> {
         let mut steps = None;
         if let Outcome::Trained(trained) = &outcome {
             self.books.trained(trained, &self.core.account);
-            if running.steps.is_some_and(|asked| trained.steps < asked) && trained.skipped.is_none() {
+            // A user's loop cannot be cut short: it chooses its steps.
+            if running.steps.is_some_and(|asked| trained.steps < asked)
+                && trained.skipped.is_none()
+                && !self.core.tools.learner.capabilities().has_own_loop
+            {
                 steps = Some(trained.steps);
             }
             // Given up before its first step: nothing to tell, as in the simulator.

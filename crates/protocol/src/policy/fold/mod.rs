@@ -191,13 +191,15 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
 
 /// What a user's rule may know of the run.
 #[doc(hidden)]
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Names {
     pub tensors: Vec<(String, Vec<usize>)>,
     /// The client id of each node.
     pub clients: Vec<Option<u32>>,
     /// Losses carry no noise, so private training must not depend on them.
     pub hides_losses: bool,
+    /// For the rule's random draws; `None` where they must be secret, since they may be privacy noise.
+    pub seed: Option<u64>,
 }
 
 /// Whose work is combined.
