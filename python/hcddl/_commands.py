@@ -16,7 +16,7 @@ from typing import Any, TypeVar, Union
 
 import numpy as np
 
-from . import _extend, _hcddl, _view
+from . import _extend, _hcddl, _jobs, _script_seeds, _view
 from ._engines import Devices, Ray, Slurm, encode
 from ._errors import HcddlError, speaking_of_arguments, warn, with_arguments
 from ._extend import keep, named, release
@@ -117,6 +117,19 @@ def _named(names: contextlib.ExitStack, **things: Any) -> dict[str, Any]:
     return {_KEYS[kind]: names.enter_context(named(kind, thing)) for kind, thing in things.items() if thing is not None}
 
 
+def _has_seed(source: tuple[str, str | None], changes: Mapping[str, Any]) -> bool:
+    return any(_hcddl.is_written(source, _changes(changes), key) for key in ("seed", "seeds"))
+
+
+def _seed_of_script(source: tuple[str, str | None], changes: Mapping[str, Any], learner: Any) -> int | None:
+    """A PyTorch learner follows `torch.manual_seed`, unless the scenario has seeds."""
+    if not hasattr(learner, "_task") or _has_seed(source, changes):
+        return None
+    # A job of another run may have its own seed in the generator.
+    with _jobs._generators:
+        return _script_seeds.of_torch()
+
+
 def simulate(
     scenario: Source,
     *,
@@ -148,7 +161,8 @@ def simulate(
         scenario: A path, YAML text, a dictionary or a `hcddl.Scenario`. Paths in a text or dictionary start from the working
             directory.
         set: Overrides of scenario keys, as in `{"training.rounds": 5, "tiers.global.policy": "fedbuff(4)"}`.
-        seed: Sets all seeds: data, initial weights, interleaving.
+        seed: Sets all seeds: data, initial weights, interleaving. If the scenario has none either, a
+            `hcddl.torch.learner` follows `torch.manual_seed`.
         threads: Threads that compute gradients; 0 for all cores. No result depends on it.
         out: A new directory for the run. Default: a temporary one, deleted with the returned object.
         timing_only: Compute no gradients: only times, bytes, versions and staleness.
@@ -202,6 +216,8 @@ def simulate(
     server = _view.announce(out) if view else None
     with contextlib.ExitStack() as names:
         changes |= _named(names, policies=policy, folds=aggregator, models=model, data=data, learners=learner)
+        if seed is None:
+            options["seed"] = _seed_of_script(source, changes, learner)
         has = functools.partial(_hcddl.is_written, source, _changes(changes))
         # A ServerApp decides itself when to evaluate.
         if on_round is not None and not has("evaluation.every") and has("flower") == has("flower.strategy"):

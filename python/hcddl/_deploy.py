@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ._commands import Source, _changes, _named, _source, _store_state_dicts, _unsigned, command, report_failure
+from ._commands import Source, _changes, _named, _seed_of_script, _source, _store_state_dicts, _unsigned, command, report_failure
 from ._engines import _strings
 from ._errors import HcddlError, speaking_of_arguments
 from ._results import Run
@@ -64,7 +64,6 @@ def deploy(
         "requirements": requirements,
     }
     flags = [f"--{flag}={os.fspath(value)}" for flag, value in values.items() if value is not None]
-    flags += [f"--seed={_unsigned('seed', seed)}"] if seed is not None else []
     flags += [
         f"--{flag}" for flag, is_set in (("local", local), ("detach", detach), ("tensorboard", tensorboard)) if is_set
     ]
@@ -73,6 +72,9 @@ def deploy(
     with contextlib.ExitStack() as stack, speaking_of_arguments():
         changes = _store_state_dicts(dict(set or {}), Path(out))
         changes |= _named(stack, policies=policy, folds=aggregator, models=model, data=dataset, learners=learner)
+        if seed is None and not resume:
+            seed = _seed_of_script((path, text), changes, learner)
+        flags += [f"--seed={_unsigned('seed', seed)}"] if seed is not None else []
         for flag, items in ("set", _changes(changes)), ("wheel", _strings(wheels)), ("ship", _strings(ship)):
             flags += [f"--{flag}={item}" for item in items]
         if trackers and (is_new or resume):

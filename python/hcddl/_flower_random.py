@@ -13,6 +13,8 @@ from unittest.mock import patch
 
 import numpy as np
 
+from . import _script_seeds
+
 # By library.
 States = dict[str, Any]
 
@@ -49,15 +51,21 @@ def server_seeded(init: int, sampling: int, own: States | None = None) -> Iterat
     Unlike `seeded`, it holds no lock: clients must run while the server waits.
     """
     before = states()
-    random.seed(sampling)
-    np.random.seed(init % 2**32)
-    if torch := sys.modules.get("torch"):
-        torch.manual_seed(init)
-    restore(own or {})
-    try:
-        yield
-    finally:
-        restore(before)
+    with _script_seeds.unnoted():
+        random.seed(sampling)
+        np.random.seed(init % 2**32)
+        if torch := sys.modules.get("torch"):
+            torch.manual_seed(init)
+        restore(own or {})
+        try:
+            yield
+        finally:
+            restore(before)
+
+
+def of_script() -> States:
+    """The generators that the calling script has seeded."""
+    return {library: state for library, state in states().items() if library in _script_seeds.libraries()}
 
 
 @contextlib.contextmanager

@@ -23,6 +23,7 @@ from typing import Any
 import numpy as np
 
 from ._errors import HcddlError, HcddlWarning
+from ._script_seeds import unnoted
 
 # The global generators are shared by all threads, so a process runs one job at a time.
 _generators = threading.RLock()
@@ -75,7 +76,7 @@ def _seed(seed: int) -> None:
 @contextlib.contextmanager
 def seeded(seed: int) -> Iterator[None]:
     """Seeds `random`, NumPy and PyTorch, and restores their states afterwards. Other threads wait for their turn."""
-    with _generators:
+    with _generators, unnoted():
         of_python = random.getstate()
         of_numpy: Any = np.random.get_state(legacy=False)
         of_torch = [(generator, generator.get_state()) for generator in _torch_generators()]

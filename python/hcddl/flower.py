@@ -20,17 +20,21 @@ from flwr.server.compat.app import start_grid
 from flwr.server.history import History
 from flwr.serverapp import ServerApp
 
-from . import _commands, _flower_version, _hcddl  # noqa: F401 (the version is checked first)
+from . import _commands, _flower_version, _hcddl, _script_seeds  # noqa: F401 (the version is checked first)
 from ._errors import HcddlError, HcddlWarning, ScenarioError
 from ._flower_aggregator import StrategyClients
 from ._flower_app import AppRun, AppSource, NodeConfig, _pair
 from ._flower_learner import FlowerClients
 from ._flower_program import OnThisThread, with_app
+from ._flower_random import of_script
+from ._flower_run import one_at_a_time
 from ._flower_strategy import StrategyRounds, innermost
 from ._flower_wire import NUM_EXAMPLES
 from ._results import Run
 
 __all__ = ["FlowerClients", "run_app", "simulate", "start_simulation"]
+
+_script_seeds.watch()
 
 
 def run_app(
@@ -59,7 +63,7 @@ def run_app(
             partition id. `{partition-id}` in a string is replaced. A dictionary under a worker's name is for it alone.
         metric_names: The metrics to report as `loss` and `accuracy`, as in `{"accuracy": "top1"}`.
         set: Overrides of scenario keys.
-        seed: Sets all seeds.
+        seed: Sets all seeds. If the scenario has none either, a pair continues the generators that your script has seeded.
         threads: Worker processes for clients; 0 for one per core, 1 for this process. No result depends on it.
         out: A new directory for the run. Default: a temporary one, deleted with the returned object.
         timeline: Record each node's activity.
@@ -77,7 +81,18 @@ def run_app(
     written, function = (None, node_config) if callable(node_config) else (node_config, None)
     maps = {"run_config": run_config, "node_config": written, "metric_names": metric_names}
     scenario, changes = with_app(scenario, _commands._changes(set), directory, num_supernodes, **maps)
-    runner = OnThisThread(lambda cluster, threads: AppRun(cluster, threads, pair, function).execute())
+    has_seed = seed is not None or _commands._has_seed(_commands._source(scenario), {**(set or {}), **changes})
+    # Another app may have its own seeds in the generators.
+    with one_at_a_time:
+        own_seeds = of_script() if pair and not has_seed else {}
+
+    def main(cluster: Any, threads: int) -> None:
+        run = AppRun(cluster, threads, pair, function)
+        run.server_seeds |= own_seeds
+        run.client_seeds |= own_seeds
+        run.execute()
+
+    runner = OnThisThread(main)
     options |= {"seed": seed, "threads": threads, "out": out and os.path.abspath(out), "timeline": timeline}
     return runner.simulate(scenario, set={**(set or {}), **changes}, **options)
 

@@ -1,9 +1,12 @@
 """Settings of all tests."""
 
 import os
+import random
 import subprocess
+import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 ROOT = Path(__file__).parents[2]
@@ -11,6 +14,15 @@ ROOT = Path(__file__).parents[2]
 os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
 # Keeps JAX from probing for accelerators.
 os.environ.setdefault("JAX_PLATFORMS", "cpu")
+
+
+@pytest.fixture(autouse=True)
+def unseeded():
+    """Runs follow the seeds of their script, so one test's must not reach the next."""
+    random.seed()
+    np.random.seed()
+    if torch := sys.modules.get("torch"):
+        torch.manual_seed(2**40)
 
 
 @pytest.fixture
