@@ -97,6 +97,20 @@ def run_app(
     return runner.simulate(scenario, set={**(set or {}), **changes}, **options)
 
 
+class _History(History):
+    """Is stored as Flower's own, with the run only if that has a lasting directory."""
+
+    # Scripts also dump `vars(history)`.
+    __slots__ = ("run",)
+
+    def __init__(self, history: History, run: Run) -> None:
+        vars(self).update(vars(history))
+        self.run = run
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return History, (), vars(self) | ({} if self.run._kept else {"run": self.run})
+
+
 def start_simulation(
     *,
     client_fn: Callable[..., Any],
@@ -134,8 +148,7 @@ def start_simulation(
             histories.append(grid.rounds._log or History())
 
     run = run_app((app, ClientApp(client_fn)), scenario, num_supernodes=num_clients, **options)
-    vars(histories[0]).update(run=run)
-    return histories[0]
+    return _History(histories[0], run)
 
 
 def simulate(
