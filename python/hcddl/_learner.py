@@ -40,6 +40,7 @@ class Client:
     payloads: dict[str, Any] = field(default_factory=dict)
     lr: float = 0.0
     _work: Work = field(default_factory=Work, repr=False)
+    _steps: int | None = field(default=None, repr=False)
 
 
 @dataclass
@@ -139,6 +140,10 @@ class _Job:
         client = self.client
         return self._call(self.learner.train, client.id, client.version, params, steps, self.seed(key))
 
+    def steps(self) -> int | None:
+        """Those that a training loop has taken, if they were counted."""
+        return self.client._steps
+
     def work(self) -> Work:
         work: Work = self.meter.work() if self.meter else self.client._work
         return work
@@ -176,6 +181,9 @@ class Adapter:
         self.has_validation = getattr(learner, "_has_validation", hasattr(learner, "evaluate_validation"))
         self.is_parallel = bool(getattr(learner, "_parallel", False))
         self.fingerprint = getattr(learner, "_data_fingerprint", None)
+        self.frozen_checksum = getattr(learner, "_frozen_checksum", None)
+        self.reported = getattr(learner, "_reported", [])
+        self.imitate_loaders = getattr(learner, "_imitate_loaders", lambda: None)
         self.counts_work = bool(getattr(learner, "_counts_work", False))
         self.scored: Scored | None = getattr(learner, "_scored", None)
         self.notes = list(getattr(learner, "_notes", []))
@@ -204,7 +212,14 @@ class Adapter:
         client = Client(shard, version, step, from_floats(state))
         return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int, self._new_meter())
 
-    def evaluate(
+    def evaluate(self, *arguments: Any) -> Any:
+        return run_as(Client(), self._evaluate, *arguments)
+
+    def evaluate_client(self, params: Vector, shard: int, state: Vector | None) -> Any:
+        """The loss, the accuracy and the samples. Changes of the state are dropped."""
+        return run_as(Client(state=from_floats(state)), self._evaluate, params, shard, False, False)[:3]
+
+    def _evaluate(
         self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool
     ) -> tuple[float, float, int, dict[str, float], tuple[Vector, Vector] | None]:
         on_validation, outputs = on_validation and self.has_validation, None

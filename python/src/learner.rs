@@ -8,6 +8,7 @@ mod counted;
 mod datasets;
 mod private;
 mod scoring;
+mod user_code;
 
 pub use build::build;
 
@@ -73,6 +74,9 @@ struct InPython {
     scored: Option<scoring::Scored>,
     notes: Vec<String>,
     fingerprint: Option<String>,
+    frozen_checksum: Option<u32>,
+    /// The names of the numbers that its training loop returns.
+    reported: Vec<String>,
     /// The custom metrics of evaluated models, by their digests.
     metrics: Mutex<BTreeMap<u128, Values>>,
 }
@@ -200,7 +204,8 @@ impl InPython {
                 self.statistics.iter().for_each(|statistic| base[statistic.range.clone()].fill(0.0));
                 tensor.iter_mut().zip(base).for_each(|(value, before)| *value -= before);
             }
-            Ok(Trained { loss, ..Trained::new(Params::new(tensor), job.steps, samples) })
+            let counted: Option<u64> = running.bind(py).call_method0(intern!(py, "steps"))?.extract()?;
+            Ok(Trained { loss, ..Trained::new(Params::new(tensor), counted.unwrap_or(job.steps), samples) })
         });
         let trained = trained.ok_or_else(|| self.failed())?;
         // Clients of other systems need not know their loss.
@@ -290,6 +295,7 @@ impl Learner for InPython {
             capabilities.data = Some(self);
         }
         capabilities.private_training = Some(self);
+        capabilities.user_code = Some(self);
         capabilities.custom_metrics = Some(self);
         capabilities.has_own_loop = !self.gradients;
         capabilities.counted_work = self.counts_work.then_some(self);

@@ -24,6 +24,9 @@ pub struct Capabilities<'a> {
     pub inference: Option<&'a dyn Inference>,
     /// Reports metrics besides loss and accuracy.
     pub custom_metrics: Option<&'a dyn CustomMetrics>,
+    /// Runs a user's own training code.
+    #[doc(hidden)]
+    pub user_code: Option<&'a dyn UserCode>,
     /// Its jobs are worth running in parallel however few operations they have, as in an interpreter.
     pub has_slow_jobs: bool,
     /// Supports AUROC, F1 and similar metrics, and evaluation at the sites.
@@ -125,6 +128,21 @@ pub trait Inference {
     fn predict(&self, model: &[f32], split: Split, part: usize) -> Vec<u32>;
     /// The outputs for samples `[n, values of a sample]`; empty unless samples and outputs are plain numbers.
     fn respond(&self, model: &[f32], samples: &[f32]) -> Vec<f32>;
+}
+
+/// A learner whose clients keep state and report numbers of their own.
+#[doc(hidden)]
+pub trait UserCode {
+    /// Before the first job.
+    fn follow(&self, behaviour: hcddl_domain::behaviour::Behaviour);
+    /// What a client keeps after this job, if its evaluation can use that.
+    fn state_after(&self, trained: &Trained) -> Option<hcddl_domain::Params>;
+    /// Evaluates a model on a client's samples, with that state.
+    fn tally_with_state(&self, model: &[f32], node: NodeId, state: &hcddl_domain::Params) -> Tally;
+    /// The numbers that an update reports, or their mean in a model.
+    fn reported(&self, values: &[f32]) -> std::collections::BTreeMap<String, f64>;
+    /// Of the weights that are neither sent nor saved.
+    fn frozen_checksum(&self) -> Option<u32>;
 }
 
 /// Metrics that a learner defines.

@@ -97,6 +97,8 @@ fn read(
         scored: adapter.getattr("scored")?.extract()?,
         notes: adapter.getattr("notes")?.extract()?,
         fingerprint: adapter.getattr("fingerprint")?.extract()?,
+        frozen_checksum: adapter.getattr("frozen_checksum")?.extract()?,
+        reported: adapter.getattr("reported")?.extract()?,
         metrics: Mutex::default(),
         adapter: adapter.unbind(),
     })

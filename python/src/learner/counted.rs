@@ -23,7 +23,7 @@ impl InPython {
         counted.operations.step.extend(step);
         counted.operations.job = self.job_operations();
         DONE.with_borrow_mut(|done| {
-            // Nobody takes them in a deployment.
+            // Nobody takes them in a replay.
             done.drain(..done.len().saturating_sub(7));
             done.push(counted);
         });

@@ -200,7 +200,11 @@ impl Written {
             let row = table.of::<dyn Learner>().get(&choice.name);
             let built =
                 row.and_then(|row| (row.build)(choice, registry, &Setting { plan: learning, seeds, shards }));
-            return built.map(Some).map_err(|error| self.source.option_error("learner", error));
+            let learner = built.map_err(|error| self.source.option_error("learner", error))?;
+            if let Some(code) = learner.capabilities().user_code {
+                code.follow(plan.behaviour());
+            }
+            return Ok(Some(learner));
         }
         let Some(environment) = &learning.environment else { return Ok(None) };
         let ppo = Ppo::new(environment, learning, seeds, &registry.learn, shards);

@@ -68,6 +68,7 @@ pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerp
 }
 
 /// The fingerprint of the user's code, which may change while work is unfinished: it may have had to be mended.
+/// Its words are digests, of which 0.3.0 has only the first. After a semicolon, it names what they do not cover.
 const CODE: &str = "code";
 
 /// As [`fingerprints`], with the code and the tensors of the host's components.
@@ -80,6 +81,8 @@ pub fn fingerprints_with_code(
 ) -> Fingerprints {
     let mut all = fingerprints(written, learner);
     all.extend(code_fingerprint(written, registry));
+    let frozen = learner.and_then(|learner| learner.capabilities().user_code?.frozen_checksum());
+    all.extend(frozen.map(|checksum| ("frozen weights".to_owned(), checksum.to_string())));
     if let Some(learner) = learner.filter(|_| all.contains_key(CODE)) {
         all.insert("model".to_owned(), of_bytes(format!("{:?}", learner.tensors()).as_bytes()).to_string());
     }
@@ -245,7 +248,12 @@ impl Provenance {
             self.scenarios = scenarios;
         } else {
             for (recorded, mut today) in self.scenarios.iter_mut().zip(scenarios) {
-                recorded.fingerprints.extend(today.fingerprints.remove_entry(CODE));
+                // A longer fingerprint of the same code would vouch for what was never compared.
+                let is_new = |(_, is): &(String, String)| {
+                    recorded.fingerprints.get(CODE).is_none_or(|was| !is.starts_with(was))
+                };
+                let code = today.fingerprints.remove_entry(CODE).filter(is_new);
+                recorded.fingerprints.extend(code);
             }
         }
         self
@@ -264,8 +272,15 @@ impl Provenance {
         is_finished: bool,
     ) -> Result<Option<String>, UserError> {
         let recorded = self.scenarios.get(index).and_then(|inputs| inputs.fingerprints.get(CODE));
-        if recorded.zip(today.get(CODE)).is_none_or(|(was, is)| was == is) {
-            return Ok(None);
+        let Some((was, is)) = recorded.zip(today.get(CODE)) else { return Ok(None) };
+        let [(was, _), (is, uncovered)] = [was, is].map(|text| text.split_once("; ").unwrap_or((text, "")));
+        if was.split(' ').zip(is.split(' ')).all(|(was, is)| was == is) {
+            let uncovered = if was.len() < is.len() {
+                "splits, lists and plain objects, which their release did not record"
+            } else {
+                uncovered
+            };
+            return Ok((!uncovered.is_empty()).then(|| format!("{dir}: these results are reused without a check of {uncovered}; after a change there, use another directory")));
         }
         let message =
             "your Python code, or the weights or data that it holds, changed since these results were made";

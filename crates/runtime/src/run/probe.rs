@@ -24,7 +24,6 @@ use hcddl_plan::measure::outcome::{Best, Observer};
 use hcddl_plan::measure::privacy::Budget;
 use hcddl_plan::plan::{Plan, Target};
 use hcddl_protocol::node::evaluation::Schedule;
-use hcddl_protocol::node::work::Trained;
 use hcddl_protocol::node::{Commit, Reason};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -64,6 +63,12 @@ pub struct ProbeState {
     lost: (f64, u64),
     /// What clients keep who have models of their own, if somebody asks for these.
     kept: Kept,
+    /// What the user's code keeps at each client, likewise.
+    #[serde(default)]
+    client_states: BTreeMap<NodeId, Params>,
+    /// What each client's training loop returned last.
+    #[serde(default)]
+    reported: BTreeMap<NodeId, BTreeMap<String, f64>>,
     /// The best model so far by the validation split, where there is one.
     pub best: Option<(Best, Params)>,
     #[serde(default)]
@@ -272,7 +277,7 @@ impl<'a> Probe<'a> {
         view: &MetricView<'_>,
         charged: &[NodeId],
     ) {
-        let mut values = BTreeMap::new();
+        let mut values = self.reported(models);
         for metric in &self.metrics {
             match metric {
                 Metric::Computed(compute) => values.extend(compute(view)),
@@ -392,17 +397,6 @@ impl<'a> Probe<'a> {
     /// Real seconds that evaluations on central samples have taken.
     pub fn computed_seconds(&self) -> f64 {
         self.computed.load(Ordering::Relaxed) as f64 / 1e9
-    }
-
-    /// What a client keeps after a training job.
-    pub fn note_kept(&mut self, node: NodeId, trained: &Trained) {
-        let kept = &trained.around.kept;
-        if (self.asks_clients || self.plan.extension().saves_own_models)
-            && !kept.is_empty()
-            && self.tools.has_own_model(node)
-        {
-            self.state.kept.insert(node, kept.clone());
-        }
     }
 
     pub fn note_loss(&mut self, commit: &Commit) {

@@ -173,6 +173,10 @@ impl World for Process {
                 steps.begin_one();
                 !stop.load(Ordering::Relaxed)
             });
+            // The user's `sleep` was only counted.
+            if let Some(work) = tools.learner.capabilities().counted_work {
+                std::thread::sleep(Duration::from_nanos(work.take().sleep.0));
+            }
             steps.end();
             // Nobody listens any more when the run is over.
             let _ = results.send(Done { job, key, outcome });

@@ -7,10 +7,67 @@ use hcddl_learn::Split;
 use hcddl_learn::tally::Tally;
 use hcddl_plan::measure::evaluation::untested;
 use hcddl_plan::measure::fairness::CLIENT;
-use hcddl_protocol::node::work::{Train, UpdateKind};
+use hcddl_protocol::node::work::{Train, Trained, UpdateKind};
 use std::collections::BTreeMap;
 
 impl Probe<'_> {
+    /// What a client keeps and reports after a training job.
+    pub fn note_kept(&mut self, node: NodeId, trained: &Trained) {
+        let kept = &trained.around.kept;
+        if (self.asks_clients || self.plan.extension().saves_own_models)
+            && !kept.is_empty()
+            && self.tools.has_own_model(node)
+        {
+            self.state.kept.insert(node, kept.clone());
+        }
+        if self.plan.learning.learner.is_none() || trained.skipped.is_some() {
+            return;
+        }
+        let Some(code) = self.tools.learner.capabilities().user_code else { return };
+        match code.state_after(trained).filter(|_| self.asks_clients) {
+            Some(state) => self.state.client_states.insert(node, state),
+            None => self.state.client_states.remove(&node),
+        };
+        let reported = trained.tensor.values().map(|values| code.reported(values));
+        self.state.reported.extend(reported.filter(|own| !own.is_empty()).map(|own| (node, own)));
+    }
+
+    /// The clients' last reports, averaged by their sizes. A deployed root has only what it has aggregated of them.
+    pub(super) fn reported(&self, models: &BTreeMap<NodeId, Params>) -> BTreeMap<String, f64> {
+        let learner = &self.tools.learner;
+        if !self.sees_all {
+            let found = learner.capabilities().user_code.zip(models.values().next().and_then(Params::values));
+            // They are zero until the first commit, and stay so under a server rule that does not return them.
+            return found
+                .map(|(code, model)| code.reported(model))
+                .filter(|all| all.values().any(|value| *value != 0.0))
+                .unwrap_or_default();
+        }
+        let total: usize = self.state.reported.keys().map(|node| learner.shard_len(*node)).sum();
+        let mut values = BTreeMap::new();
+        for (node, own) in &self.state.reported {
+            for (name, value) in own {
+                *values.entry(name.clone()).or_default() +=
+                    value * learner.shard_len(*node) as f64 / total as f64;
+                values.extend(
+                    self.asks_clients
+                        .then(|| (format!("{name}[{}]", self.plan.nodes[node.index()].name), *value)),
+                );
+            }
+        }
+        values
+    }
+
+    fn with_state(&self, pool: &mut Pool, node: NodeId, model: &Params) -> Option<Vec<Handle<Tally>>> {
+        let state = self.state.client_states.get(&node)?.clone();
+        let learner = self.tools.learner.clone();
+        let model = model.clone();
+        Some(vec![pool.start(move || {
+            let found = learner.capabilities().user_code.zip(model.values());
+            found.map(|(code, model)| code.tally_with_state(model, node, &state)).unwrap_or_default()
+        })])
+    }
+
     /// The personal models that go with the saved one, if the run saves them.
     pub fn personal_models(&self, common: &Params) -> BTreeMap<NodeId, Params> {
         let kept = self.state.kept.iter().filter(|_| self.plan.extension().saves_own_models);
@@ -37,7 +94,9 @@ impl Probe<'_> {
                     steps if steps > 0 && self.plan.peers.is_none() => {
                         vec![self.fitted(pool, id, model, steps)]
                     }
-                    _ => self.parts(pool, model, Split::Shard(id)),
+                    _ => self
+                        .with_state(pool, id, model)
+                        .unwrap_or_else(|| self.parts(pool, model, Split::Shard(id))),
                 };
                 to.push(Measured { prefix: CLIENT, suffix: format!("[{}]", node.name), handles });
             }
