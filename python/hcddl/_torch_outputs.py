@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.overrides import TorchFunctionMode
 
-_BINARY = {
-    "BCEWithLogitsLoss": "logit",
-    "binary_cross_entropy_with_logits": "logit",
-    "BCELoss": "probability",
-    "binary_cross_entropy": "probability",
-}
+TASKS = ("multiclass", "binary", "regression", "other")
+_ON_PROBABILITIES = ("BCELoss", "binary_cross_entropy")
+_BINARY = ("BCEWithLogitsLoss", "binary_cross_entropy_with_logits", *_ON_PROBABILITIES)
 _REGRESSION = ("MSELoss", "mse_loss", "L1Loss", "l1_loss", "SmoothL1Loss", "smooth_l1_loss", "HuberLoss", "huber_loss")
 _CLASSES = ("NoneType", "CrossEntropyLoss", "cross_entropy", "NLLLoss", "nll_loss")
 
@@ -34,44 +33,94 @@ def tensor_of(outputs: Any) -> Any:
     return outputs["logits"] if isinstance(outputs, Mapping) and "logits" in outputs else outputs
 
 
-def kind_of_loss(loss: Any) -> str:
-    """`classes`, the `logit` or `probability` of one class, `numbers`, or nothing for a loss of the user's."""
-    name = getattr(_plain(loss), "__name__", type(_plain(loss)).__name__) if is_of_pytorch(loss) else ""
-    return "classes" if name in _CLASSES else "numbers" if name in _REGRESSION else _BINARY.get(name, "")
+def batched(outputs: Tensor, dims: int = 1) -> Tensor:
+    """`squeeze()` takes the batch dimension from a single sample."""
+    return outputs if outputs.dim() >= dims else outputs[None]
 
 
-def kind_of(loss: Any, outputs: Any, targets: Any) -> str:
-    """As `kind_of_loss`, with what a batch shows."""
-    if not isinstance(outputs, Tensor) or not isinstance(targets, Tensor) or not targets.dim():
-        return ""
-    if not targets.is_floating_point() and outputs.shape[:1] + outputs.shape[2:] == targets.shape != outputs.shape:
-        return "classes"
-    if outputs.numel() != targets.numel() or (kind := kind_of_loss(loss)) == "classes":
-        return ""
-    if kind in _BINARY.values():
-        # Several targets for a sample may be pixels or labels, which only the user can tell.
-        return kind if targets.numel() == len(targets) else ""
-    return kind or ("numbers" if targets.is_floating_point() and not ((targets == 0) | (targets == 1)).all() else "")
+def _name(loss: Any) -> str:
+    return getattr(_plain(loss), "__name__", type(_plain(loss)).__name__) if is_of_pytorch(loss) else ""
 
 
-def rows(kind: str, outputs: Tensor) -> Tensor:
-    """A row of logits for each prediction, or of numbers for each sample."""
-    outputs = outputs.detach().float()
-    if kind == "classes":
-        return outputs.movedim(1, -1).reshape(-1, outputs.shape[1])
-    if kind not in _BINARY.values():
-        return outputs.reshape(len(outputs), -1)
-    logits = (outputs if kind == "logit" else outputs.logit(1e-7)).reshape(-1)
-    return torch.stack([torch.zeros_like(logits), logits], dim=1)
+def task_of_loss(loss: Any) -> str | None:
+    """`None` for a loss of the user's."""
+    names = {"multiclass": _CLASSES, "binary": _BINARY, "regression": _REGRESSION}
+    return next((task for task in names if _name(loss) in names[task]), None)
 
 
-def predictions(kind: str, loss: Any, outputs: Tensor, targets: Tensor) -> tuple[Tensor, Tensor]:
-    """The rows whose targets are not ignored, and those targets."""
-    found = rows(kind, outputs)
-    if kind == "numbers":
-        return found, targets.reshape(found.shape)
-    labels = targets.reshape(-1) if kind == "classes" else (targets.reshape(-1) >= 0.5).long()
-    options = loss.keywords if isinstance(loss, functools.partial) else {}
-    counts = labels != options.get("ignore_index", getattr(loss, "ignore_index", -100))
-    counts &= (labels >= 0) & (labels.long() < found.shape[1])
-    return found[counts], labels[counts]
+class CallWatch(TorchFunctionMode):
+    """Notes PyTorch's losses that the enclosed code calls, with their options, and its last probabilities."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.losses: list[tuple[Any, dict[str, Any]]] = []
+        self._probabilities: Tensor | None = None
+
+    def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        result = func(*args, **(kwargs or {}))
+        if getattr(func, "__name__", "") in ("sigmoid", "sigmoid_", "softmax"):
+            self._probabilities = result
+        elif is_of_pytorch(func) and "reduction" in (kwargs or {}):
+            self.losses.append((func, kwargs))
+        return result
+
+    def are_probabilities(self, outputs: Tensor, loss: Any) -> bool:
+        last = self._probabilities
+        return _name(loss) in _ON_PROBABILITIES or (last is not None and bool(torch.isin(outputs, last).all()))
+
+
+@dataclass(frozen=True)
+class Meaning:
+    """How outputs become predictions.
+
+    Attributes:
+        task: One of `TASKS`.
+        ignored: The labels that the loss leaves out, such as that of padding.
+        is_summed: Whether the loss is a batch's sum instead of its mean.
+    """
+
+    task: str = "other"
+    are_probabilities: bool = False
+    class_dim: int = 1
+    ignored: frozenset[int] = frozenset({-100})
+    is_summed: bool = False
+
+    @property
+    def has_classes(self) -> bool:
+        return self.task in ("multiclass", "binary")
+
+    def by_class(self, values: Tensor) -> Tensor:
+        return batched(values, 2).movedim(self.class_dim, -1).flatten(0, -2)
+
+    def rows(self, outputs: Tensor) -> Tensor:
+        """A row of logits for each prediction, or of numbers for each sample."""
+        outputs = batched(outputs.detach().float())
+        if self.task == "multiclass":
+            return self.by_class(outputs.clamp(min=1e-30).log() if self.are_probabilities else outputs)
+        if self.task != "binary":
+            return outputs.reshape(len(outputs), -1)
+        logits = (outputs.logit(1e-7) if self.are_probabilities else outputs).reshape(-1)
+        return torch.stack([torch.zeros_like(logits), logits], dim=1)
+
+    def labels(self, outputs: Tensor, targets: Tensor) -> Tensor:
+        """The class of each row. Targets may be one-hot or smoothed, and binary ones -1 and 1."""
+        if self.task == "binary":
+            values = targets.reshape(-1).float()
+            return torch.where(values.abs() <= 1, values >= 0.5, values.ceil()).long()
+        return (
+            self.by_class(targets.float()).argmax(1) if targets.shape == outputs.shape else targets.reshape(-1).long()
+        )
+
+    def predictions(self, outputs: Tensor, targets: Tensor) -> tuple[Tensor, Tensor]:
+        """The rows whose targets the loss does not ignore, and those targets."""
+        found = self.rows(outputs)
+        if not self.has_classes:
+            return found.reshape(len(targets), -1), targets.reshape(len(targets), -1)
+        labels = self.labels(outputs, targets)
+        counts = ~torch.isin(labels, labels.new_tensor(sorted(self.ignored)))
+        if len(foreign := labels[counts & ((labels < 0) | (labels >= found.shape[1]))]):
+            raise ValueError(
+                f"the label {int(foreign[0])} is not among the module's classes, 0 to {found.shape[1] - 1}; convert "
+                'the labels in `outputs=`, to -100 if they are to be ignored, or pass `task="other"`'
+            )
+        return found[counts], labels[counts]

@@ -18,6 +18,7 @@ from ._extend import _row, _snake, add
 from ._learner import Client, current_client
 from ._torch_learner import GradientLearner, LoopLearner
 from ._torch_model import TorchModel, loss_name
+from ._torch_outputs import TASKS
 from ._torch_step import check_flops
 from ._torch_trainer import Task
 
@@ -30,6 +31,7 @@ def learner(
     test: Any = None,
     validation: Any = None,
     loss: Callable[..., Any] | None = None,
+    task: str | None = None,
     outputs: Callable[..., tuple[Any, Any]] | None = None,
     metrics: Callable[..., Mapping[str, Any]] | None = None,
     evaluate: Callable[..., Mapping[str, Any]] | None = None,
@@ -58,12 +60,14 @@ def learner(
         test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
         validation: One validation dataset, for `val_loss`, `val_accuracy` and `hcddl.tune`.
         loss: `loss(outputs, targets)`, such as `F.cross_entropy` (the default), or `loss(model, batch)`.
+        task: What the built-in metrics take the outputs for: "multiclass", "binary" (one logit or probability),
+            "regression", or "other" for no such metrics. Default: what the loss rewards, if that is certain.
         outputs: `outputs(model, batch)` returns the outputs and the targets, for the loss, the built-in metrics and
             `predict`. Default: batches are (inputs, targets).
         metrics: `metrics(model, batch)` returns means by name, which are averaged over the test data.
         evaluate: `evaluate(model, loader)` returns `loss` and other metrics of the whole test data.
-        fit: `fit(model, loader)` trains for one job. It may return the loss, or numbers by name for a server rule. It
-            replaces `training.optimizer` and `training.schedule`.
+        fit: `fit(model, loader)` trains for one job. It may return the loss, or numbers by name for `run.metrics` and
+            a server rule. It replaces `training.optimizer` and `training.schedule`.
         collate_fn: Makes a batch of a list of samples, as in a `DataLoader`.
         labels: The classes that a non-IID partition uses, or their key in a sample. Default: the targets of pairs.
         payloads: Initial values of extra tensors, which travel with every model and update and which servers average.
@@ -83,6 +87,8 @@ def learner(
     for key, function in {**functions, "sites": sites, "outputs": outputs}.items():
         if function is not None and not callable(function):
             raise TypeError(f"`{key}`: expected something callable, found {function!r}")
+    if task is not None and task not in TASKS:
+        raise ValueError(f"`task`: expected one of {', '.join(map(repr, TASKS))}, found {task!r}")
     if metrics and evaluate:
         raise TypeError("`evaluate` replaces `metrics`; pass one of them")
     if autocast is not None and not isinstance(autocast, torch.dtype):
@@ -93,14 +99,15 @@ def learner(
         raise ValueError("`loss` has trainable parameters; make them part of the module, or freeze them")
     make = (lambda: module) if isinstance(module, torch.nn.Module) else module
     tensors = {key: torch.as_tensor(value).detach().clone() for key, value in (payloads or {}).items()}
-    task = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads, outputs)
+    # Stored fingerprints follow the alphabetical order of the variables that `build` uses.
+    task_code = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads, outputs, task)
     kind, collate = LoopLearner if fit else GradientLearner, collate_fn or torch.utils.data.default_collate
 
     def build(**options: Any) -> Any:
         made = functools.partial(make, **options)
-        return kind(name, made, task, data, test, labels, collate, flops, validation, sites)
+        return kind(name, made, task_code, data, test, labels, collate, flops, validation, sites)
 
-    vars(build).update(_reads_data=True, _reads_sites=bool(sites), _module=make, _task=task, _collate=collate)
+    vars(build).update(_reads_data=True, _reads_sites=bool(sites), _module=make, _task=task_code, _collate=collate)
     add("learners", name, build, build, "a PyTorch module with its own data", _row(make, False)[2])
     return build
 
