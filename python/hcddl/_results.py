@@ -291,7 +291,8 @@ class Run(_Directory):
         from ._torch_weights import state_dict
 
         origin = self._origin or trained_by(self.dir / "plan.yml")
-        return state_dict(self._weights_of(client), origin, self._stored_summary().seeds[1], module)
+        weights, seed = self._weights_of(client), self._stored_summary().seeds[1]
+        return state_dict(weights, origin, seed, module, self.dir, is_registered=module is None)
 
     def predict(
         self,
@@ -318,7 +319,7 @@ class Run(_Directory):
         if origin and hasattr(origin[0], "_task"):
             from ._torch_predict import predict as with_module
 
-            return pa.table(with_module(self._weights_of(client), origin, self._stored_summary(), data))
+            return pa.table(with_module(self._weights_of(client), origin, self._stored_summary(), data, self.dir))
         model = self.dir if client is None else self._model_file(client)
         generate = (_unsigned("max_tokens", max_tokens), temperature, _unsigned("seed", seed), chat)
         with tempfile.TemporaryDirectory(prefix="hcddl-") as folder:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 import zlib
+from collections.abc import Iterable
 
 import torch
 from torch import Tensor
@@ -14,6 +16,11 @@ _SAMPLED_VALUES = 64
 
 def _checksum(values: Tensor, before: int = 0) -> int:
     return zlib.crc32(values.detach().cpu().contiguous().reshape(-1).view(torch.uint8).numpy().data, before)
+
+
+def checksum_of(tensors: Iterable[Tensor]) -> int:
+    """As `FrozenWeights.checksum`."""
+    return functools.reduce(lambda before, values: _checksum(values, before), tensors, 0)
 
 
 def _sample(values: Tensor) -> int:

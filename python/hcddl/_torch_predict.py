@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -14,7 +15,7 @@ from torch.utils.data import DataLoader
 
 from ._errors import HcddlError
 from ._jobs import seeded
-from ._torch_outputs import kind_of_loss, rows, tensor_of
+from ._torch_outputs import CallWatch, Meaning, batched, task_of_loss, tensor_of
 from ._torch_replica import Replica, build, cast
 from ._torch_weights import state_dict
 
@@ -42,26 +43,34 @@ def _outputs(task: Any, module: nn.Module, batch: Any) -> Any:
     return tensor_of(module(batch if isinstance(batch, Tensor) else batch[0]))
 
 
-def predict(weights: Mapping[str, Any], origin: Any, summary: Any, data: Any) -> dict[str, Any]:
+def _meaning(task: Any, outputs: Tensor, are_probabilities: bool, has_accuracy: bool) -> Meaning:
+    # With a loss of the user's, an accuracy shows that the outputs are those of classes.
+    by_shape = "binary" if outputs.numel() == len(outputs) else "multiclass"
+    name = task.stated_task or task_of_loss(task.loss) or (by_shape if has_accuracy else "other")
+    meaning = Meaning(by_shape if name == "multiclass" else name, are_probabilities)
+    return meaning if len(meaning.rows(outputs)) == len(outputs) else Meaning()
+
+
+def predict(weights: Mapping[str, Any], origin: Any, summary: Any, data: Any, run: Path) -> dict[str, Any]:
     """The columns of the result. `origin` is from `_hcddl.trained_by`."""
     (make, options, _), seed = origin, summary.seeds[1]
     threshold, has_accuracy = summary.metrics.get("decision_threshold"), summary.accuracy is not None
     replica = Replica(build(lambda: make._module(**json.loads(options)), seed))
-    state = state_dict(weights, origin, seed, replica.module)
+    state = state_dict(weights, origin, seed, replica.module, run, is_registered=True)
     replica.overrides = {name: state[name] for name in replica.tensors if name in state}
+    watch = CallWatch()
     with seeded(seed):
         replica.load(replica.first())
-        with replica.active(training=False) as module:
-            parts = [_outputs(make._task, module, batch) for batch in _batches(data, make._collate, module)]
+        with replica.active(training=False) as module, watch:
+            batches = _batches(data, make._collate, module)
+            parts = [batched(_outputs(make._task, module, batch)) for batch in batches]
     if not sum(map(len, parts)):
         raise HcddlError("data: there are no samples")
-    outputs, kind = torch.cat(parts).cpu(), kind_of_loss(make._task.loss)
-    # With a loss of the user's, an accuracy shows that the outputs are those of classes.
-    kind = kind or ("classes" if has_accuracy and outputs.dim() == 2 and outputs.shape[1] > 1 else "")
-    if len(found := rows(kind, outputs)) != len(outputs):
-        found, kind = rows("", outputs), ""
-    if kind in ("", "numbers"):
-        name = "prediction" if kind else "output"
+    outputs = torch.cat(parts).cpu()
+    meaning = _meaning(make._task, outputs, watch.are_probabilities(parts[-1], make._task.loss), has_accuracy)
+    found = meaning.rows(outputs)
+    if not meaning.has_classes:
+        name = "prediction" if meaning.task == "regression" else "output"
         return {name + f"_{index}" * (found.shape[1] > 1): column.numpy() for index, column in enumerate(found.T)}
     chances = found.double().softmax(dim=1).numpy()
     chosen = chances.argmax(axis=1) if threshold is None else (chances[:, 1] >= threshold).astype(np.int64)

@@ -13,8 +13,10 @@ import torch
 from torch import Tensor, nn
 
 from ._aggregator import PAYLOAD
-from ._errors import HcddlError, HcddlWarning
+from ._errors import HcddlError, HcddlWarning, warn
+from ._fingerprint import is_other_module
 from ._jobs import seeded
+from ._torch_frozen import checksum_of
 from ._torch_replica import aliases, build, cast
 
 
@@ -73,7 +75,23 @@ def pretrained(path: Path, module: nn.Module, payloads: Mapping[str, Tensor]) ->
     return {name: tensor for name, tensor in loaded.items() if not torch.equal(tensor, own[name])}, notes
 
 
-def state_dict(weights: Mapping[str, Any], origin: Any, seed: int, module: nn.Module | None) -> dict[str, Any]:
+def _check_against_record(run: Path, frozen: list[Tensor], registered: Any) -> None:
+    """A name may stand for another module by now. One that the user passes may differ on purpose."""
+    file = run / "provenance.json"
+    scenarios = json.loads(file.read_bytes())["scenarios"] if file.is_file() else []
+    recorded = scenarios[0]["fingerprints"] if scenarios else {}
+    if "frozen weights" in recorded and recorded["frozen weights"] != str(checksum_of(frozen)):
+        message = f"`{run}` was trained with other frozen weights than this module has"
+        if registered:
+            raise HcddlError(f"{message}; call `hcddl.torch.learner` with its own again, or give each learner a `name`")
+        warn(message)
+    if registered and is_other_module(recorded.get("code", ""), registered):
+        warn(f"the module's code, or the version of Python, has changed since `{run}` was trained")
+
+
+def state_dict(
+    weights: Mapping[str, Any], origin: Any, seed: int, module: nn.Module | None, run: Path, *, is_registered: bool
+) -> dict[str, Any]:
     """Completes a run's weights with the module's other tensors. `origin` is from `_hcddl.trained_by`."""
     make, options, init_from = origin or (None, "{}", None)
     is_learner = hasattr(make, "_reads_data")
@@ -95,6 +113,8 @@ def state_dict(weights: Mapping[str, Any], origin: Any, seed: int, module: nn.Mo
         name for name, new in trained.items() if name not in names or state.get(name, new).shape != new.shape
     ]:
         raise HcddlError(f"the run trained another module{_listed('tensors that do not fit', unknown)}")
+    frozen = [start.get(name, param) for name, param in module.named_parameters() if name not in trained]
+    _check_against_record(run, frozen, make if is_registered else None)
     values = {**start, **trained}
     state.update({key: cast(values[names[key]], old) for key, old in state.items() if names.get(key) in values})
     return state
