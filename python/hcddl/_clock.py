@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import math
 import sys
 import threading
 import time
@@ -16,6 +17,7 @@ from unittest.mock import patch
 
 from ._own_code import is_own, own_modules
 from ._patches import SharedPatches
+from ._work import Work
 
 _READINGS = [name + unit for name in ("time", "monotonic", "perf_counter") for unit in ("", "_ns")]
 _thread = threading.local()
@@ -79,6 +81,11 @@ _REPLACEMENTS = {
 }
 
 
+def is_stand_in(value: object) -> bool:
+    """Whether it has replaced a clock among the user's globals."""
+    return any(value is one for one in _REPLACEMENTS.values())
+
+
 def _patches() -> Iterator[contextlib.AbstractContextManager[Any]]:
     # Patching `time` itself reaches the files that are imported later.
     for module in (time, timeit, *own_modules()):
@@ -99,3 +106,15 @@ def showing(clock: Clock) -> Iterator[None]:
             yield
     finally:
         _thread.clock = before
+
+
+@contextlib.contextmanager
+def skipping_sleep(work: Work) -> Iterator[None]:
+    """Adds each `sleep` to the work and to the real clock's readings, instead of waiting."""
+
+    def sleep(seconds: float) -> None:
+        work.sleep_s += seconds
+
+    origin_s = math.ceil(time.time() - time.monotonic())
+    with showing(Clock(lambda: time.monotonic_ns() + round(work.sleep_s * 1e9), sleep, origin_s)):
+        yield

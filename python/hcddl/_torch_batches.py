@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from torch import Generator, default_generator
 from torch.utils.data import ConcatDataset, DataLoader, Subset
 
 from ._jobs import seed_of, seeded
@@ -17,24 +19,37 @@ from ._torch_data import CACHED_CLIENTS, PerClient, Settings, checked, dataset_o
 Place = tuple[Callable[[], Any], Sequence[int]]
 
 
-def _to_device(value: Any, device: Any) -> Any:
+def to_device(value: Any, device: Any) -> Any:
     if hasattr(value, "to"):
         return value.to(device)
     if isinstance(value, Mapping):
-        return {key: _to_device(item, device) for key, item in value.items()}
+        return {key: to_device(item, device) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return getattr(value, "_make", type(value))(_to_device(item, device) for item in value)
+        return getattr(value, "_make", type(value))(to_device(item, device) for item in value)
     return value
 
 
-def _epoch(loader: Any, epoch: int, *name: int | str) -> list[list[int]]:
-    """The batches that a loader's sampler draws in an epoch."""
-    seed, generator = seed_of(epoch, *name), getattr(loader.sampler, "generator", None)
-    with seeded(seed):
+@contextlib.contextmanager
+def borrowed_generators(loader: Any) -> Iterator[list[Generator]]:
+    """Those of a loader and its samplers, which get their states back afterwards."""
+    owners = (loader, loader.sampler, loader.batch_sampler, getattr(loader.batch_sampler, "sampler", None))
+    found = (getattr(owner, "generator", None) for owner in owners)
+    saved = {one: one.get_state() for one in found if isinstance(one, Generator) and one is not default_generator}
+    try:
+        yield list(saved)
+    finally:
+        for generator, state in saved.items():
+            generator.set_state(state)
+
+
+def _epoch(loader: Any, epoch: int, *name: int | str, keeps_seed: bool = False) -> list[list[int]]:
+    """The batches that a loader's sampler draws in an epoch. `keeps_seed` lets that of its generator count too."""
+    seed = seed_of(epoch, *name)
+    with seeded(seed), borrowed_generators(loader) as generators:
         if hasattr(loader.sampler, "set_epoch"):
             loader.sampler.set_epoch(epoch)
-        if generator is not None:
-            generator.manual_seed(seed)
+        for generator in generators:
+            generator.manual_seed(seed_of(seed, generator.initial_seed()) if keeps_seed else seed)
         return [[int(index) for index in batch] for batch in loader.batch_sampler]
 
 
@@ -58,45 +73,10 @@ class Batches:
             dataset = dataset_of(opened := source())
             read = getattr(dataset, "__getitems__", None)
             batch = self.collate_of(opened)(read(list(indices)) if read else [dataset[index] for index in indices])
-            yield batch if self.device is None else _to_device(batch, self.device)
+            yield batch if self.device is None else to_device(batch, self.device)
 
     def collate_of(self, source: Any) -> Any:
         return source.collate_fn if isinstance(source, DataLoader) else self.collate
-
-
-class _Samples:
-    """The samples of some batches as a dataset, which opens those of their clients only when it is read."""
-
-    def __init__(self, places: list[Place]) -> None:
-        self._places = places
-
-    @functools.cached_property
-    def _samples(self) -> list[tuple[Callable[[], Any], int]]:
-        return [(source, index) for source, indices in self._places for index in indices]
-
-    def __len__(self) -> int:
-        return len(self._samples)
-
-    def __getitem__(self, place: int) -> Any:
-        source, index = self._samples[place]
-        return dataset_of(source())[index]
-
-
-class Loader(DataLoader[Any]):
-    """What `fit` and `evaluate` receive: a `DataLoader` that yields exactly the batches of their job."""
-
-    def __init__(self, batches: Batches, dataset: Any = None, batch_size: int | None = None) -> None:
-        samples: Any = _Samples(batches.places) if dataset is None else dataset
-        collate = batches.collate_of(batches.places[0][0]())
-        super().__init__(samples, batch_size or max(batches.sizes), collate_fn=collate)
-        self._batches, self.sizes, self.is_used = batches, batches.sizes, False
-
-    def __len__(self) -> int:
-        return len(self._batches)
-
-    def __iter__(self) -> Any:
-        self.is_used = True
-        return iter(self._batches)
 
 
 @dataclass(frozen=True)
@@ -107,6 +87,8 @@ class Shard:
     batch: int
     batches_per_epoch: int
     has_loader: bool
+    # Its loader drops its only, incomplete batch.
+    is_idle: bool = False
 
 
 class Data:
@@ -115,7 +97,8 @@ class Data:
     def __init__(
         self, train: Any, test: Any, settings: Settings, collate: Any, device: Any, validation: Any = None
     ) -> None:
-        self._settings, self._collate, self._device = settings, collate, device
+        self.settings, self._collate, self.device = settings, collate, device
+        self.imitates_loaders = False
         self._train = PerClient(train, "data", settings)
         self._epochs: dict[tuple[int, int], list[list[int]]] = {}
         self.shards = [self._shard(client) for client in range(self._train.count)]
@@ -129,7 +112,7 @@ class Data:
             raise ValueError("`validation`: expected one dataset with samples; join several with `ConcatDataset`")
 
     def _shard(self, client: int) -> Shard:
-        source, settings = self._source(client), self._settings
+        source, settings = self.source(client), self.settings
         if not isinstance(source, DataLoader):
             size, batch = min(len(source), settings.shard_limit or len(source)), settings.batch_sizes[client]
             return Shard(size, batch, max(1, size // batch if settings.drop_last else -(-size // batch)), False)
@@ -138,23 +121,27 @@ class Data:
             raise ValueError(f"`training.{key}` chooses the samples, and so does a loader; pass its `dataset`")
         sizes = list(map(len, self._drawn(client, 0)))
         sampler: Any = source.sampler
-        return Shard(
-            len(sampler) if sizes and source.batch_size else sum(sizes), max(sizes, default=1), len(sizes), True
-        )
+        samples = len(sampler) if source.batch_size else sum(sizes)
+        return Shard(samples, max(sizes, default=1), max(len(sizes), 1), True, not sizes)
 
-    def _source(self, client: int) -> Any:
+    def imitate_loaders(self) -> None:
+        """Gives the batches that stored runs had."""
+        self.imitates_loaders = True
+        self._epochs.clear()
+
+    def source(self, client: int) -> Any:
         return self._train.get(client) if client < self._train.count else self._pooled
 
     @functools.cached_property
     def _pooled(self) -> DataLoader[Any]:
-        dataset: Any = ConcatDataset([self._own_samples(client) for client in range(self._train.count)])
-        collate = self._batches([]).collate_of(self._source(0))
+        dataset: Any = ConcatDataset([self.own_samples(client) for client in range(self._train.count)])
+        collate = self._batches([]).collate_of(self.source(0))
         batch = self.shards[0].batch
         return DataLoader(dataset, batch, shuffle=True, collate_fn=collate, drop_last=len(dataset) > batch)
 
-    def _own_samples(self, client: int) -> Any:
+    def own_samples(self, client: int) -> Any:
         """A sampler or `training.shard_limit` may leave samples of the dataset out."""
-        dataset = dataset_of(self._source(client))
+        dataset = dataset_of(self.source(client))
         if client == len(self.shards) or len(dataset) == self.sizes[client]:
             return dataset
         if self.shards[client].has_loader:
@@ -165,23 +152,23 @@ class Data:
         if (client, epoch) not in self._epochs:
             if len(self._epochs) == 2 * CACHED_CLIENTS:
                 del self._epochs[next(iter(self._epochs))]
-            self._epochs[client, epoch] = _epoch(self._source(client), epoch, self._settings.data_seed, client)
+            self._epochs[client, epoch] = _epoch(
+                self.source(client), epoch, self.settings.data_seed, client, keeps_seed=not self.imitates_loaders
+            )
         return self._epochs[client, epoch]
 
     def _batches(self, places: list[Place]) -> Batches:
-        return Batches(places, self._collate, self._device)
+        return Batches(places, self._collate, self.device)
 
     def training(self, client: int, first: int, count: int) -> Batches:
         """Consecutive batches of a client's endless sequence of epochs."""
-        source = functools.partial(self._source, client)
-        return self._batches([(source, self._indices(client, step)) for step in range(first, first + count)])
-
-    def loader(self, client: int, batches: Batches) -> Loader:
-        return Loader(batches, self._own_samples(client), self.shards[client % len(self.shards)].batch)
+        source = functools.partial(self.source, client)
+        steps = () if client < len(self.shards) and self.shards[client].is_idle else range(first, first + count)
+        return self._batches([(source, self._indices(client, step)) for step in steps])
 
     def singly(self, client: int, indices: Sequence[int]) -> Batches:
         """A batch for each of these training samples."""
-        source = functools.partial(self._source, client)
+        source = functools.partial(self.source, client)
         return self._batches([(source, [index]) for index in indices])
 
     def _indices(self, client: int, step: int) -> Sequence[int]:
@@ -191,20 +178,20 @@ class Data:
             drawn = self._drawn(client, epoch)
             return drawn[place % len(drawn)]
         window = slice(place * shard.batch, (place + 1) * shard.batch)
-        if not self._settings.shuffle:
+        if not self.settings.shuffle:
             return range(shard.samples)[window]
-        return list(shuffled(shard.samples, self._settings.data_seed, client, epoch)[window].tolist())
+        return list(shuffled(shard.samples, self.settings.data_seed, client, epoch)[window].tolist())
 
     def _held_out(self, given: Any, name: str) -> dict[int | None, list[Place]]:
         """The batches of each client, or the central ones under `None`."""
         if not is_per_client(given):
             return {} if given is None else {None: self._in_order(lambda: checked(given, f"`{name}`"), 0)}
-        each = PerClient(given, name, self._settings)
+        each = PerClient(given, name, self.settings)
         return {client: self._in_order(functools.partial(each.get, client), client) for client in range(each.count)}
 
     def _in_order(self, source: Callable[[], Any], client: int, limit: int | None = None) -> list[Place]:
         if isinstance(opened := source(), DataLoader):
-            return [(source, batch) for batch in _epoch(opened, 0, self._settings.data_seed, "evaluation")]
+            return [(source, batch) for batch in _epoch(opened, 0, self.settings.data_seed, "evaluation")]
         size, batch = limit or len(opened), self.shards[client].batch
         return [(source, range(size)[at : at + batch]) for at in range(0, size, batch)]
 
@@ -221,5 +208,5 @@ class Data:
         """The held-out data of all clients, or those of one. Where there are none, the training data."""
         places = self._places(client, on_validation)
         for one in () if places else range(len(self.shards)) if client is None else [client]:
-            places += self._in_order(functools.partial(self._source, one), one, self.sizes[one])
+            places += self._in_order(functools.partial(self.source, one), one, self.sizes[one])
         return self._batches(places)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -12,12 +13,15 @@ import torch
 from torch import Tensor, nn
 
 from . import _torch_private as private
+from ._clock import skipping_sleep
 from ._learner import Client, current_client, run_as
+from ._outside_state import Snapshot
 from ._state import Vector, from_bytes, to_bytes
-from ._torch_batches import Batches, Data, Loader
+from ._torch_batches import Batches, Data
 from ._torch_frozen import FrozenWeights
+from ._torch_loop import Loader, Position, counting_steps, loader_at
 from ._torch_meter import Meter
-from ._torch_outputs import is_of_pytorch, kind_of, predictions, tensor_of
+from ._torch_outputs import Meaning, is_of_pytorch, tensor_of
 from ._torch_replica import Replica, cast, flatten, use_threads
 from ._work import Work
 
@@ -36,6 +40,27 @@ class Task:
     device: Any
     threads: int
     outputs: Callable[..., Any] | None
+    stated_task: str | None = None
+
+
+@dataclass
+class Trained:
+    """The result of a job.
+
+    Attributes:
+        values: One gradient, or the model after `fit`.
+        steps: Those that `fit` took, if they could be counted.
+        changed: The user's variables that the job has changed.
+    """
+
+    values: Vector
+    loss: float
+    samples: int
+    state: bytes
+    work: Work | None
+    position: Position
+    steps: int | None
+    changed: list[str]
 
 
 def _numbers(metrics: Any, place: str) -> dict[str, float]:
@@ -65,11 +90,11 @@ class Trainer:
     frozen: FrozenWeights
 
     def __init__(self, task: Task, replica: Replica, data: Data, lr: float) -> None:
-        self._task, self.replica, self.data, self._lr = task, replica, data, lr
-        self.evaluates_with_grad = self.counts_work = False
+        self.task, self.replica, self.data, self._lr = task, replica, data, lr
+        self.evaluates_with_grad = self.counts_work = self.may_sleep = False
+        self._jobs = 0
         self.compares_outputs = is_of_pytorch(task.loss)
-        # What the outputs mean, if the built-in metrics can use them.
-        self.kind = ""
+        self.meaning = Meaning()
         # The numbers besides the loss that `fit` returns. They travel as payloads.
         self.reported: list[str] = []
         self._device = replica.parameter_values()[0].device
@@ -77,7 +102,7 @@ class Trainer:
         self._loss = task.loss.to(self._device) if isinstance(task.loss, nn.Module) else task.loss
 
     def __call__(self, method: str, *arguments: Any) -> Any:
-        use_threads(self._task.threads)
+        use_threads(self.task.threads)
         return getattr(self, method)(*arguments)
 
     def declare_reported(self) -> None:
@@ -103,21 +128,37 @@ class Trainer:
             raise ValueError(f"the client's payloads have the shapes {found}, but `payloads` declares {declared}")
         return [sent[name] for name in self.payloads]
 
-    def train(
-        self, job: tuple[int, int, int], state: bytes, params: Vector, first: int, count: int
-    ) -> tuple[Vector, float, int, bytes, Work | None]:
-        """One gradient, or the model after `fit`; then the loss, the samples, the client's state and the work."""
+    def snapshot(self) -> Snapshot:
+        names = ("loss", "metrics", "evaluate", "fit", "outputs")
+        return Snapshot({name: getattr(self.task, name) for name in names}, self.replica.module)
+
+    def train(self, job: tuple[int, int, int], state: bytes, params: Vector, position: Position, count: int) -> Trained:
+        self._jobs += 1
+        # Variables may be large, so they are compared ever more rarely.
+        before = self.snapshot() if self._jobs.bit_count() == 1 else None
         client = self.load(params, Client(*job, from_bytes(state)))
-        batches = self.data.training(job[0], first, count)
-        meter = Meter() if self.counts_work else None
-        with self.replica.active(training=True):
-            given = self.data.loader(job[0], batches) if self._task.fit else run_as(client, list, batches)
-            with meter.running() if meter else contextlib.nullcontext():
-                loss = run_as(client, self.run, given)
-            self.frozen.check(takes_own_steps=bool(self._task.fit))
-            tensors = self.replica.parameter_values() if self._task.fit else self.replica.gradients()
+        batches = self.data.training(job[0], position.batch, count)
+        meter, work = Meter() if self.counts_work else None, Work()
+        metered = meter.running() if meter else contextlib.nullcontext()
+        with self.replica.active(training=True), skipping_sleep(work) if self.may_sleep else contextlib.nullcontext():
+            if self.task.fit:
+                tensors = self.replica.parameter_values()
+                with loader_at(self.data, job[0], position, count) as loader, counting_steps(tensors) as taken, metered:
+                    loss = run_as(client, self.run, loader)
+                steps = taken()
+            else:
+                given = run_as(client, list, batches)
+                with metered:
+                    loss = run_as(client, self.run, given)
+                tensors, steps = self.replica.gradients(), None
+            self.frozen.check(takes_own_steps=bool(self.task.fit))
             values = flatten([*tensors, *self.replica.buffer_values(), *self._sent_payloads(client)])
-            return values, loss, sum(batches.sizes), to_bytes(client.state), meter.work() if meter else None
+            state = to_bytes(client.state)
+        if meter:
+            work.add(meter.work())
+        changed = self.snapshot().changed_since(before) if before else []
+        samples = sum(batches.sizes) or self.data.sizes[job[0]]
+        return Trained(values, loss, samples, state, work if meter else None, position, steps, changed)
 
     def clipped_sum(
         self, job: tuple[int, int, int], params: Vector, indices: list[int], clip: float
@@ -135,7 +176,7 @@ class Trainer:
     def _clip(self, batches: list[Any], clip: float) -> tuple[Tensor, float]:
         replica, loss = self.replica, self._loss
         # A function of the user's may hold parameters, to which `torch.func` would give no gradient.
-        if is_of_pytorch(loss) and not (self._task.autocast or self._task.outputs):
+        if is_of_pytorch(loss) and not (self.task.autocast or self.task.outputs):
             with contextlib.suppress(RuntimeError, TypeError):
                 rows = private.vectorised(replica, loss or nn.functional.cross_entropy, batches)
                 return private.clipped_sum(rows, replica.size, clip)
@@ -144,9 +185,9 @@ class Trainer:
         )
 
     def run(self, batches: Any) -> float:
-        if self._task.fit:
+        if self.task.fit:
             with _without_leftovers(self.replica.module):
-                loss = self._task.fit(self.replica.module, batches)
+                loss = self.task.fit(self.replica.module, batches)
             if isinstance(loss, Mapping):
                 metrics = _numbers(loss, "fit")
                 loss = metrics.pop("loss", None)
@@ -154,21 +195,21 @@ class Trainer:
                 self.reported = list(metrics)
             return math.nan if loss is None else float(torch.as_tensor(loss).detach())
         (batch,) = batches
-        with self._autocast():
-            loss = self._forward(batch)[0]
+        with self.autocast():
+            loss = self.forward(batch)[0]
         if not isinstance(loss, Tensor) or loss.numel() != 1:
             found = f"the shape {list(loss.shape)}" if isinstance(loss, Tensor) else type(loss).__name__
             raise TypeError(f"`loss` must return a tensor with one value, found {found}")
         torch.autograd.backward(loss)
         return loss.item()
 
-    def _autocast(self) -> contextlib.AbstractContextManager[Any]:
-        dtype = self._task.autocast
+    def autocast(self) -> contextlib.AbstractContextManager[Any]:
+        dtype = self.task.autocast
         return torch.autocast(self._device.type, dtype) if dtype else contextlib.nullcontext()
 
-    def _outputs(self, batch: Any) -> tuple[Any, Any]:
-        if self._task.outputs:
-            outputs, targets = self._task.outputs(self.replica.module, batch)
+    def outputs(self, batch: Any) -> tuple[Any, Any]:
+        if self.task.outputs:
+            outputs, targets = self.task.outputs(self.replica.module, batch)
             return outputs, targets
         if not isinstance(batch, (list, tuple)) or len(batch) != 2:
             found = f"the keys {list(batch)}" if isinstance(batch, Mapping) else f"a {type(batch).__name__}"
@@ -177,79 +218,68 @@ class Trainer:
             )
         return tensor_of(self.replica.module(batch[0])), batch[1]
 
-    def _forward(self, batch: Any) -> tuple[Any, tuple[Any, Any] | None]:
+    def forward(self, batch: Any) -> tuple[Any, tuple[Any, Any] | None]:
         """The loss, and the outputs and targets if it was computed from them."""
         if self._loss is not None and not self.compares_outputs:
             return self._loss(self.replica.module, batch), None
-        outputs, targets = self._outputs(batch)
+        outputs, targets = self.outputs(batch)
         if self._loss is None and targets.is_floating_point():
             raise TypeError("the default loss needs class labels, but the targets are floats; pass `loss=`")
+        if self._loss is None and outputs.numel() == len(targets):
+            raise TypeError("the default loss needs an output for each class, but the module has one; pass `loss=`")
         return (self._loss or nn.functional.cross_entropy)(outputs, targets), (outputs, targets)
 
-    def try_loss(self) -> None:
-        client = self.load(self.first(), Client(0))
-        with self.replica.active(training=True), self._autocast():
-            run_as(client, lambda: self._forward(*self.data.training(0, 0, 1)))
-
-    def _evaluating(self, params: Vector, function: Callable[..., Any], *arguments: Any) -> Any:
-        client = self.load(params, Client())
-        with self.replica.active(training=False), self._autocast(), torch.set_grad_enabled(self.evaluates_with_grad):
+    def evaluating(self, params: Vector, function: Callable[..., Any], *arguments: Any, state: bytes = b"") -> Any:
+        client = self.load(params, Client(state=from_bytes(state)))
+        with (
+            self.replica.active(training=False),
+            self.autocast(),
+            torch.set_grad_enabled(self.evaluates_with_grad),
+            skipping_sleep(Work()) if self.may_sleep else contextlib.nullcontext(),
+        ):
             return run_as(client, function, *arguments)
 
-    def inspect_outputs(self, params: Vector, batches: Batches) -> tuple[int, int]:
-        """Sets `kind`. Returns the width of a prediction, and how many a sample has."""
-        if not (self.compares_outputs or self._task.outputs):
-            return 0, 1
-        try:
-            outputs, targets = self._evaluating(params, lambda: self._outputs(next(iter(batches))))
-        except Exception:
-            # Batches that only the user's `evaluate` and `fit` read need no particular form.
-            if self._task.evaluate and not self._task.outputs:
-                return 0, 1
-            raise
-        self.kind = kind_of(self._loss, outputs, targets)
-        if not self.kind:
-            return 0, 1
-        width = predictions(self.kind, self._loss, outputs, targets)[0].shape[1]
-        return width, targets[0].numel() if self.kind == "classes" else 1
-
-    def evaluate(self, params: Vector, client: int | None, on_validation: bool, with_outputs: bool) -> Any:
+    def evaluate(
+        self, params: Vector, client: int | None, on_validation: bool, with_outputs: bool, state: bytes
+    ) -> Any:
         """The metrics, the number of samples, and the predictions with their targets."""
         batches = self.data.evaluation(client, on_validation)
-        kept: list[tuple[Tensor, Tensor]] | None = [] if with_outputs and self.kind else None
-        metrics = self.score(params, batches, kept)
+        kept: list[tuple[Tensor, Tensor]] | None = [] if with_outputs and self.meaning.task != "other" else None
+        metrics = self.score(params, batches, kept, state)
         return metrics, sum(batches.sizes), tuple(map(flatten, zip(*kept, strict=True))) if kept else None
 
-    def score(self, params: Vector, batches: Batches, kept: list[Any] | None = None) -> dict[str, float]:
-        if not self._task.evaluate:
-            return dict(self._evaluating(params, self._means, batches, kept))
-        metrics = _numbers(
-            self._evaluating(params, self._task.evaluate, self.replica.module, Loader(batches)), "evaluate"
-        )
+    def score(
+        self, params: Vector, batches: Batches, kept: list[Any] | None = None, state: bytes = b""
+    ) -> dict[str, float]:
+        if not batches.places:
+            return {"loss": 0.0}
+        evaluating = functools.partial(self.evaluating, params, state=state)
+        if not self.task.evaluate:
+            return dict(evaluating(self._means, batches, kept))
+        metrics = _numbers(evaluating(self.task.evaluate, self.replica.module, Loader(lambda _: batches)), "evaluate")
         if "loss" not in metrics:
             raise ValueError(f"`evaluate` must return a `loss`, found only {list(metrics)}")
         if kept is not None:
-            self._evaluating(
-                params, kept.extend, (predictions(self.kind, self._loss, *self._outputs(one)) for one in batches)
-            )
+            evaluating(kept.extend, (self.meaning.predictions(*self.outputs(one)) for one in batches))
         return metrics
 
     def _means(self, batches: Batches, kept: list[Any] | None) -> dict[str, float]:
         terms: dict[str, list[tuple[float, int]]] = {}
         for batch, size in zip(batches, batches.sizes):
-            value, pair = self._forward(batch)
-            loss = float(torch.as_tensor(value).detach())
-            weighted = {"loss": (loss, size)}
-            if self.kind:
-                rows, targets = predictions(self.kind, self._loss, *(pair or self._outputs(batch)))
+            value, pair = self.forward(batch)
+            count, weighted = size, {}
+            if self.meaning.task != "other":
+                rows, targets = self.meaning.predictions(*(pair or self.outputs(batch)))
                 if kept is not None:
                     kept.append((rows, targets))
-                if self.kind != "numbers":
+                if self.meaning.has_classes:
                     # Ignored targets count for neither figure.
                     accuracy = float((rows.argmax(1) == targets).cpu().double().mean())
-                    weighted = {"loss": (loss, len(rows)), "accuracy": (accuracy, len(rows))}
-            if self._task.metrics:
-                own = _numbers(self._task.metrics(self.replica.module, batch), "metrics")
+                    count, weighted = len(rows), {"accuracy": (accuracy, len(rows))}
+            loss = float(torch.as_tensor(value).detach())
+            weighted["loss"] = (loss / max(count, 1) if self.meaning.is_summed else loss, count)
+            if self.task.metrics:
+                own = _numbers(self.task.metrics(self.replica.module, batch), "metrics")
                 weighted.update({name: (value, size) for name, value in own.items()})
             for name, term in weighted.items():
                 terms.setdefault(name, []).extend([term] if term[1] else [])
