@@ -56,7 +56,9 @@ def _changed_by(code: types.CodeType) -> Iterator[str]:
     for one in () if code.co_name in ("__init__", "__post_init__") else dis.get_instructions(code):
         if one.offset in starts:
             loaded = []
-        if one.opname in ("STORE_GLOBAL", "STORE_ATTR") or (one.opname == "STORE_DEREF" and one.argval in code.co_freevars):
+        if one.opname in ("STORE_GLOBAL", "STORE_ATTR") or (
+            one.opname == "STORE_DEREF" and one.argval in code.co_freevars
+        ):
             yield one.argval
         elif one.opname in ("STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR"):
             yield from loaded
@@ -132,7 +134,11 @@ class _Values:
         yield from (("", kind.__name__), ("", kind))
         if is_of_torch(value, "nn.Module"):
             yield "", [*value.children(), *value.parameters(recurse=False)]
-            yield from ((key, item) for key, item in vars(value).items() if is_own_class(kind) and key[0] != "_" and key != "training")
+            yield from (
+                (key, item)
+                for key, item in vars(value).items()
+                if is_own_class(kind) and key[0] != "_" and key != "training"
+            )
         elif is_of_torch(value, "Generator"):
             yield "", value.initial_seed()
         elif is_of_torch(value, "dtype") or is_of_torch(value, "device"):

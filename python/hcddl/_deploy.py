@@ -8,7 +8,17 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ._commands import Source, _changes, _named, _seed_of_script, _source, _store_state_dicts, _unsigned, command, report_failure
+from ._commands import (
+    Source,
+    _changes,
+    _named,
+    _seed_of_script,
+    _source,
+    _store_state_dicts,
+    _unsigned,
+    command,
+    report_failure,
+)
 from ._engines import _strings
 from ._errors import HcddlError, speaking_of_arguments
 from ._results import Run

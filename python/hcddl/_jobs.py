@@ -337,6 +337,11 @@ class Workers:
         finally:
             self.release(worker)
 
+    def stay_here(self) -> bool:
+        """Runs all later calls in this process. Returns whether others were started."""
+        self._count = 1
+        return bool(self._processes)
+
     def acquire(self) -> Callable[..., Any]:
         """Reserves a worker for consecutive calls, which take the arguments of `call`."""
         if self._free:

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
+import importlib
+import warnings
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from typing import Any
 
 import torch
 
+from . import _outside_state
 from ._aggregator import PAYLOAD
+from ._dry_run import dry_run
+from ._errors import HcddlWarning
 from ._jobs import Workers, seed_of, seeded
-from ._learner import Client, Scored, current_client, run_as
+from ._learner import Scored, current_client
 from ._state import Vector
 from ._torch_batches import Data
 from ._torch_data import Settings, checked, class_labels, dataset_of, hold_out, is_per_client, of_sites, subsets
 from ._torch_frozen import FrozenWeights
-from ._torch_meter import shapes
-from ._torch_private import check_module
+from ._torch_loop import Position
+from ._torch_probe import Findings, Probe
 from ._torch_replica import Replica, build, use_threads
-from ._torch_step import Trial
-from ._torch_trainer import Task, Trainer
+from ._torch_trainer import Task, Trained, Trainer
 from ._torch_weights import pretrained
 
 
@@ -90,23 +94,29 @@ class _TorchLearner:
             use_threads(self.task.threads)
             trainer = self._trainer = self._new_trainer()
             trainer.frozen = FrozenWeights(trainer.replica)
-            self._find_form_of_loss(trainer)
-            self._try_step(trainer)
-            if self._settings.is_private:
-                check_module(trainer.replica, bool(trainer.payloads))
-            self._first = trainer.first()
-            self._try_evaluation(trainer)
-            self._counts_work = trainer.counts_work = self._does_work_vary(trainer.data)
+            found = self._probe(trainer, seed)
+            found.apply(trainer)
+            self._adopt(found)
+            self._first, self._snapshot, self._compared_at = trainer.first(), trainer.snapshot(), 0
+            self._frozen_checksum = trainer.frozen.checksum or None
             self._data_fingerprint = f"{trainer.data.sizes} {trainer.frozen.checksum}"
         replica = trainer.replica
         self.tensors = [(name, list(replica.tensors[name].shape), name in replica.buffers) for name in replica.names]
         self.tensors += [(PAYLOAD + name, list(tensor.shape), True) for name, tensor in trainer.payloads.items()]
         is_on_cpu = replica.parameter_values()[0].is_cpu
-        self._workers = Workers(trainer, count=None if is_on_cpu else 1, fork=self.task.threads == 1)
+        self._workers = Workers(trainer, count=None if is_on_cpu and self._parallel else 1, fork=self.task.threads == 1)
 
     def _new_trainer(self) -> Trainer:
         settings, device = self._settings, self.task.device
         data = Data(self.data, self.test, settings, self.collate, device, self.validation)
+        idle = [client for client, shard in enumerate(data.shards) if shard.is_idle]
+        if idle:
+            message = (
+                f"the loader of client {idle[0]} has no batch: `drop_last` drops all {data.sizes[idle[0]]} samples"
+            )
+            if not self.task.fit or len(idle) == len(data.shards):
+                raise ValueError(f"{message}; turn it off, or use smaller batches")
+            self._notes.append(f"{message}, so it returns the model unchanged")
         # The default batch size cannot be told from one that was written.
         pairs = zip(data.shards, settings.batch_sizes, strict=True)
         if any(
@@ -123,86 +133,46 @@ class _TorchLearner:
             self._notes += notes
         return trainer
 
-    def _find_form_of_loss(self, trainer: Trainer) -> None:
-        """A loss of the user's takes the model and a batch, unless it works only on outputs and targets."""
-        if trainer.compares_outputs or (self.task.fit and self.task.evaluate):
-            return
-        function: Any = getattr(self.task.loss, "forward", self.task.loss)
-        if not {"model", "batch"}.isdisjoint(getattr(getattr(function, "__code__", None), "co_varnames", ())[:3]):
-            return
-        errors = []
-        for trainer.compares_outputs in (False, True):
-            try:
-                with seeded(0):
-                    return trainer.try_loss()
-            except Exception as error:  # noqa: BLE001 (the user's code)
-                errors.append(error)
-        raise errors[0] from errors[1]
-
-    def _does_work_vary(self, data: Data) -> bool:
-        """Whether the trial step cannot stand for all: under a loop of the user's, or with samples of varying shape."""
-        if self.given_flops is not None or self._settings.is_private:
-            return False
+    def _probe(self, trainer: Trainer, seed: int) -> Findings:
         if self.task.fit:
-            return True
-        clients = range(0, len(data.sizes), -(-len(data.sizes) // 4))
-        found: dict[int, set[Any]] = {}
-        for client in clients:
-            batches = data.training(client, 0, 2)
-            for size, batch in zip(batches.sizes, run_as(Client(client), list, batches), strict=True):
-                found.setdefault(size, set()).add(shapes(batch))
-                found.setdefault(0, set()).add(shapes(batch, first_dim=1))
-        return any(len(own) > 1 for own in found.values())
-
-    def _try_step(self, trainer: Trainer) -> None:
-        replica, sizes = trainer.replica, trainer.data.sizes
-        largest = sizes.index(max(sizes))
-        batches, first = trainer.data.training(largest, 0, 1), trainer.first()
-        self.batch = batches.sizes[0]
-        loader = trainer.data.loader(largest, batches)
-        trial = Trial(
-            replica,
-            lambda: (trainer.load(first, Client(largest)), loader if self.task.fit else list(batches)),
-            lambda given: run_as(given[0], trainer.run, given[1]),
-            self.batch,
-        )
-        if self.task.fit and not loader.is_used:
-            # A loop over a loader of its own passes over the whole dataset.
-            trial.samples = sizes[largest]
-        trainer.declare_reported()
-        self.flops = trial.forward_flops(self.given_flops, self.name)
-        self._notes += trial.cost_warnings(self.given_flops, self.name)
-        if self.given_flops is None:
-            weights = sum(tensor.numel() * tensor.element_size() for tensor in replica.tensors.values())
-            share = self.batch / trial.samples
-            kernels = [kernel._replace(times=share * kernel.times) for kernel in trial.kernels]
-            self._counted_step = (kernels, weights + 4 * replica.size + share * trial.activation_bytes)
-        for name in trial.changed_parameters:
-            if name not in replica.trainable:
-                raise ValueError(f"training changes the frozen parameter `{name}`; register it as a buffer")
-            if not self.task.fit:
-                self._notes.append(f"in-place changes of `{name}` are lost after each step; `fit=` keeps them")
-        replica.changing = trial.changed_buffers | replica.known_buffers(self.task.buffers)
-        replica.select(replica.trainable + [name for name in replica.buffers if name in replica.changing])
-
-    def _try_evaluation(self, trainer: Trainer) -> None:
-        data, sites = trainer.data, [folder.name for folder in self._settings.sites]
-        batches = data.evaluation(None)
-        # Metrics of a whole set, such as AUROC, may be undefined on one batch.
-        if not self.task.evaluate:
-            del batches.places[1:]
+            # Optimisers import it, which would take seconds in each process.
+            importlib.import_module("torch._dynamo")
+        probe = Probe(trainer, self.name, self.given_flops)
         try:
-            shape, metrics = trainer.inspect_outputs(self._first, batches), trainer.score(self._first, batches)
-        except RuntimeError:
-            # A loss may differentiate, as a gradient penalty does. Any other error is raised again.
-            trainer.evaluates_with_grad = True
-            shape, metrics = trainer.inspect_outputs(self._first, batches), trainer.score(self._first, batches)
-        self._has_accuracy = "accuracy" in metrics
-        kind = trainer.kind if trainer.kind in ("", "numbers") else "classes"
+            return dry_run(probe, seed)
+        except Exception as error:  # noqa: BLE001 (a mistake is raised again here, where a debugger can follow)
+            self._notes.append(
+                f"your code sees a trial step before the run, because that failed in a process of its own ({error}); "
+                "what it keeps in `hcddl.client_state()` is not affected"
+            )
+        return probe()
+
+    def _adopt(self, found: Findings) -> None:
+        trainer, data = self._trainer, self._trainer.data
+        self.batch, self.flops, self._counts_work = found.batch, found.flops, trainer.counts_work
+        if found.counted_step:
+            self._counted_step = found.counted_step
+        self._reported = [name for name in trainer.reported if name not in self.task.payloads]
+        self._has_accuracy = "accuracy" in found.metrics
+        kind = {"other": "", "regression": "numbers"}.get(trainer.meaning.task, "classes")
+        sites = [folder.name for folder in self._settings.sites]
         held_out = [data.held_out(client) for client in range(len(data.sizes))]
-        self._scored = Scored(kind, *shape, held_out, sum(data.held_out(None)), sites)
-        if sites and (own := sorted(metrics.keys() - {"loss", "accuracy"})):
+        self._scored = Scored(kind, *found.shape, held_out, sum(data.held_out(None)), sites)
+        self._notes += found.notes
+        if sites and (own := sorted(found.metrics - {"loss", "accuracy"})):
             self._notes.append(f"sites report only the built-in metrics, so {own} are left out")
+        if found.outside_state:
+            self._parallel = False
+            self._notes.append(_outside_state.warning(found.outside_state, is_late=False))
+
+    def _imitate_loaders(self) -> None:
+        self._trainer.data.imitate_loaders()
+
+    def _note_state(self, changed: list[str]) -> None:
+        if changed and self._parallel:
+            self._parallel = False
+            message = _outside_state.warning(changed, is_late=self._workers.stay_here())
+            warnings.warn(message, HcddlWarning, stacklevel=1)
 
     def _batching(self, shard: int) -> tuple[int, int]:
         own = self._trainer.data.shards[shard]
@@ -217,30 +187,40 @@ class _TorchLearner:
 
     def score(self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool) -> tuple[Any, ...]:
         seed = seed_of(self._settings.data_seed, *(["validation"] if on_validation else ["evaluation", str(shard)]))
-        metrics, samples, outputs = self._workers.call(seed, "evaluate", params, shard, on_validation, with_outputs)
+        state = current_client().state.get("encoded", b"")
+        metrics, samples, outputs = self._workers.call(
+            seed, "evaluate", params, shard, on_validation, with_outputs, state
+        )
         return metrics.pop("loss"), metrics.pop("accuracy", 0.0), samples, metrics, outputs
 
     @property
     def _has_validation(self) -> bool:
         return self.validation is not None
 
-    def _run(self, params: Vector, first: int, count: int, key: int) -> tuple[Vector, float, int]:
+    def _run(self, params: Vector, position: Position, count: int, key: int) -> Trained:
         client = current_client()
+        # `on_round` or a server rule may change a variable that workers have copied.
+        if self._parallel and client.version > 1.1 * self._compared_at:
+            self._compared_at = client.version
+            with seeded(0):
+                self._note_state(self._trainer.snapshot().changed_since(self._snapshot))
         # The state stays encoded between steps, so it is copied alike with and without worker processes.
         job, state = (client.id, client.version, client.step), client.state.pop("encoded", b"")
-        values, loss, samples, state, work = self._workers.call(key, "train", job, state, params, first, count)
-        if work:
-            client._work.add(work)
-        if state:
-            client.state["encoded"] = state
-        return values, loss, samples
+        trained: Trained = self._workers.call(key, "train", job, state, params, position, count)
+        self._note_state(trained.changed)
+        if trained.work:
+            client._work.add(trained.work)
+        if trained.state:
+            client.state["encoded"] = trained.state
+        return trained
 
 
 class GradientLearner(_TorchLearner):
     """The simulator takes the steps, so every policy works."""
 
     def gradient(self, shard: int, batch: int, params: Vector, key: int) -> tuple[Vector, float, int]:
-        return self._run(params, batch, 1, key)
+        trained = self._run(params, Position(batch), 1, key)
+        return trained.values, trained.loss, trained.samples
 
     def clipped_sum(self, indices: list[int], params: Vector, clip: float, key: int) -> Any:
         client = current_client()
@@ -251,4 +231,10 @@ class LoopLearner(_TorchLearner):
     """The user's `fit` takes the steps."""
 
     def train(self, shard: int, version: int, params: Vector, steps: int, key: int) -> tuple[Vector, float, int]:
-        return self._run(params, current_client().step, steps, key)
+        client = current_client()
+        trained = self._run(params, Position(*client.state.pop("position", [client.step])), steps, key)
+        if not self._trainer.data.imitates_loaders:
+            client._steps = trained.steps
+            if trained.position != Position(client.step + steps) or trained.steps not in (None, steps):
+                client.state["position"] = astuple(trained.position)
+        return trained.values, trained.loss, trained.samples
