@@ -53,6 +53,7 @@ def test_state_survives_a_resume(rule, policy):
     assert hcddl.resume(part).summary.weight_digest == whole.summary.weight_digest
 
 
+@pytest.mark.filterwarnings("ignore:.*without a check of `history`")
 def test_state_that_no_checkpoint_holds_is_named():
     history = []
 

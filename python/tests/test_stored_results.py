@@ -9,7 +9,9 @@ import pytest
 
 import hcddl
 
-pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final accuracy")
+pytestmark = pytest.mark.filterwarnings(
+    "error::hcddl.HcddlWarning", "ignore:the final accuracy", "ignore:.*`calls`, `seen`"
+)
 
 SCRIPT = """
 import torch, hcddl.torch

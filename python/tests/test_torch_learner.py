@@ -106,10 +106,10 @@ class Augmented:
 def test_samples_are_read_lazily_and_drawn_anew_each_epoch():
     data = Augmented()
     simulate(hcddl.torch.learner(mlp, data, test=PAIRS))
-    trial, *epochs = np.split([index for index, _ in data.reads], [24, 46, 68])
+    epochs = np.split([index for index, _ in data.reads], [22, 44])
     assert all(sorted(epoch) == list(range(22)) for epoch in epochs)
-    assert list(trial[:8]) == list(epochs[0][:8]) != list(epochs[1][:8])
-    assert len({noise for _, noise in data.reads}) == 24 + 3 * 22
+    assert list(epochs[0][:8]) != list(epochs[1][:8])
+    assert len({noise for _, noise in data.reads}) == 3 * 22
 
 
 def test_results_do_not_depend_on_worker_processes(tmp_path):
@@ -127,6 +127,7 @@ def test_results_do_not_depend_on_worker_processes(tmp_path):
 
 
 @pytest.mark.parametrize("labels", [None, "y"])
+@pytest.mark.filterwarnings("ignore:your code keeps state in `seen`")
 def test_the_scenario_partitions_one_dataset(labels):
     seen = {}
 
