@@ -66,6 +66,9 @@ pub enum Legacy {
     PersonalLayersSent,
     /// A user's training loop gets the same batches in every pass, and counts as the steps that it was asked for.
     ImitatedLoaders,
+    /// Readers merge tagged series, keep non-breaking spaces, and drop short rows, slow periods, xz files, the ends of plain texts
+    /// and messages that a template omits.
+    LossyReaders,
 }
 
 impl Legacy {
@@ -92,6 +95,7 @@ impl Legacy {
             | Self::UncalibratedNoise
             | Self::PersonalLayersSent
             | Self::ImitatedLoaders
+            | Self::LossyReaders
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

@@ -329,7 +329,8 @@ fn warnings(schema: &SiteSchema, sites: &[Description]) -> Vec<String> {
 fn similar_classes(classes: &[String], what: &str) -> Vec<String> {
     let mut seen = BTreeMap::new();
     let similar = classes.iter().filter_map(|name| {
-        let other = seen.insert(name.to_lowercase().replace([' ', '_', '-'], ""), name)?;
+        let other = seen
+            .insert(name.to_lowercase().replace(|c: char| c.is_whitespace() || "_-".contains(c), ""), name)?;
         Some(format!("`{other}` and `{name}` are two classes; rename the {what} if they mean the same"))
     });
     similar.collect()

@@ -4,6 +4,7 @@ use super::read::{self, Content, Document, Place};
 use super::rows::Rows;
 use super::{Chat, Encoder, Options};
 use crate::dataset::raw::Inputs;
+use crate::dataset::table::cell::NO_BREAK;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
@@ -76,8 +77,9 @@ impl Fields {
         let mut warnings = Vec::new();
         let (documents, mut rows) = (self.documents(path, &mut warnings)?, Rows::default());
         documents.iter().try_for_each(|document| rows.add_labelled(document, 0, encoder, self.length))?;
-        let class =
-            |document: &Document| classes.iter().position(|class| Some(class) == document.label.as_ref());
+        let class = |document: &Document| {
+            classes.iter().position(|class| Some(class.replace(NO_BREAK, " ")) == document.label)
+        };
         warnings.extend((rows.truncated > 0).then(|| {
             format!("{} texts are truncated to {} tokens, as in training", rows.truncated, self.length)
         }));

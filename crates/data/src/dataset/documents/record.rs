@@ -2,6 +2,7 @@
 
 use super::read::{Content, Document, Place};
 use super::{Chat, Fields};
+use crate::dataset::table::cell::NO_BREAK;
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
 use serde_json::{Map, Value, json};
@@ -46,6 +47,10 @@ pub(super) fn document(
     let mut record = Record { fields: object, place: &place };
     let label = record.take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
     let group = fields.group.as_deref().and_then(|name| record.take(name)).as_ref().and_then(class_name);
+    let [label, group] = [label, group].map(|name| match name {
+        Some(name) if !fields.behaviour.has(Legacy::LossyReaders) => Some(name.replace(NO_BREAK, " ")),
+        name => name,
+    });
     let content = record.content(fields)?;
     Ok(Document { content, label, group, place })
 }

@@ -74,7 +74,12 @@ impl TableSchema {
 
     /// Hands over each line as it arrives, with any new warnings.
     pub(crate) fn encode_stream(&self, name: &Path, input: Input, visit: Visit<'_>) -> Result<Encoded> {
-        let format = Format { is_input: true, bad_lines: Some(1.0), ..self.reading.format.clone() };
+        let format = Format {
+            is_input: true,
+            bad_lines: Some(1.0),
+            is_lossy: !self.reading.is_complete,
+            ..self.reading.format.clone()
+        };
         let (file, is_long) = self.widen(
             TableFile::unread(name, Box::new(Stream::new(name, input, self)?), &format),
             &format,
@@ -153,6 +158,7 @@ impl TableSchema {
             is_input: true,
             is_log: self.windowing.is_some(),
             has_inexact_cells: !self.reading.is_exact,
+            is_lossy: !self.reading.is_complete,
             ..format.clone()
         };
         let mut file = TableFile::open(path, &format, &wanted)?;

@@ -8,6 +8,8 @@ use std::fmt::{self, Write};
 pub const TRUE_WORDS: &[&str] = &["true", "yes", "t", "y"];
 /// The texts that a boolean column reads as 0, in any case.
 pub const FALSE_WORDS: &[&str] = &["false", "no", "f", "n"];
+/// Spaces that look like any other, and come with text that is pasted from a page.
+pub(crate) const NO_BREAK: [char; 3] = ['\u{a0}', '\u{2007}', '\u{202f}'];
 pub(super) const MISSING_WORDS: [&str; 13] =
     ["", "?", "NA", "N/A", "n/a", "NaN", "nan", "NaT", "NULL", "null", "<NA>", "#N/A", "\\N"];
 
@@ -156,6 +158,15 @@ impl Record {
 
     pub fn filled(&self) -> impl Iterator<Item = Cell<'_>> {
         self.cells().filter(|cell| *cell != Cell::Empty)
+    }
+
+    /// The same with plain spaces, if it has non-breaking ones.
+    pub(super) fn with_plain_spaces(&self) -> Option<Self> {
+        let text = self.text.as_slice();
+        (!text.is_ascii() && text.contains(NO_BREAK)).then(|| Self {
+            text: self.text.iter().map(|cell| cell.replace(NO_BREAK, " ")).collect(),
+            ..self.clone()
+        })
     }
 
     pub fn start(&mut self, row: u64) {

@@ -32,6 +32,7 @@ pub(super) struct TableFile {
     /// The rows are to be predicted.
     pub is_input: bool,
     is_log: bool,
+    pub is_lossy: bool,
     has_names: bool,
     /// The data rows that the detection saw, and the columns in which it saw fractions.
     pub head_rows: usize,
@@ -173,7 +174,9 @@ impl TableFile {
                 if len < width {
                     irregular.short.add(row, "");
                 }
-                return visit(record);
+                // A prediction repeats its row's identifiers as they are.
+                let is_verbatim = self.is_lossy || self.is_input && !self.is_log;
+                return visit(record.with_plain_spaces().as_ref().filter(|_| !is_verbatim).unwrap_or(record));
             }
             visit(&Record::torn(row))
         });

@@ -261,6 +261,8 @@ pub(super) struct Format {
     pub is_log: bool,
     #[serde(skip)]
     pub has_inexact_cells: bool,
+    #[serde(skip)]
+    pub is_lossy: bool,
 }
 
 impl TableOptions {
@@ -335,6 +337,10 @@ impl TableOptions {
         OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
     }
 
+    pub(super) fn is_lossy(&self) -> bool {
+        self.needs.behaviour.has(Legacy::LossyReaders)
+    }
+
     pub(super) fn has_units(&self) -> bool {
         self.isolates_rows || self.group.is_some()
     }
@@ -406,8 +412,10 @@ impl TableOptions {
                 is_input: false,
                 is_log: false,
                 has_inexact_cells,
+                is_lossy: self.is_lossy(),
             },
             is_exact: !has_inexact_cells,
+            is_complete: !self.is_lossy(),
             identifiers: self
                 .group
                 .iter()
@@ -431,6 +439,9 @@ pub(super) struct Reading {
     pub unnamed_columns: Option<usize>,
     /// False in the models of 0.2.0, which keep its reading of cells and record none of the following.
     pub is_exact: bool,
+    /// False in the models of 0.3.0; see [`Legacy::LossyReaders`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_complete: bool,
     /// By column, where the training files show and share them.
     pub decimals: BTreeMap<String, Decimal>,
     pub zones: BTreeMap<String, Zone>,

@@ -39,7 +39,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::THIRD, privacy_of_samples),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.max_pause = None),
     (Revision::THIRD, cells_and_initial_models),
-    (Revision::FOURTH, floors_of_rows),
+    (Revision::FOURTH, former_readers),
 ];
 
 pub(super) fn restore_settings(
@@ -168,10 +168,9 @@ fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
     plan.evaluation.extension.scores_owners = false;
 }
 
-fn floors_of_rows(_: &Written, plan: &mut Plan) {
+fn former_readers(_: &Written, plan: &mut Plan) {
     let learning = &mut plan.learning;
-    let has_floor = learning.sites.is_some() || learning.data.options.contains_key("min_count");
-    if has_floor && ["table", "documents"].contains(&learning.data.name.as_str()) {
+    if ["table", "documents"].contains(&learning.data.name.as_str()) {
         ModelNeeds { behaviour: plan.evaluation.extension.behaviour, ..ModelNeeds::default() }
             .put(&mut learning.data);
     }

@@ -85,6 +85,7 @@ impl TableFile {
             total_is_data: true,
             is_input: format.is_input,
             is_log: format.is_log,
+            is_lossy: format.is_lossy,
             has_names: true,
             head_rows: 0,
             measured: Vec::new(),
