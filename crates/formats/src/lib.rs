@@ -24,6 +24,8 @@ const READERS: Readers = Readers {
     cifar_pickle: pickle::read,
     dictionary_pickle: dictionary::read,
     tff: hdf5::read,
+    xz: |packed| Ok(Box::new(lzma_rust2::XzReader::new(packed, true))),
+    zstd: |packed| Ok(Box::new(zstd::Decoder::with_buffer(packed)?)),
     npy_head: |mut from| npy::read(&mut from),
     npz: |path| Ok(Box::new(npz::Npz::open(path)?)),
 };

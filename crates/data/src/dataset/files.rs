@@ -130,8 +130,22 @@ pub(super) fn first_of(
     )
 }
 
-/// Opens a file; one that ends in `.gz` is unpacked on the way.
+/// A file's name in lower case, without the extension of a compressor.
+pub(super) fn unpacked_name(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    [".gz", ".xz", ".zst"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name).to_owned()
+}
+
+/// Whether it is packed by a compressor other than gzip.
+pub(super) fn is_xz_or_zstd(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end.eq_ignore_ascii_case("xz") || end.eq_ignore_ascii_case("zst"))
+}
+
+/// Opens a file; one that ends in `.gz`, `.xz` or `.zst` is unpacked on the way.
 pub fn open(path: &Path) -> Result<Box<dyn Read>, OptionError> {
+    if is_xz_or_zstd(path) {
+        return super::readers::unpacked(path).map_err(super::readers::TableError::into_option_error);
+    }
     let file = File::open(path).map_err(|e| wrong(path, &format!("cannot be opened: {e}"), ""))?;
     let packed = file.metadata().map_or(0, |metadata| metadata.len());
     let file = BufReader::with_capacity(1 << 16, file);

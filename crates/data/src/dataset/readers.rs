@@ -13,6 +13,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 type Opened<T, E = OptionError> = Result<Box<T>, E>;
+type Decompress = fn(io::BufReader<std::fs::File>) -> Opened<dyn Read, io::Error>;
 type OpenWorkbook = fn(&Path, sheet: Option<&str>, columns: &[&str]) -> Opened<dyn Source, TableError>;
 
 /// A reader for each format that needs a large library.
@@ -29,6 +30,8 @@ pub struct Readers {
     pub dictionary_pickle: fn(&Path, count: usize) -> Result<Entries, OptionError>,
     /// Visits each client of an HDF5 file of TensorFlow Federated, in the order of their names.
     pub tff: fn(&Path, images: &str, VisitClient<'_>) -> Result<(), OptionError>,
+    pub xz: Decompress,
+    pub zstd: Decompress,
     pub npy_head: fn(&mut dyn Read) -> io::Result<NpyHead>,
     pub npz: fn(&Path) -> Opened<dyn Archive>,
 }

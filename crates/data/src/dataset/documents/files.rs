@@ -2,7 +2,7 @@
 
 use super::Options;
 use super::read::Format;
-use crate::dataset::files::wrong;
+use crate::dataset::files::{is_xz_or_zstd, wrong};
 use crate::dataset::images::{name, select};
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
@@ -63,8 +63,12 @@ impl Files {
             return Ok(vec![path.to_owned()]);
         }
         let is_read = |format| format != Format::Binary || !options.behaviour.has(Legacy::PlainFolders);
-        let mut found =
-            select(path, |file| !file.is_dir() && Format::of(file).is_some_and(is_read), &mut self.unread)?;
+        let is_known = |file: &Path| !(options.behaviour.has(Legacy::LossyReaders) && is_xz_or_zstd(file));
+        let mut found = select(
+            path,
+            |file| !file.is_dir() && is_known(file) && Format::of(file).is_some_and(is_read),
+            &mut self.unread,
+        )?;
         let describes =
             |file: &Path| ABOUT.contains(&name(file).to_lowercase().split('.').next().unwrap_or_default());
         self.left_out += found

@@ -2,7 +2,7 @@
 
 use super::record::{document, known_names};
 use super::{Chat, Fields, refusal};
-use crate::dataset::files::{read_text, wrong};
+use crate::dataset::files::{read_text, unpacked_name, wrong};
 use crate::dataset::images::name;
 use crate::dataset::table::format::{Damage, Sought, objects};
 use crate::dataset::unit::{RecordKeys, group_key};
@@ -24,7 +24,7 @@ pub(super) enum Format {
 
 impl Format {
     pub fn of(path: &Path) -> Option<Self> {
-        match name(path).to_lowercase().trim_end_matches(".gz").rsplit_once('.')?.1 {
+        match unpacked_name(path).rsplit_once('.')?.1 {
             "txt" | "md" | "text" => Some(Self::Plain),
             "jsonl" | "ndjson" => Some(Self::JsonLines),
             "json" => Some(Self::Json),

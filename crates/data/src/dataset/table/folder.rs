@@ -2,7 +2,7 @@
 
 use super::TableData;
 use super::error::{Result, TableError, listed};
-use crate::dataset::files::entries;
+use crate::dataset::files::{entries, is_xz_or_zstd, unpacked_name};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,8 +19,7 @@ fn name(path: &Path) -> String {
 
 /// A name in lower case, apart from what a rotation added: `log.csv.2.gz` gives `log.csv` and `.2`.
 fn rotation(path: &Path) -> (String, String) {
-    let name = name(path).to_lowercase();
-    let name = name.trim_end_matches(".gz");
+    let name = unpacked_name(path);
     let (base, suffix) =
         name.split_at(name.trim_end_matches(|c: char| c.is_ascii_digit() || ".-_".contains(c)).len());
     (base.to_owned(), suffix.to_owned())
@@ -128,10 +127,11 @@ pub fn expand(path: &Path) -> Result<Vec<PathBuf>> {
         }
         None => return Ok(vec![path.to_owned()]),
     };
-    // While gzip works, a file exists twice.
+    // While a compressor works, a file exists twice.
     let all: BTreeSet<PathBuf> = files.iter().cloned().collect();
     files.retain(|file| {
-        file.extension().is_none_or(|end| end != "gz") || !all.contains(&file.with_extension(""))
+        file.extension().is_none_or(|end| end != "gz") && !is_xz_or_zstd(file)
+            || !all.contains(&file.with_extension(""))
     });
     files.sort_by_cached_key(|file| age(file));
     if files.is_empty() { Err(no_table(path)) } else { Ok(files) }

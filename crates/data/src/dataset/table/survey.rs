@@ -13,6 +13,7 @@ use super::schema::{CLASSES_MAX, Kind, TableSchema};
 use super::snapshot::{FixedFile, Snapshot, fix};
 use super::summary::{ColumnSummary, Summary};
 use super::vocabulary::{Counter, normalised};
+use crate::dataset::files::is_xz_or_zstd;
 use crate::dataset::unit::RecordKeys;
 use crate::disclosure::{Gate, Statistic, Topic};
 use std::collections::BTreeSet;
@@ -60,10 +61,12 @@ impl TableOptions {
     /// The files of the training or the test table, with the rows that the run began with.
     pub(super) fn files(&self, split: Split) -> Result<Vec<FixedFile>> {
         let recorded = self.needs.snapshots.first().cloned().unwrap_or_default();
-        match split {
-            Split::Train => fix(&self.train, self.test.as_deref(), &recorded.train),
-            Split::Test => fix(self.path(split), None, &recorded.test),
-        }
+        let mut files = match split {
+            Split::Train => fix(&self.train, self.test.as_deref(), &recorded.train)?,
+            Split::Test => fix(self.path(split), None, &recorded.test)?,
+        };
+        files.retain(|file| !(self.is_lossy() && recorded.train.is_empty() && is_xz_or_zstd(&file.path)));
+        Ok(files)
     }
 
     pub(super) fn open(&self, split: Split, header: Option<bool>, wanted: &[String]) -> Result<TableFile> {

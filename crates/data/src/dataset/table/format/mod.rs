@@ -67,10 +67,8 @@ pub trait Source: std::fmt::Debug + Send + Sync {
     }
 }
 
-const UNSUPPORTED: [(&[u8], &str); 9] = [
+const UNSUPPORTED: [(&[u8], &str); 7] = [
     (b"BZh9", "compressed with bzip2"),
-    (b"\xfd7zXZ", "compressed with xz"),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
     (b"ARROW1", "an Arrow (Feather) file"),
     (b"SQLite format", "an SQLite database"),
     (b"\x89HDF", "an HDF5 file"),
@@ -78,7 +76,7 @@ const UNSUPPORTED: [(&[u8], &str); 9] = [
     (b"%PDF", "a PDF document"),
     (b"\xff\xfe\0\0", "encoded in UTF-32"),
 ];
-const SAVE_AS: &str = "save it as CSV (plain or gzip), Parquet, xlsx or JSON Lines";
+const SAVE_AS: &str = "save it as CSV (plain, gzip, xz or zstd), Parquet, xlsx or JSON Lines";
 
 enum Recognised {
     Binary(Box<dyn Source>),
@@ -130,15 +128,16 @@ pub fn head(path: &Path, reader: impl Read, len: u64) -> Result<Vec<u8>> {
 }
 
 pub fn unpacked(path: &Path) -> Result<Box<dyn Read>> {
-    let open = || -> std::io::Result<Box<dyn Read>> {
-        let mut file = BufReader::new(File::open(path)?);
-        if !file.fill_buf()?.starts_with(b"\x1f\x8b") {
-            return Ok(Box::new(file));
-        }
-        let packed = file.get_ref().metadata()?.len();
-        Ok(Box::new(Unpacked::new(flate2::bufread::MultiGzDecoder::new(file), packed)))
+    let failed = |error| TableError::io(path, &error);
+    let mut file = BufReader::new(File::open(path).map_err(failed)?);
+    let packed = file.get_ref().metadata().map_err(failed)?.len();
+    let decoder: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
+        [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => (Readers::of("xz files", path)?.xz)(file).map_err(failed)?,
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => (Readers::of("zstd files", path)?.zstd)(file).map_err(failed)?,
+        _ => return Ok(Box::new(file)),
     };
-    open().map_err(|error| TableError::io(path, &error))
+    Ok(Box::new(Unpacked::new(decoder, packed)))
 }
 
 /// The encoding, unless it is UTF-8.

@@ -2,7 +2,7 @@
 
 use super::delimited::reader;
 use super::{Damage, Format, Recognised, Record, Result, Source, TableError, VisitObject, json, recognise};
-use crate::dataset::files::read_text;
+use crate::dataset::files::{read_text, unpacked_name};
 use crate::dataset::table::header::{TITLE_ROWS_MAX, titles_of_records};
 use crate::dataset::table::snapshot::fix;
 use csv::StringRecord;
@@ -90,7 +90,7 @@ fn head(text: &str, separator: u8) -> Vec<Record> {
 
 /// The separator and the number of title rows. Prose is full of punctuation, so the header alone decides the separator.
 fn layout(path: &Path, text: &str, wanted: &[&str]) -> (u8, usize) {
-    let is_tsv = path.to_string_lossy().to_lowercase().trim_end_matches(".gz").ends_with(".tsv");
+    let is_tsv = unpacked_name(path).ends_with(".tsv");
     let usual = if is_tsv { b'\t' } else { b',' };
     let first = text.lines().find(|line| !line.is_empty()).unwrap_or_default();
     let all = [usual, b';', b'\t', b'|', b','];
