@@ -416,6 +416,7 @@ impl TableOptions {
             },
             is_exact: !has_inexact_cells,
             is_complete: !self.is_lossy(),
+            merged_tags: texts(self.skip.as_ref().filter(|_| self.is_log() && !self.is_lossy())),
             identifiers: self
                 .group
                 .iter()
@@ -442,6 +443,9 @@ pub(super) struct Reading {
     /// False in the models of 0.3.0; see [`Legacy::LossyReaders`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_complete: bool,
+    /// The skipped columns of a log, which tell no series apart.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub merged_tags: Vec<String>,
     /// By column, where the training files show and share them.
     pub decimals: BTreeMap<String, Decimal>,
     pub zones: BTreeMap<String, Zone>,

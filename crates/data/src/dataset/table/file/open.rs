@@ -4,7 +4,7 @@ use super::{TableFile, is_annotation, is_total};
 use crate::dataset::table::cell::Record;
 use crate::dataset::table::date::Zone;
 use crate::dataset::table::error::{Result, TableError, quoted};
-use crate::dataset::table::format::long::Long;
+use crate::dataset::table::format::long::{Long, Widening};
 use crate::dataset::table::format::parts::Parts;
 use crate::dataset::table::format::{self, Source};
 use crate::dataset::table::header::{self, Header};
@@ -55,10 +55,10 @@ impl TableFile {
         })
     }
 
-    /// The same rows with a column for each sensor, and with the columns that are `kept`.
-    pub fn widened(self, layout: &[String; 2], kept: &[String], format: &Format) -> Result<Self> {
+    /// The same rows with a column for each series.
+    pub fn widened(self, asked: Widening<'_>, format: &Format) -> Result<Self> {
         let (path, extents, part_names) = (self.path.clone(), self.extents.clone(), self.part_names.clone());
-        let wide = Self::over(&path, Box::new(Long::new(self, layout, kept, None)?), format)?;
+        let wide = Self::over(&path, Box::new(Long::new(self, asked, true)?), format)?;
         Ok(Self { extents, part_names, ..wide.ok_or_else(|| no_rows(&path))? })
     }
 

@@ -1,9 +1,12 @@
 //! The long layout of a log, with a row for each time and sensor, as a table with a column for each sensor.
 
+use super::series::{SERIES_MAX, SeriesKey};
 use super::{Record, Result, Source, TableError, Visit};
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::error::{listed, quoted};
 use crate::dataset::table::file::TableFile;
+use crate::dataset::table::header::UNNAMED;
+use crate::dataset::table::names::is_device_name;
 use crate::dataset::table::vocabulary::Counter;
 
 /// Home Assistant has `entity_id` and `state`, and InfluxDB the names with an underscore.
@@ -25,28 +28,45 @@ const SENSOR_NAMES: [&str; 15] = [
     "tag",
 ];
 const VALUE_NAMES: [&str; 4] = ["_value", "state", "reading", "payload"];
-const SENSORS_MAX: usize = 2000;
+/// In InfluxDB's results, every other column is a tag.
+const NOT_TAGS: [&str; 5] = ["result", "table", "_start", "_stop", "_time"];
+
+/// What is asked of a long layout.
+pub struct Widening<'a> {
+    /// The columns of sensors and values.
+    pub layout: &'a [String; 2],
+    /// The columns that stay.
+    pub kept: &'a [String],
+    pub devices: &'a [String],
+    /// The series that a model reads.
+    pub known: Vec<String>,
+}
 
 #[derive(Debug)]
 pub struct Long {
     file: TableFile,
-    sensor: usize,
+    key: SeriesKey,
     value: usize,
     /// The columns that stay, before those of the sensors.
     kept: Vec<usize>,
     sensors: Counter,
 }
 
-/// The first different texts of a column.
-fn texts(file: &TableFile, at: usize, most: usize) -> Result<Vec<String>> {
-    let (mut texts, mut buffer) = (Counter::default(), String::new());
+/// The cells that a line needs. Home Assistant gives only thermostats and the like the columns after the time.
+pub(super) fn least_width(names: &[String], is_lossy: bool) -> usize {
+    if !is_lossy && names.iter().take(3).eq(["entity_id", "state", "last_changed"]) { 3 } else { names.len() }
+}
+
+/// The names of the first series, in lines of at least this `width`.
+fn series(file: &TableFile, key: &SeriesKey, width: usize, most: usize) -> Result<Vec<String>> {
+    let (mut names, mut buffer) = (Counter::default(), String::new());
     file.lines(&mut |record| {
-        if record.len() >= file.header.names.len() && !record.is_torn && record.cell(at) != Cell::Empty {
-            texts.add(record.cell(at).key(&mut buffer));
+        if record.len() >= width && !record.is_torn && record.cell(key.sensor) != Cell::Empty {
+            names.add(key.name(file, record, &mut buffer));
         }
-        Ok(texts.len() < most)
+        Ok(names.len() < most)
     })?;
-    Ok(texts.names())
+    Ok(names.names())
 }
 
 /// The columns of sensors and values, if their names are usual ones and they have no other use. A stream cannot be `scanned`.
@@ -55,7 +75,11 @@ pub(in super::super) fn recognise(file: &TableFile, used: &[String], scanned: bo
         file.columns.find(name).filter(|at| used.iter().all(|name| file.columns.column(name) != Some(*at)))
     };
     let (value, sensors) = (VALUE_NAMES.iter().find_map(free)?, SENSOR_NAMES.iter().filter_map(free));
-    let varies = |at: &usize| scanned && texts(file, *at, 2).is_ok_and(|texts| texts.len() > 1);
+    let varies = |at: &usize| {
+        scanned
+            && series(file, &SeriesKey::of_names(file, *at, &[]), file.header.names.len(), 2)
+                .is_ok_and(|texts| texts.len() > 1)
+    };
     let sensor = sensors.clone().find(varies).or_else(|| sensors.clone().next())?;
     // Measurements in further columns make it a wide table.
     let is_wide =
@@ -65,36 +89,72 @@ pub(in super::super) fn recognise(file: &TableFile, used: &[String], scanned: bo
 }
 
 impl Long {
-    /// Without `sensors`, they are all that the file has.
-    pub(in super::super) fn new(
-        file: TableFile,
-        [sensor, value]: &[String; 2],
-        kept: &[String],
-        sensors: Option<Vec<String>>,
-    ) -> Result<Self> {
+    /// The series are all that the file has, or the known ones if it cannot be `scanned`.
+    pub(in super::super) fn new(file: TableFile, asked: Widening<'_>, scanned: bool) -> Result<Self> {
+        let columns = &file.header.names;
         let find =
             |key: &str, name: &str| file.columns.column(name).ok_or_else(|| file.no_column(name).at(key));
-        let (sensor, value) = (find("sensor", sensor)?, find("value", value)?);
-        let mut names = sensors.map_or_else(|| texts(&file, sensor, SENSORS_MAX), Ok)?;
-        if names.len() >= SENSORS_MAX {
-            let message = format!(
-                "names {SENSORS_MAX} or more sensors in the column {}",
-                quoted(&file.header.names[sensor])
-            );
+        let sensor = find("sensor", &asked.layout[0])?;
+        let value = find("value", &asked.layout[1])?;
+        let others = || (0..columns.len()).filter(|at| ![sensor, value].contains(at));
+        let [kept, devices] = [asked.kept, asked.devices].map(|names| {
+            Vec::from_iter(
+                others().filter(|at| names.iter().any(|name| file.columns.column(name) == Some(*at))),
+            )
+        });
+        let is_tag = |name: &str| match columns[value].as_str() {
+            "_value" => !NOT_TAGS.contains(&name) && !name.starts_with(UNNAMED),
+            _ => {
+                columns[sensor] != "entity_id"
+                    && (is_device_name(name)
+                        || SENSOR_NAMES
+                            .iter()
+                            .chain(&["measurement", "field", "tags", "type"])
+                            .any(|tag| tag.eq_ignore_ascii_case(name)))
+            }
+        };
+        let mut key = SeriesKey::of_names(&file, sensor, &asked.known);
+        if scanned && !file.is_lossy {
+            let candidates =
+                Vec::from_iter(others().filter(|at| !kept.contains(at) && is_tag(&columns[*at])));
+            key.find_tags(&file, &candidates, &devices)?;
+        }
+        let width = if file.is_lossy { columns.len() } else { 1 + value.max(sensor) };
+        let mut names = if scanned { series(&file, &key, width, SERIES_MAX)? } else { asked.known };
+        if names.len() >= SERIES_MAX {
+            let message =
+                format!("names {SERIES_MAX} or more sensors in the column {}", quoted(&columns[sensor]));
             return Err(TableError::file(
                 &file.path,
                 message,
-                "export fewer, or name another column under `sensor`",
+                "export fewer, name another column under `sensor`, or list a tag under `skip`",
             ));
         }
-        let is_kept = |at: &usize| {
-            ![sensor, value].contains(at) && kept.iter().any(|name| file.columns.column(name) == Some(*at))
-        };
-        let kept: Vec<usize> = (0..file.header.names.len()).filter(is_kept).collect();
-        names.retain(|name| kept.iter().all(|at| file.header.names[*at] != *name));
+        names.retain(|name| kept.iter().all(|at| columns[*at] != *name));
         let mut sensors = Counter::default();
         names.iter().for_each(|name| _ = sensors.add(name));
-        Ok(Self { file, sensor, value, kept, sensors })
+        Ok(Self { file, key, value, kept, sensors })
+    }
+
+    /// The one tag that divides the series of every sensor, as the name of a device would.
+    pub(in super::super) fn device_tag(&self) -> Option<String> {
+        let mut tags = self.key.tags.values().flatten();
+        let name = &self.file.header.names[*tags.next().filter(|first| tags.all(|other| other == *first))?];
+        let mark = format!("[{name}=");
+        let mut devices = Counter::default();
+        for (series, _) in &self.sensors.counts {
+            devices.add(series.split_once(&mark)?.1);
+        }
+        (name != "_measurement" && devices.len() * self.key.tags.len() == self.sensors.len())
+            .then(|| name.clone())
+    }
+
+    fn is_read(&self, at: usize) -> bool {
+        self.kept
+            .iter()
+            .chain(self.key.tags.values().flatten())
+            .chain(&[self.key.sensor, self.value])
+            .any(|own| *own == at)
     }
 }
 
@@ -103,9 +163,9 @@ impl Source for Long {
         let (mut wide, mut buffer) = (Record::default(), String::new());
         let widen = &mut |record: &Record| {
             wide.start(record.row);
-            wide.is_torn = record.is_torn || record.len() <= self.value.max(self.sensor);
+            wide.is_torn = record.is_torn || record.len() <= self.value.max(self.key.sensor);
             wide.sensor =
-                self.sensors.position(record.cell(self.sensor).key(&mut buffer)).unwrap_or(usize::MAX);
+                self.sensors.position(self.key.name(&self.file, record, &mut buffer)).unwrap_or(usize::MAX);
             self.kept.iter().for_each(|at| wide.push(record.cell(*at)));
             let value = Some(record.cell(self.value))
                 .filter(|cell| !matches!(cell, Cell::Text("unavailable" | "unknown")));
@@ -119,17 +179,15 @@ impl Source for Long {
 
     fn describe(&self) -> String {
         let names = &self.file.header.names;
-        let others: Vec<&String> = (0..names.len())
-            .filter(|at| !self.kept.contains(at) && ![self.sensor, self.value].contains(at))
-            .map(|at| &names[at])
-            .collect();
+        let others: Vec<&String> =
+            (0..names.len()).filter(|at| !self.is_read(*at)).map(|at| &names[at]).collect();
         let others =
             if others.is_empty() { String::new() } else { format!(", without {}", listed(&others, 10)) };
         format!(
             "{}, long layout of {} by {}{others}",
             self.file.source.describe(),
             quoted(&names[self.value]),
-            quoted(&names[self.sensor])
+            quoted(&names[self.key.sensor])
         )
     }
 

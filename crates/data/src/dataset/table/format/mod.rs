@@ -5,6 +5,7 @@ mod json;
 pub(super) mod long;
 pub(super) mod parts;
 mod records;
+mod series;
 pub(super) mod stream;
 
 pub(in crate::dataset) use records::{Sought, objects};

@@ -164,8 +164,9 @@ impl Source for Stream {
                 let shift = usize::from(
                     cells.len() == width + 1 && line.starts_with('"') && is_digits(&cells.text[0]),
                 );
-                record.is_torn =
-                    cells.len() < width || cells.cells().skip(width + shift).any(|cell| cell != Cell::Empty);
+                let optional = self.names.len() - super::long::least_width(&self.names, false);
+                record.is_torn = cells.len() + optional < width
+                    || cells.cells().skip(width + shift).any(|cell| cell != Cell::Empty);
                 places.iter().for_each(|at| record.push(cells.cell(at + shift)));
             } else {
                 let object = json::object(line.as_bytes());

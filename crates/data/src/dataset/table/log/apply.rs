@@ -10,7 +10,7 @@ use crate::dataset::table::cell::Record;
 use crate::dataset::table::encode::Encoder;
 use crate::dataset::table::error::{Result, TableError, Tally, listed, quoted};
 use crate::dataset::table::file::TableFile;
-use crate::dataset::table::format::long::{self, Long};
+use crate::dataset::table::format::long::{self, Long, Widening};
 use crate::dataset::table::options::Format;
 use crate::dataset::table::schema::TableSchema;
 use hcddl_domain::{OptionError, math};
@@ -73,22 +73,15 @@ impl TableSchema {
             .clone()
             .filter(|names| names.iter().all(has))
             .or_else(|| long::recognise(&file, &kept, !is_stream));
-        Ok(match layout {
-            None => (file, false),
-            Some(layout) if is_stream => {
-                let (path, sensors) =
-                    (file.path.clone(), self.features.iter().map(|feature| feature.name.clone()).collect());
-                (
-                    TableFile::unread(
-                        &path,
-                        Box::new(Long::new(file, &layout, &kept, Some(sensors))?),
-                        format,
-                    ),
-                    true,
-                )
-            }
-            Some(layout) => (file.widened(&layout, &kept, format)?, true),
-        })
+        let Some(layout) = &layout else { return Ok((file, false)) };
+        let known = self.features.iter().map(|feature| feature.name.clone()).collect();
+        let kept = [kept, self.reading.merged_tags.clone()].concat();
+        let asked = Widening { layout, kept: &kept, devices: &how.time.devices, known };
+        if !is_stream {
+            return Ok((file.widened(asked, format)?, true));
+        }
+        let path = file.path.clone();
+        Ok((TableFile::unread(&path, Box::new(Long::new(file, asked, false)?), format), true))
     }
 
     /// A file is sorted first. In a stream, a late row gets no prediction.

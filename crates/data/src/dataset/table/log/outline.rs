@@ -128,7 +128,8 @@ impl Outline {
                 .map(|(name, _)| name);
             found.owner = key_column(&file, &used, is_device_name)?
                 .or(subject.filter(|_| found.group.is_none()))
-                .map(|(name, _)| name);
+                .map(|(name, _)| name)
+                .or_else(|| found.apply(options).device_tag(file));
         }
         Ok(found)
     }

@@ -63,6 +63,19 @@ impl TableOptions {
         .concat()
     }
 
+    /// The tag of a long layout that seems to name devices, unless the user has named one of their series.
+    pub(super) fn device_tag(&self, file: TableFile) -> Option<String> {
+        let layout =
+            self.long_layout(&file).filter(|_| !texts(self.forecast.as_ref()).concat().contains('['))?;
+        let asked = long::Widening {
+            layout: &layout,
+            kept: &self.kept_columns(),
+            devices: &self.device_columns(),
+            known: Vec::new(),
+        };
+        long::Long::new(file, asked, true).ok()?.device_tag()
+    }
+
     /// The columns of sensors and values, if a log has the long layout.
     pub(super) fn long_layout(&self, file: &TableFile) -> Option<[String; 2]> {
         let written = self
@@ -85,7 +98,13 @@ pub(super) fn widen(file: TableFile, options: &TableOptions) -> Result<(TableFil
         "a long layout would reveal the cells that name its sensors, and `columns` cannot select among them";
     Refusal::unless(!options.forbids_long, "allow_layout_options", why)
         .map_err(Refusal::into_option_error)?;
-    Ok((file.widened(&layout, &options.kept_columns(), &options.reading().format)?, Some(layout)))
+    let asked = long::Widening {
+        layout: &layout,
+        kept: &options.kept_columns(),
+        devices: &options.device_columns(),
+        known: texts(options.forecast.as_ref()),
+    };
+    Ok((file.widened(asked, &options.reading().format)?, Some(layout)))
 }
 
 /// The training or the test file of a log. Only the first has profiles.
