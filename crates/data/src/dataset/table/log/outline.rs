@@ -155,7 +155,7 @@ pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
     for own in sites.iter().map(|own| found.apply(own)) {
         let part = Part::of_file(widen(own.open(Split::Train, None, &own.wanted())?, &own)?.0, &own)?;
         let timeline = Timeline::read(&part, &own)?;
-        let (usual, max_gap) = timeline.spacing(&part)?;
+        let (usual, max_gap) = timeline.spacing(&part, &own)?;
         let covered = timeline.coverage(own.max_gap.map_or(max_gap, micros));
         (step, time, stretches, devices) = (
             step.max(usual),

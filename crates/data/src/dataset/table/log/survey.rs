@@ -118,7 +118,7 @@ pub(in super::super) fn open(
     let (file, long) = widen(file, options)?;
     let mut part = Part::of_file(file, options)?;
     let timeline = Timeline::read(&part, options)?;
-    let (step_us, max_gap_us) = timeline.spacing(&part)?;
+    let (step_us, max_gap_us) = timeline.spacing(&part, options)?;
     let days = timeline.coverage(max_gap_us).0 / timeline.devices.len() as i64 / super::DAY;
     let (cuts, group_keys) =
         ((split == Split::Train).then(|| timeline.cuts(options, seed)).transpose()?, timeline.group_keys());

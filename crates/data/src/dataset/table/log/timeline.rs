@@ -1,7 +1,7 @@
 //! The first pass over a log: when its rows were recorded, and the step and the test period that follow from that.
 
 use super::clock::{Clock, TimeFormat};
-use super::options::micros;
+use super::options::{Length, micros};
 use super::order::Disorder;
 use super::{DAY, HOUR, SECOND};
 use crate::dataset::holdout::drawn;
@@ -19,6 +19,8 @@ use twox_hash::XxHash3_64;
 
 /// A class with fewer episodes than this could be missing from either side of one cut in time.
 const EPISODES_MIN: usize = 4;
+/// Fewer rows at another rate would fill hardly a window.
+const SLOW_ROWS_MIN: usize = 48;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
@@ -203,7 +205,7 @@ impl Timeline {
     }
 
     /// The usual time from row to row, and the longest that is no gap.
-    pub fn spacing(&self, part: &Part) -> Result<(i64, i64)> {
+    pub fn spacing(&self, part: &Part, options: &TableOptions) -> Result<(i64, i64)> {
         let mut intervals: Vec<i64> = self.intervals().collect();
         if intervals.is_empty() {
             return Err(TableError::file(
@@ -216,7 +218,34 @@ impl Timeline {
         let last = intervals.len() - 1;
         let [median, long] = [last / 2, last - last / 10].map(|rank| *intervals.select_nth_unstable(rank).1);
         let step = rounded(median);
-        Ok((step, step.saturating_mul((3 * long / step).clamp(5, 100))))
+        let max_gap = step.saturating_mul((3 * long / step).clamp(5, 100));
+        // A forecast cannot be compared with rows that are further apart than its horizon.
+        let is_usable = |(slow, _): &(i64, i64)| {
+            !options.is_lossy()
+                && !matches!(options.horizon, Some(Length::Time(horizon)) if micros(horizon) % slow != 0)
+        };
+        Ok(match self.slow_period(max_gap).filter(is_usable) {
+            Some((slow, time)) => (if time > self.coverage(max_gap).0 { slow } else { step }, 3 * slow),
+            None => (step, max_gap),
+        })
+    }
+
+    /// The interval and the length of periods in which a device has rows at a steady rate, but each after a gap.
+    fn slow_period(&self, max_gap: i64) -> Option<(i64, i64)> {
+        self.intervals().filter(|interval| *interval > max_gap).nth(SLOW_ROWS_MIN)?;
+        let mut intervals = Vec::new();
+        for device in 0..self.devices.len() {
+            let entries = self.series.range((device, 0)..(device + 1, 0)).flat_map(|(_, entries)| entries);
+            let mut times: Vec<i64> = entries.map(|entry| entry.time).collect();
+            times.sort_unstable();
+            times.dedup();
+            let pairs = times.windows(3).map(|at| (at[1] - at[0], at[2] - at[1]));
+            intervals.extend(pairs.filter(|(a, b)| *a > max_gap && (a - b).abs() < a / 10).map(|(a, _)| a));
+        }
+        intervals.sort_unstable();
+        (intervals.len() >= SLOW_ROWS_MIN).then(|| {
+            (rounded(intervals[intervals.len() / 2]), intervals.iter().copied().fold(0, i64::saturating_add))
+        })
     }
 
     /// The time that the rows of all devices cover, and the number of stretches between gaps.
