@@ -20,6 +20,8 @@ const UNIX: Range<f64> = 6e8..4.2e9;
 const UNIX_UNITS: [f64; 4] = [1e6, 1e3, 1.0, 1e-3];
 /// So many rows in a row show that the clock has changed, and that no single line is damaged.
 pub(super) const PERSISTENT: u8 = 3;
+/// So many rising times do not happen in a shuffled file.
+const ORDERED_ROWS: u8 = 12;
 /// The time that is put between two runs of a counter.
 const RESTART: i64 = 1000 * DAY;
 /// Sums of times below this cannot overflow.
@@ -52,10 +54,32 @@ struct History {
     rises: u8,
     is_repeating: bool,
     offset: i64,
+    first: i64,
+    interval: i64,
+    /// The rows since the clock was set back.
+    behind: i64,
+    /// The file is not in the order of recording, so an earlier time says nothing about the clock.
+    is_unordered: bool,
 }
 
 impl History {
-    fn dated(&mut self, time: i64, zone: Zone) -> Stamp {
+    /// After a power cut, a device without a battery resumes at the time that it saved last, until NTP corrects it.
+    fn note_setback(&mut self, time: i64, latest: i64) {
+        let back = latest - time;
+        if back < 0 {
+            (self.interval, self.behind) = (-back, 0);
+        } else if self.behind > 0 {
+            self.behind += 1;
+        } else if back > (3 * self.interval).min(HOUR / 6).max(self.interval.min(HOUR)) && !self.is_repeating
+        {
+            // The rows of another device begin about where the first one's did.
+            self.is_unordered |= self.rises < ORDERED_ROWS || back >= DAY || time - self.first < back / 10;
+            self.behind = (!self.is_unordered).into();
+        }
+    }
+
+    fn dated(&mut self, time: i64, zone: Zone, may_be_set_back: bool) -> Stamp {
+        self.first = self.latest.map_or(time, |_| self.first);
         let latest = *self.latest.get_or_insert(time);
         let is_same_hour = time.div_euclid(HOUR) == latest.div_euclid(HOUR);
         let turns_back = || {
@@ -65,6 +89,12 @@ impl History {
                 && may_repeat(time)
         };
         self.is_repeating = is_same_hour && (self.is_repeating || turns_back());
+        if may_be_set_back {
+            self.note_setback(time, latest);
+        }
+        if self.behind > 0 {
+            return Stamp { order: latest + self.behind, time };
+        }
         self.rises = if time >= latest { self.rises.saturating_add(1) } else { 0 };
         self.latest = Some(latest.max(time));
         Stamp { order: if self.is_repeating { (time.div_euclid(HOUR) + 1) * HOUR - 1 } else { time }, time }
@@ -106,6 +136,7 @@ pub(super) struct Clock<'a> {
     pub zone: Option<Zone>,
     pub unreadable: Tally,
     pub unset: Tally,
+    pub set_back: Tally,
     repeated: Tally,
     ambiguous: Tally,
     /// The earliest and the latest of the ambiguous dates, with the month first and with the day first.
@@ -133,6 +164,7 @@ impl<'a> Clock<'a> {
             zone: None,
             unreadable: Tally::default(),
             unset: Tally::default(),
+            set_back: Tally::default(),
             repeated: Tally::default(),
             ambiguous: Tally::default(),
             spans: [[f64::MAX, f64::MIN]; 2],
@@ -169,8 +201,17 @@ impl<'a> Clock<'a> {
         self.device_columns.iter().for_each(|at| name.extend([record.cell(*at).key(&mut buffer), "\0"]));
         let device = self.devices.add(&name);
         let history = self.histories.entry((device, record.sensor)).or_default();
-        let stamp =
-            if self.format.counter.is_some() { history.counted(time) } else { history.dated(time, zone) };
+        let stamp = if self.format.counter.is_some() {
+            history.counted(time)
+        } else {
+            history.dated(time, zone, !self.file.is_lossy)
+        };
+        if history.behind > 0 {
+            self.set_back.add(row, "");
+            if !self.file.is_input || history.behind < PERSISTENT.into() {
+                return None;
+            }
+        }
         if history.is_repeating {
             self.repeated.add(row, "");
         }
@@ -242,10 +283,12 @@ impl<'a> Clock<'a> {
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         let fate = if self.file.is_input { "get no prediction" } else { "are skipped" };
+        let until = if self.file.is_input { " until they fill a window of their own" } else { "" };
         let all = [
             self.ambiguous.rows().map(|rows| format!("day and month are ambiguous ({rows}); the day is read first unless `day_first` is false")),
             self.unreadable.rows().map(|rows| format!("torn lines and lines without a time {fate} ({rows})")),
             self.unset.rows().map(|rows| format!("rows whose time is no date, as from a clock that restarted at 1970, {fate} ({rows})")),
+            self.set_back.rows().map(|rows| format!("rows that arrive after later ones {fate}{until}, as when a power cut sets the clock back ({rows}); sort the file if their times are right")),
             self.repeated.rows().map(|rows| format!("the clock goes back an hour, as when daylight saving time ends ({rows}); windows start again there")),
             self.shifted.rows().map(|rows| format!("the times differ from those of training in having a time zone ({rows}); they are taken to show the same clock")),
         ];
