@@ -7,6 +7,7 @@ use super::file::TableFile;
 use super::log::Layout;
 use super::read::ValueReader;
 use super::schema::{Feature, Kind, TableSchema};
+use super::suffix::Suffix;
 use super::vocabulary::{Lookup, is_digits};
 use super::words;
 use hcddl_domain::math;
@@ -48,6 +49,7 @@ struct Column<'a> {
     unknown: Tally,
     padded: Tally,
     far: Tally,
+    suffix: Suffix,
 }
 
 /// The values that draw no warning in prediction.
@@ -82,6 +84,7 @@ impl<'a> Encoder<'a> {
                 unknown: Tally::default(),
                 padded: Tally::default(),
                 far: Tally::default(),
+                suffix: Suffix::default(),
             })
         };
         let columns = schema.features.iter().map(column).collect::<Result<_>>()?;
@@ -105,6 +108,9 @@ impl<'a> Encoder<'a> {
         self.buffer.clear();
         for column in &mut self.columns {
             let (cell, start) = (record.cell(column.at), self.buffer.len());
+            let is_category =
+                matches!(cell, Cell::Text(text) if column.feature.categories.iter().any(|own| own == text));
+            let cell = if is_category || self.file.is_lossy { cell } else { column.suffix.strip(cell) };
             let is_present = match column.feature.kind {
                 Kind::Categorical => column.push_category(cell, record.row, &self.missing, &mut self.buffer),
                 _ => column.push_value(cell, record.row, &self.missing, &mut self.buffer),

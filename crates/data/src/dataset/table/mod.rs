@@ -53,6 +53,7 @@ mod quantiles;
 mod read;
 mod schema;
 mod snapshot;
+mod suffix;
 mod summary;
 mod survey;
 mod units;

@@ -5,6 +5,7 @@ use super::names::{has_word, is_identifier_name};
 use super::notation::Notation;
 use super::options::TableOptions;
 use super::schema::{CLASSES_MAX, Kind};
+use super::suffix::Suffix;
 use super::summary::{ColumnSummary, Content, Moments};
 use super::values::Values;
 use super::vocabulary::{Counter, is_digits};
@@ -34,6 +35,7 @@ pub(super) struct Profile {
     buffer: String,
     is_exact: bool,
     spaces: u64,
+    suffix: Option<Suffix>,
     /// The lengths of cells that are all digits, as bits: of those with leading zeros, and of all.
     padded_lengths: u64,
     lengths: u64,
@@ -47,7 +49,9 @@ impl Profile {
     pub fn new(notation: Notation, kind: Option<Kind>, is_kept: bool, options: &TableOptions) -> Self {
         let (is_exact, all) =
             (!options.needs.behaviour.has(Legacy::InexactCells), options.bins.map(|_| Vec::new()));
-        Self { notation, kind, is_kept, is_exact, all, ..Self::default() }
+        let suffix = (options.is_log() && !options.is_lossy() && kind != Some(Kind::Categorical))
+            .then(Suffix::default);
+        Self { notation, kind, is_kept, is_exact, suffix, all, ..Self::default() }
     }
 
     /// Forgets the rows, and reads them as this type next.
@@ -107,6 +111,7 @@ impl Profile {
 
     #[inline]
     pub fn add(&mut self, cell: Cell<'_>, missing: &Missing, person: Option<u64>) {
+        let cell = self.suffix.as_mut().map_or(cell, |suffix| suffix.strip(cell));
         let is_categorical = self.kind == Some(Kind::Categorical);
         if !is_categorical && let Some(value) = cell.number(self.notation.decimal) {
             return if missing.has_number(value) {

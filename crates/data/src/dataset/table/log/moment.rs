@@ -8,7 +8,9 @@ use crate::dataset::table::vocabulary::is_digits;
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 
 /// What loggers write besides the forms that every table reads: `date`, `ctime`, Python's `logging`, and file names.
-const LOCAL_FORMS: [&str; 9] = [
+const LOCAL_FORMS: [&str; 11] = [
+    "%a %e %b %Y %T %Z",
+    "%a %e %b %Y %T",
     "%a %b %e %T %Y",
     "%a %b %e %T %Z %Y",
     "%a %e %b %T %Z %Y",
@@ -39,7 +41,22 @@ fn compact(number: f64) -> Option<Moment> {
     NaiveDateTime::parse_from_str(&(number * factor).to_string(), "%Y%m%d%H%M%S").ok().map(local)
 }
 
+/// A text without its AM or PM, and the seconds by which that moves its time.
+fn without_meridiem(text: &str) -> Option<(String, i64)> {
+    let colon = text.find(':').filter(|colon| text[*colon..].contains(['m', 'M']))?;
+    let end = colon + text[colon..].find(|c: char| !c.is_ascii_digit() && !":.".contains(c))?;
+    let rest = text[end..].trim_start();
+    let (word, rest) = rest.split_at(rest.find([' ', ',']).unwrap_or(rest.len()));
+    let half = ["am", "pm"].iter().position(|half| word.replace('.', "").eq_ignore_ascii_case(half))? as i64;
+    let hour: u8 = text[..colon].rsplit(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
+    Some((format!("{}{rest}", &text[..end]), 3600 * (12 * half - i64::from(hour / 12 * 12))))
+}
+
 fn of_text(text: &str, day_first: Option<bool>) -> Option<Moment> {
+    if let Some((text, seconds)) = without_meridiem(text) {
+        let Moment::Date(time, zone) = of_text(&text, day_first)? else { return None };
+        return Some(Moment::Date(time + seconds * SECOND, zone));
+    }
     if let Some(readings) = date::parse(text) {
         let days = readings.choose(day_first.filter(|_| readings.is_ambiguous()))?;
         return Some(Moment::Date((days * DAY as f64).round() as i64, readings.zone.unwrap_or(Zone::Local)));
@@ -77,7 +94,10 @@ fn of_cell(cell: Cell<'_>, notation: Notation, has_dates: bool) -> Option<Moment
 fn time_of_day(cell: Cell<'_>) -> Option<(f64, Zone)> {
     match cell {
         Cell::Text(text) if is_digits(text) => date::time(&format!("{text}:00")),
-        Cell::Text(text) => date::time(text).or_else(|| date::time(&text.replacen('.', ":", 2))),
+        Cell::Text(text) => match without_meridiem(text) {
+            Some((text, shift)) => date::time(&text).map(|(seconds, zone)| (seconds + shift as f64, zone)),
+            None => date::time(text).or_else(|| date::time(&text.replacen('.', ":", 2))),
+        },
         Cell::Number(hour) if hour.fract() == 0.0 => date::time(&format!("{hour}:00")),
         Cell::Number(1.0..) | Cell::Empty => None,
         Cell::Number(days) | Cell::Date(days) => {
@@ -86,7 +106,7 @@ fn time_of_day(cell: Cell<'_>) -> Option<(f64, Zone)> {
     }
 }
 
-/// Two columns are a date and a time of day. More are the year, month, day, hour, minute and second.
+/// Two columns are a date and a time of day, which AM or PM may follow. More are the year, month, day, hour, minute and second.
 pub(super) fn read(
     record: &Record,
     columns: &[usize],
@@ -102,6 +122,10 @@ pub(super) fn read(
     match *columns {
         [only] => of_cell(record.cell(only), notation, has_dates),
         [day, time] => after(of_cell(record.cell(day), notation, true)?, time_of_day(record.cell(time))?),
+        [day, time, half] if record.cell(half).number(notation.decimal).is_none() => {
+            let time = format!("{} {}", record.cell(time), record.cell(half));
+            after(of_cell(record.cell(day), notation, true)?, time_of_day(Cell::Text(&time))?)
+        }
         _ => {
             let part =
                 |at: usize| columns.get(at).map_or(Some(0.0), |at| record.cell(*at).number(notation.decimal));
