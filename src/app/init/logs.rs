@@ -8,7 +8,10 @@ use crate::app::session::Session;
 use crate::app::{Context, Usage};
 use hcddl_learn::data::DataSet;
 use hcddl_learn::data::readers::{listed, quoted};
+use hcddl_learn::data::table::expand;
 use hcddl_learn::data::table::log::{LogTask, Windowing, duration, outline};
+use hcddl_learn::sites::subfolders;
+use std::path::{Path, PathBuf};
 
 /// Convolutions see the shape of the whole window, and the shortcut sees its last row.
 const CLASSIFIER: &str = "
@@ -23,6 +26,20 @@ const CLASSIFIER: &str = "
       shortcut: [last_step, linear(32)]
     - relu
     - linear(classes)";
+
+/// The files and the options for a folder of recordings for each class: windows are asked for, but no column to predict.
+pub(super) fn as_recordings(folder: &Path, options: &InitOptions) -> Option<(PathBuf, InitOptions)> {
+    let has_task = options.label.is_some()
+        || options.anomalies
+        || !options.forecast.is_empty()
+        || !options.targets.is_empty();
+    let classes =
+        subfolders(folder).ok().filter(|below| below.len() > 1 && options.window.is_some() && !has_task)?;
+    let files = expand(classes.values().next()?).ok()?;
+    let mut options = InitOptions { label: Some("class".to_owned()), ..options.clone() };
+    options.data_options.push("class_folders=true".to_owned());
+    Some((folder.join("*/*").with_extension(files[0].extension()?), options))
+}
 
 /// The dataset's options that follow from the times of its rows. Says what was recognised.
 pub(super) fn recognise(

@@ -140,6 +140,10 @@ fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> any
 
 /// Loads the data through a draft of the scenario, which validates it and gives its size.
 fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
+    if let Some((pattern, options)) = logs::as_recordings(data, options) {
+        cx.note("label", "each subfolder is a class, and each file a recording");
+        return for_data(cx, &pattern, &options);
+    }
     let layout = Layout::of(data, options)?;
     options.epsilon.iter().try_for_each(|epsilon| private::check(*epsilon, &layout, options))?;
     layout.unread_tables(options).inspect(|warning| cx.warn(warning));

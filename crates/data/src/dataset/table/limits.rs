@@ -52,8 +52,12 @@ impl Limits {
         wanted: &[&str],
     ) -> Result<Option<TableFile>, Refusal> {
         let chosen = TableFile::of_files(path, files, format, wanted).ok();
-        let detected =
-            Format { encoding: format.encoding.clone(), sheet: format.sheet.clone(), ..Format::default() };
+        let detected = Format {
+            encoding: format.encoding.clone(),
+            sheet: format.sheet.clone(),
+            has_class_folders: format.has_class_folders,
+            ..Format::default()
+        };
         let is_usual = match (&chosen, TableFile::of_files(path, files, &detected, &[])) {
             (Some(chosen), Ok(detected)) => {
                 chosen.header.names == detected.header.names || !chosen.has_names() && self.columns.is_none()

@@ -55,6 +55,9 @@ pub struct TableOptions {
     pub(super) false_alarm_rate: Option<f64>,
     /// The time, or the number of steps, that a prediction reads. With `label`, it makes the table a log.
     pub(super) window: Option<Length>,
+    /// With `window`: each file is a recording, in a folder that names its class. `train` is the folder of these folders, or a
+    /// pattern for files other than `*/*.csv`. Whole recordings are held out.
+    pub(super) class_folders: bool,
     /// The time between the steps that a log is resampled to. Default: the usual time between its rows.
     pub(super) step: Option<Duration>,
     /// The longest time without a reading that a window may span. Default: five times the usual one, or more if that varies.
@@ -263,6 +266,8 @@ pub(super) struct Format {
     pub has_inexact_cells: bool,
     #[serde(skip)]
     pub is_lossy: bool,
+    #[serde(skip)]
+    pub has_class_folders: bool,
 }
 
 impl TableOptions {
@@ -280,6 +285,9 @@ impl TableOptions {
             options.label = schema.label.clone().map(Scalar::Text);
             let targets = schema.targets.iter().map(|target| Scalar::Text(target.name.clone()));
             options.target = Some(Scalars::Several(targets.collect()));
+        }
+        if options.class_folders {
+            options.label_by_folders()?;
         }
         options.validate()?;
         Ok(options)
@@ -413,6 +421,7 @@ impl TableOptions {
                 is_log: false,
                 has_inexact_cells,
                 is_lossy: self.is_lossy(),
+                has_class_folders: self.class_folders,
             },
             is_exact: !has_inexact_cells,
             is_complete: !self.is_lossy(),

@@ -42,7 +42,7 @@ impl TableFile {
         let whole = if parts.len() > 1 {
             let (has_names, names) =
                 (parts.iter().any(Self::has_names), parts.iter().map(Self::name).collect());
-            let source = Box::new(Parts::new(path, parts, wanted)?);
+            let source = Box::new(Parts::new(path, parts, wanted, format.has_class_folders)?);
             Self::over(path, source, format)?.map(|whole| Self { has_names, part_names: names, ..whole })
         } else {
             parts.pop()

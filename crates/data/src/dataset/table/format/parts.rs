@@ -1,6 +1,7 @@
 //! Several files as one table. Columns are matched by name, so the files may differ in format and in the order of their columns.
 
 use super::{Record, Result, Source, TableError, Visit};
+use crate::dataset::images::name;
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::error::{listed, quoted};
 use crate::dataset::table::file::{Irregular, TableFile};
@@ -9,6 +10,9 @@ use std::path::Path;
 
 /// The number of a row has that of its file, from 1, above so many bits.
 pub const ROW_BITS: u32 = 32;
+/// The columns that `class_folders` adds.
+pub const CLASS: &str = "class";
+pub const RECORDING: &str = "recording";
 
 #[derive(Debug)]
 pub struct Parts {
@@ -25,14 +29,22 @@ enum Origin {
     Absent,
 }
 
-fn partitions(root: &Path, file: &Path) -> Vec<(String, String)> {
+fn partitions(root: &Path, file: &Path, has_class_folders: bool) -> Vec<(String, String)> {
+    if let Some(class) = file.parent().filter(|_| has_class_folders).map(name) {
+        return vec![(RECORDING.to_owned(), format!("{class}/{}", name(file))), (CLASS.to_owned(), class)];
+    }
     let folders = file.ancestors().skip(1).take_while(|folder| !root.starts_with(folder));
     let pairs = folders.filter_map(|folder| folder.file_name()?.to_str()?.split_once('='));
     pairs.map(|(key, value)| (key.to_owned(), value.replace("__HIVE_DEFAULT_PARTITION__", ""))).collect()
 }
 
 impl Parts {
-    pub(in super::super) fn new(root: &Path, mut files: Vec<TableFile>, wanted: &[&str]) -> Result<Self> {
+    pub(in super::super) fn new(
+        root: &Path,
+        mut files: Vec<TableFile>,
+        wanted: &[&str],
+        has_class_folders: bool,
+    ) -> Result<Self> {
         // A logger writes its header once, so the files after a rotation have none.
         let mut header = files.iter().find(|file| file.has_names()).unwrap_or(&files[0]).header.names.clone();
         for file in &mut files {
@@ -56,13 +68,15 @@ impl Parts {
         // The newest file comes first, because a stream without a header continues it.
         let mut names: Vec<String> = Vec::new();
         for file in files.iter().rev() {
-            let (known, keys) =
-                (Lookup::new(&names), partitions(root, &file.path).into_iter().map(|(key, _)| key));
+            let (known, keys) = (
+                Lookup::new(&names),
+                partitions(root, &file.path, has_class_folders).into_iter().map(|(key, _)| key),
+            );
             let shared = file.header.names.iter().filter(|name| known.find(name).is_some()).count();
             if !names.is_empty()
                 && (shared == 0
                     || wanted.iter().all(|name| file.columns.column(name).is_none())
-                        && 2 * shared < names.len())
+                        && 2 * shared + 2 * usize::from(has_class_folders) < names.len())
             {
                 return Err(TableError::file(
                     &file.path,
@@ -75,7 +89,7 @@ impl Parts {
             names.extend(own.filter(|name| known.find(name).is_none()));
         }
         let part = |file: TableFile| {
-            let keys = partitions(root, &file.path);
+            let keys = partitions(root, &file.path, has_class_folders);
             let in_folder = |name| Some(Origin::Folder(keys.iter().find(|(key, _)| key == name)?.1.clone()));
             let origins = names
                 .iter()

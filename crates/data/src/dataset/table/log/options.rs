@@ -1,7 +1,8 @@
 //! The options that make a table a log.
 
 use super::duration;
-use crate::dataset::table::options::{TableOptions, texts};
+use crate::dataset::table::format::parts::{CLASS, RECORDING};
+use crate::dataset::table::options::{Scalar, TableOptions, texts};
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
@@ -88,6 +89,26 @@ impl TableOptions {
         [&self.owner, &self.group].into_iter().flatten().map(|name| name.text()).collect()
     }
 
+    pub(in super::super) fn label_by_folders(&mut self) -> Result<(), OptionError> {
+        for (key, option, column) in
+            [("label", &mut self.label, CLASS), ("group", &mut self.group, RECORDING)]
+        {
+            if option.get_or_insert(Scalar::Text(column.to_owned())).text() != column {
+                return refuse(
+                    key,
+                    format!("with `class_folders`, the {key} is the {column}"),
+                    "remove one of them",
+                );
+            }
+        }
+        for path in
+            self.test.iter_mut().chain([&mut self.train]).filter(|path| !path.to_string_lossy().contains('*'))
+        {
+            path.push("*/*.csv");
+        }
+        Ok(())
+    }
+
     /// Refuses each option of logs that would have no effect.
     pub(in super::super) fn validate_log(&self) -> Result<(), OptionError> {
         let (log, forecast) =
@@ -99,6 +120,7 @@ impl TableOptions {
             ("forecast", forecast.0, (self.horizon.is_some(), "a `horizon`, such as 30min")),
             ("false_alarm_rate", self.false_alarm_rate.is_some(), (self.anomalies, "`anomalies: true`")),
             ("window", log.0, (has_task, "`label`, `forecast` or `anomalies`")),
+            ("class_folders", self.class_folders, (self.window.is_some(), "`window`")),
             ("step", self.step.is_some(), log),
             ("max_gap", self.max_gap.is_some(), log),
             ("stride", self.stride.is_some(), log),
