@@ -1,6 +1,7 @@
 //! A central data set with its limits and validation set, dealt to shards, with what each shard holds
 //! out for testing. These options belong to every data set and every partitioner; their rows never see them.
 
+use super::account::Unit;
 use super::augment::Pipeline;
 use super::dataset::look::counts;
 use super::dataset::table::ModelNeeds;
@@ -53,6 +54,11 @@ pub fn partition(
         shard.truncate(limit);
         shard.shrink_to_fit();
     }
+    let dealt: usize = shards.iter().map(Vec::len).sum();
+    data.note_remaining(
+        data.sample_count() - data.train.len() + dealt,
+        "given to no client by `partition` or `training.shard_limit`",
+    );
     if data.average == Average::Batches {
         // Where each of them is then.
         let mut places = vec![0; data.test.len()];
@@ -114,6 +120,12 @@ pub(crate) fn reader_of(
 /// Checks a dataset as it was read, and applies the limits and the validation split.
 pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64) -> Result<(), OptionError> {
     check(data)?;
+    let samples = data.sample_count() as u64;
+    if let Some(account) = data.account_mut() {
+        account.count(Unit::Samples, samples, samples);
+        let warnings = account.close();
+        data.notes.splice(..0, warnings);
+    }
     if options.protection.is_some_and(Protection::isolates_units) {
         for samples in [&mut data.train, &mut data.test].into_iter().chain(&mut data.validation) {
             samples.ensure_units().are_private = options.protection == Some(Protection::Records);
@@ -127,10 +139,12 @@ pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64
             *samples = long_tail(ratio, samples).map_err(|error| error.below("long_tail"))?;
         }
     }
+    data.note_remaining(data.sample_count(), "beyond `limit_train`, `limit_test` or `long_tail`");
     // Validation windows place the interval of a forecast and the threshold of an alarm.
     let is_calibrated = data.train.windows.is_some() && data.train.classes().is_none();
     if let Some(share) = options.validation.or(is_calibrated.then_some(0.15)) {
         validation(share, data, seed, options.is_site && options.protection.is_none())?;
+        data.note_remaining(data.sample_count(), "overlapping a validation window");
     }
     data.test.assign_blocks();
     if !options.is_site {

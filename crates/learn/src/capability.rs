@@ -330,6 +330,11 @@ pub trait DataFingerprint {
     fn snapshots(&self) -> &[crate::data::table::Snapshot] {
         &[]
     }
+    /// What became of the user's files.
+    #[doc(hidden)]
+    fn account(&self) -> Option<&crate::data::Account> {
+        None
+    }
     /// The memory of a mean sample.
     #[doc(hidden)]
     fn sample_bytes(&self) -> f64 {

@@ -1,7 +1,10 @@
 //! What samples look like to a person, and what is unlikely about them.
 
 use super::{DataSet, Features, Labels, Samples};
+use crate::account::Account;
+use crate::batch::Batch;
 use crate::shape::{Input, Output};
+use hcddl_kernels::Isa;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use twox_hash::XxHash3_64;
@@ -10,6 +13,7 @@ use twox_hash::XxHash3_64;
 const CLASSES_SHOWN: usize = 12;
 /// Test samples of a hundred that may be training samples too before that is said.
 const REPEATED_PERCENT: usize = 1;
+const VALUES_SHOWN: usize = 8;
 /// Names of classes that are shown.
 const NAMES_SHOWN: usize = 20;
 /// Numbers beyond this in images were not brought to a range that networks learn from.
@@ -54,9 +58,37 @@ impl DataSet {
         let decisions =
             self.decisions().iter().map(|decision| (decision.subject.clone(), decision.text.clone()));
         Look {
-            lines: decisions.chain(parts.filter_map(line)).chain(named).collect(),
+            lines: decisions
+                .chain(self.account().into_iter().flat_map(Account::lines))
+                .chain(parts.filter_map(line))
+                .chain(named)
+                .chain(
+                    self.example()
+                        .map(|text| ("one sample".to_owned(), text + "; the part in «» is learned")),
+                )
+                .collect(),
             doubts: self.doubts(dealt),
         }
+    }
+
+    /// The first sample from the user's files, as the model gets it.
+    fn example(&self) -> Option<String> {
+        let account = self.account().filter(|_| !self.train.is_empty())?;
+        if account.example.is_some() {
+            return account.example.clone();
+        }
+        let mut batch = Batch::default();
+        self.train.gather(Isa::best(), 0..1, &mut batch);
+        let some = |values: &[f32]| {
+            let more = (values.len() > VALUES_SHOWN).then(|| format!(".. ({} in all)", values.len()));
+            Vec::from_iter(values.iter().take(VALUES_SHOWN).map(|value| format!("{value:.2}")).chain(more))
+                .join(" ")
+        };
+        let learned = match self.train.classes() {
+            Some(classes) => hcddl_domain::text::in_line(self.names.classes.get(usize::from(classes[0]))?),
+            None => some(batch.targets.values_mut()),
+        };
+        Some(format!("{} «{learned}»", some(&batch.x)))
     }
 
     fn in_words(&self, samples: &Samples) -> String {

@@ -36,6 +36,8 @@ mod text;
 mod tff;
 pub(crate) mod unit;
 
+#[doc(hidden)]
+pub use crate::account::Account;
 pub(crate) use files::of_set;
 pub use normalise::{Normalise, Scale};
 pub use overview::{Overview, Places};

@@ -26,6 +26,8 @@ pub struct Samples {
     /// Kept here because a new field of `DataSet` would break users' struct literals.
     #[serde(skip)]
     pub(super) origin: Option<std::sync::Arc<super::table::Origin>>,
+    #[serde(skip)]
+    pub(crate) account: Option<std::sync::Arc<crate::account::Account>>,
     /// Set under differential privacy, and where records have groups.
     #[serde(skip)]
     pub(crate) units: Option<crate::dataset::unit::Units>,
@@ -97,6 +99,7 @@ impl Samples {
             owners: None,
             places: None,
             origin: None,
+            account: None,
             units: None,
             times: Vec::new(),
             blocks: Vec::new(),
@@ -122,6 +125,7 @@ impl Samples {
             owners: None,
             places: None,
             origin: None,
+            account: None,
             units: None,
             times: Vec::new(),
             blocks: Vec::new(),
@@ -429,6 +433,7 @@ impl Samples {
             owners,
             places,
             origin: self.origin.clone(),
+            account: self.account.clone(),
             resize: self.resize,
             units: self.units.as_ref().map(|units| units.select(indexes)),
             times: picked(&self.times, indexes),

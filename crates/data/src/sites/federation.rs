@@ -1,6 +1,7 @@
 //! What every process knows about all sites: the schema and each site's size, but no sample.
 
 use super::{SiteSchema, at_site, refusal};
+use crate::account::Account;
 use crate::dataset::table::{Moments, Snapshot};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale, documents};
 use crate::disclosure::{Gate, Released, Statistic, Topic};
@@ -85,6 +86,8 @@ pub struct Description {
     shape: DataShape,
     scale: Option<Scale>,
     warnings: Released<Vec<String>>,
+    #[serde(default)]
+    account: Released<Vec<Account>>,
     /// Of the training windows of a log, by their position in a scale.
     #[serde(default)]
     window_moments: Released<BTreeMap<usize, Moments>>,
@@ -103,6 +106,7 @@ impl Description {
             shape: data.shape,
             scale,
             warnings: Released::default(),
+            account: Released::default(),
             window_moments: Released::default(),
         }
     }
@@ -114,6 +118,11 @@ impl Description {
         own.record.fingerprint = gate.release_one(Topic::Digest, "all samples", digest);
         own.warnings =
             gate.release(Topic::Warnings, "its files", data.notes.iter().cloned().map(Statistic::of_layout));
+        own.account = gate.release(
+            Topic::Sizes,
+            "what is used and left out",
+            data.account().cloned().map(Statistic::of_layout),
+        );
         let gate = gate.at_least(min_count);
         own.window_moments = gate.release(
             Topic::WindowMoments,
@@ -137,7 +146,21 @@ impl Description {
             snapshot: None,
             is_late: true,
         };
-        Self { record, warnings: Released::default(), window_moments: Released::default(), ..self.clone() }
+        Self {
+            record,
+            warnings: Released::default(),
+            account: Released::default(),
+            window_moments: Released::default(),
+            ..self.clone()
+        }
+    }
+
+    fn enter(&self, total: &mut Option<Account>) {
+        for own in self.account.iter() {
+            let total = total.get_or_insert_default();
+            total.add(own, Some(&self.record.name));
+            total.example = total.example.take().or(own.example.clone());
+        }
     }
 
     /// What was withheld has a count of 0.
@@ -155,6 +178,8 @@ pub struct Federation {
     pub schema: SiteSchema,
     /// What the user should know about their data.
     pub warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    account: Option<Account>,
     shape: DataShape,
     scale: Option<Scale>,
 }
@@ -196,7 +221,10 @@ impl Federation {
             return Err(at_site(&other.record.name, refusal("", message, "set `resize`")));
         }
         let (shape, scale, warnings) = (first.shape, first.scale.clone(), warnings(&schema, &sites));
+        let mut account = None;
+        sites.iter().for_each(|site| site.enter(&mut account));
         Ok(Self {
+            account,
             sites: sites.into_iter().map(|site| site.record).collect(),
             schema,
             warnings,
@@ -243,6 +271,7 @@ impl Federation {
             );
         }
         self.warnings.extend_from_slice(&warnings);
+        site.enter(&mut self.account);
         self.sites[shard] = SiteRecord { name, is_late: true, ..site.record };
         Ok(warnings)
     }
@@ -300,6 +329,7 @@ impl Federation {
         let names = self.sites.iter().map(|site| site.name.clone()).collect();
         data.train = data.train.owned_by(Owners { of: owners, names });
         data.notes.clone_from(&self.warnings);
+        let data = data.with_account(self.account.clone());
         match &self.schema {
             SiteSchema::Table(agreed) => data
                 .with_table(agreed.schema.clone(), agreed.decisions.clone())

@@ -174,6 +174,7 @@ impl<'a> SiteReader<'a> {
         options.needs.snapshots.extend(snapshot.cloned());
         options.test = options.test.map(|test| folder.join(test));
         if options.train.as_os_str().is_empty() {
+            options.searched = Some(folder.to_owned());
             let (train, test) = table::files_in(folder).map_err(|error| self.error(error))?;
             let former = table::former_table(folder)
                 .filter(|_| options.needs.behaviour.has(Legacy::PlainFolders) && train == folder);
@@ -286,8 +287,12 @@ impl<'a> SiteReader<'a> {
             }
             _ => return Err(refusal("", "the sites agreed on another kind of dataset", "start a new run")),
         };
+        if let Some(account) = data.account_mut().filter(|_| self.is_redacting) {
+            account.redact();
+        }
         apply_options(&self.common, &mut data, self.seed)?;
         data.train.truncate(self.shard_limit);
+        data.note_remaining(data.sample_count(), "beyond `training.shard_limit`");
         Ok(data)
     }
 

@@ -98,6 +98,10 @@ impl DataFingerprint for Engine {
         self.data.fingerprint()
     }
 
+    fn account(&self) -> Option<&crate::data::Account> {
+        self.data.account()
+    }
+
     fn snapshots(&self) -> &[crate::data::table::Snapshot] {
         self.data.snapshots()
     }

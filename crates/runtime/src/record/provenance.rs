@@ -41,6 +41,9 @@ pub struct Provenance {
     /// The rows of a run's tables at its start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     snapshots: Vec<Snapshot>,
+    /// What was used and left out of its files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    account: Option<hcddl_learn::data::Account>,
 }
 
 /// What a scenario leaves unsaid.
@@ -120,6 +123,7 @@ impl Provenance {
             continued_by: Vec::new(),
             scenarios: Vec::new(),
             snapshots: Vec::new(),
+            account: None,
         }
     }
 
@@ -219,6 +223,7 @@ impl Provenance {
     pub fn reading(mut self, learner: Option<&dyn Learner>) -> Self {
         let data =
             learner.and_then(|learner| learner.capabilities().data).filter(|_| self.scenarios.is_empty());
+        self.account = self.account.or_else(|| data?.account().cloned());
         self.snapshots.extend(data.into_iter().flat_map(|data| data.snapshots()).cloned());
         self
     }

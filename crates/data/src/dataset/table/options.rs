@@ -122,6 +122,9 @@ pub struct TableOptions {
     /// Whether a site's own rules apply.
     #[serde(skip)]
     pub(super) is_confined: bool,
+    /// The folder of a site, if its tables were chosen by their names.
+    #[serde(skip)]
+    pub(crate) searched: Option<PathBuf>,
     #[serde(skip)]
     pub(crate) needs: ModelNeeds,
 }
