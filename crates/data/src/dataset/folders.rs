@@ -3,8 +3,9 @@
 mod listing;
 
 use super::files::{file_error, find_folder, given, wrong};
-use super::images::{CROPS, WHITE, read_image};
+use super::images::{CROPS, WHITE, files_at, is_image, read_image};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
+use crate::account::{Account, Reason, Unit};
 use crate::protection::Protection;
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};
@@ -126,6 +127,10 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
     let distinct = classes.iter().collect::<BTreeSet<_>>().len();
     let right = distinct == classes.len() && distinct <= 1 << 16;
     OptionError::check(right, "classes", classes.join(", "), "up to 65536 different names")?;
+    let mut account = account(
+        directory,
+        train.iter().chain(&test).chain(validation.iter().flatten()).flat_map(|(_, images)| images).collect(),
+    );
     let mut size = options.resize;
     let mut part = |split: Split| part(&labelled(directory, split, &classes)?, options, &mut size);
     let (train, test, validation) = (part(train)?, part(test)?, validation.map(part).transpose()?);
@@ -158,7 +163,19 @@ fn load(directory: &Path, options: &Options, seed: u64) -> Result<DataSet, Optio
     set.validation = validation.map(samples);
     set.names.classes = classes;
     set.notes = notes;
-    Ok(set)
+    account.count(Unit::Files, 0, set.sample_count() as u64);
+    Ok(set.with_account(Some(account)))
+}
+
+fn account(directory: &Path, listed: BTreeSet<&PathBuf>) -> Account {
+    let (mut account, found) = (Account::default(), files_at(directory, 5));
+    account.count(Unit::Files, found.len() as u64, 0);
+    for file in found.iter().filter(|file| !listed.contains(file)) {
+        let why =
+            if is_image(file) { "hidden, or not directly in a class folder" } else { "neither PNG nor JPEG" };
+        account.leave_out_file(directory, file, Reason::known(why));
+    }
+    account
 }
 
 /// The images of a split, each with the number of its class.

@@ -65,3 +65,13 @@ pub(super) fn skipped_note(folder: &Path, skipped: &[PathBuf]) -> Option<String>
         )
     })
 }
+
+/// A file, or those in a folder and a few levels below it. A hidden folder counts as one file.
+pub(super) fn files_at(path: &Path, depth: usize) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    match select(path, |entry| depth > 0 && entry.is_dir(), &mut files) {
+        Ok(folders) => files.extend(folders.iter().flat_map(|folder| files_at(folder, depth - 1))),
+        Err(_) => files.push(path.to_owned()),
+    }
+    files
+}

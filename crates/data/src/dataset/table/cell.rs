@@ -129,6 +129,8 @@ pub struct Record {
     pub row: u64,
     /// The line was cut short or run together with the next, and has no usable cells.
     pub is_torn: bool,
+    /// The line is no data, such as a comment.
+    pub is_remark: bool,
     /// In a log of the long layout, the column that the row has a value for.
     pub sensor: usize,
 }
@@ -136,6 +138,10 @@ pub struct Record {
 impl Record {
     pub(super) fn torn(row: u64) -> Self {
         Self { row, is_torn: true, ..Self::default() }
+    }
+
+    pub(super) fn remark(row: u64) -> Self {
+        Self { row, is_remark: true, ..Self::default() }
     }
 
     pub(super) fn len(&self) -> usize {

@@ -101,7 +101,7 @@ pub fn listed<T: AsRef<str>>(values: &[T], shown: usize) -> String {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
     pub count: u64,
-    first_row: u64,
+    pub first_row: u64,
     pub example: String,
 }
 
@@ -111,6 +111,13 @@ impl Tally {
             (self.first_row, self.example) = (row, example.to_string());
         }
         self.count += 1;
+    }
+
+    pub fn add_several(&mut self, first_row: u64, count: u64) {
+        if self.count == 0 {
+            self.first_row = first_row;
+        }
+        self.count += count;
     }
 
     /// The rows in words, if there are any.

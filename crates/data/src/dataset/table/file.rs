@@ -38,6 +38,9 @@ pub(super) struct TableFile {
     pub head_rows: usize,
     pub measured: Vec<usize>,
     pub extents: Vec<Extent>,
+    /// The files with rows, and all that were opened.
+    pub paths: Vec<PathBuf>,
+    pub opened: Vec<PathBuf>,
     /// Of the files, if there are several.
     part_names: Vec<String>,
     bad_lines: Option<f64>,
@@ -47,6 +50,8 @@ pub(super) struct TableFile {
 #[derive(Debug, Default)]
 pub(super) struct Irregular {
     remarks: Tally,
+    /// Likewise, with those of the tables that this one is made of.
+    pub not_data: Tally,
     pub short: Tally,
     /// The example says what is wrong with the first.
     pub torn: Tally,
@@ -150,9 +155,18 @@ impl TableFile {
 
     /// Visits the data rows and the torn lines.
     pub fn lines(&self, visit: Visit<'_>) -> Result<Irregular> {
+        self.all_lines(&mut |record| if record.is_remark { Ok(true) } else { visit(record) })
+    }
+
+    /// Likewise, with an empty record for each remark, which a table that is made of this one counts.
+    pub fn all_lines(&self, visit: Visit<'_>) -> Result<Irregular> {
         let (mut irregular, width) = (Irregular::default(), self.header.names.len());
         let scanned = self.source.scan(&mut |record| {
             let (row, len) = (record.row, record.len());
+            if record.is_remark {
+                irregular.not_data.add(row, "");
+                return visit(record);
+            }
             if row < self.first_row || is_annotation(record) {
                 return Ok(true);
             }
@@ -162,7 +176,8 @@ impl TableFile {
                 }
                 if self.is_remark(record) {
                     irregular.remarks.add(row, "");
-                    return Ok(true);
+                    irregular.not_data.add(row, "");
+                    return visit(&Record::remark(row));
                 }
             }
             irregular.rows += 1;
@@ -235,6 +250,14 @@ impl TableFile {
                 .map(|rows| format!("rows have too few cells ({rows}); their last columns count as missing")),
         ];
         warnings.into_iter().flatten().map(|text| self.about(&text)).collect()
+    }
+
+    pub fn place(&self, row: u64) -> String {
+        if self.part_names.is_empty() {
+            format!("row {row} of {}", quoted(&self.name()))
+        } else {
+            parts::with_files(&format!("row {row}"), &self.part_names)
+        }
     }
 
     pub fn about(&self, text: &str) -> String {

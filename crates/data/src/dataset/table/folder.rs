@@ -154,11 +154,28 @@ pub(super) fn neighbours(path: &Path) -> Vec<PathBuf> {
 }
 
 /// The rotated files of one that is read alone.
-pub(super) fn rotated(path: &Path) -> usize {
-    let is_rotated = |file: &&PathBuf| {
-        *file != path && rotation(file).0 == rotation(path).0 && !rotation(file).1.is_empty()
-    };
-    if path.is_file() { neighbours(path).iter().filter(is_rotated).count() } else { 0 }
+pub(super) fn rotated(path: &Path) -> Vec<PathBuf> {
+    let is_rotated =
+        |file: &PathBuf| file != path && rotation(file).0 == rotation(path).0 && !rotation(file).1.is_empty();
+    if path.is_file() { neighbours(path).into_iter().filter(is_rotated).collect() } else { Vec::new() }
+}
+
+/// The files that a user may mean by a path, whether or not they are read.
+pub(super) fn considered(path: &Path) -> Vec<PathBuf> {
+    if path.is_dir() {
+        files_below(path, DEPTH_MAX).unwrap_or_default()
+    } else {
+        [expand(path).unwrap_or_default(), rotated(path)].concat()
+    }
+}
+
+/// Whether its name is that of a table or a log, however it is packed.
+pub(super) fn may_hold_rows(path: &Path) -> bool {
+    let name = name(path).to_lowercase();
+    !name.starts_with("~$")
+        && name.split(['.', '-']).skip(1).any(|part| {
+            EXTENSIONS.contains(&part) || ["log", "bz2", "zip", "gz", "xz", "zst"].contains(&part)
+        })
 }
 
 /// Whether the names differ only in numbers and dates, as the files of one log and the parts of one table do.

@@ -7,6 +7,7 @@ use super::read::assumed_decimal;
 use super::schema::TableSchema;
 use super::survey::{Part, Split, TableData};
 use super::vocabulary::{Counter, Lookup};
+use crate::account::{Account, Reason, Unit};
 use crate::dataset::{DataSet, Owners, Samples};
 use crate::disclosure::Gate;
 use crate::memory;
@@ -40,6 +41,7 @@ struct Loader<'a> {
     train: Rows,
     test: Rows,
     owners: Counter,
+    account: Account,
 }
 
 impl TableData {
@@ -96,12 +98,15 @@ impl TableData {
             train: reserve(train)?,
             test: reserve(test)?,
             owners: Counter::default(),
+            account: self.account(schema),
         };
         let mut notes = self.parts.iter().map(|part| loader.read(part)).collect::<Result<Vec<_>>>()?.concat();
         notes.extend(self.doubts(schema, gate));
         let [train, test] = [loader.train, loader.test]
             .map(|rows| rows.into_samples(schema, &loader.owners, !self.options.isolates_rows));
-        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) })
+        loader.account.count(Unit::Rows, 0, (train.len() + test.len()) as u64);
+        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
+            .with_account(Some(loader.account)))
     }
 }
 
@@ -144,6 +149,9 @@ impl Loader<'_> {
         if splits.next().is_some() {
             return Err(changed());
         }
+        file.enter_lines(&mut self.account, &irregular);
+        file.leave_out(&mut self.account, &part.unlabelled, Reason::known("without a label or target"));
+        file.leave_out(&mut self.account, &part.untimed, Reason::known("without a time"));
         let unlabelled = part
             .unlabelled
             .rows()

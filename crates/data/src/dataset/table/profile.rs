@@ -197,11 +197,15 @@ impl Profile {
         }
     }
 
-    pub fn summary(&self, name: &str, gate: &Gate, file_rows: u64) -> ColumnSummary {
-        let content = match self.kind.map_or_else(|| self.infer(), Content::Values) {
+    pub fn content(&self, name: &str, file_rows: u64) -> Content {
+        match self.kind.map_or_else(|| self.infer(), Content::Values) {
             content if !self.is_kept && self.is_identifier(name, content, file_rows) => Content::Identifier,
             content => content,
-        };
+        }
+    }
+
+    pub fn summary(&self, name: &str, gate: &Gate, file_rows: u64) -> ColumnSummary {
+        let content = self.content(name, file_rows);
         let rows = self.missing + self.present();
         let mut summary = ColumnSummary {
             name: name.to_owned(),

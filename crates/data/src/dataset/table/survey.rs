@@ -11,7 +11,7 @@ use super::outputs::Outputs;
 use super::profile::Profile;
 use super::schema::{CLASSES_MAX, Kind, TableSchema};
 use super::snapshot::{FixedFile, Snapshot, fix};
-use super::summary::{ColumnSummary, Summary};
+use super::summary::{ColumnSummary, Content, Summary};
 use super::vocabulary::{Counter, normalised};
 use crate::dataset::files::is_xz_or_zstd;
 use crate::dataset::unit::RecordKeys;
@@ -196,7 +196,7 @@ impl TableData {
                 "{shared} of its groups are also in the test file, so the score may not hold for new ones"
             )
         });
-        let rotated = Some(super::folder::rotated(&self.options.train))
+        let rotated = Some(super::folder::rotated(&self.options.train).len())
             .filter(|count| *count > 0 && self.options.needs.snapshots.is_empty());
         let rotated = rotated.map(|count| {
             format!("its rotated files are not read ({count}); a `*` after its name includes them")
@@ -215,6 +215,13 @@ impl TableData {
             .zip(&self.profiles)
             .filter(|(_, profile)| profile.is_some())
             .map(|(name, _)| name)
+    }
+
+    pub(super) fn content(&self, column: usize) -> Content {
+        let Part { file, splits, .. } = &self.parts[0];
+        self.profiles[column].as_ref().map_or(Content::Empty, |profile| {
+            profile.content(&file.header.names[column], splits.len() as u64)
+        })
     }
 
     pub(super) fn snapshot(&self) -> Snapshot {

@@ -39,6 +39,7 @@ impl TableFile {
         if parts.iter().any(|part| part.head_rows > 0 && part.has_names) {
             parts.retain(|part| part.head_rows > 0);
         }
+        let paths = parts.iter().map(|part| part.path.clone()).collect();
         let whole = if parts.len() > 1 {
             let (has_names, names) =
                 (parts.iter().any(Self::has_names), parts.iter().map(Self::name).collect());
@@ -50,6 +51,8 @@ impl TableFile {
         let whole =
             whole.filter(|whole| whole.head_rows > 0 || format.is_input).ok_or_else(|| no_rows(path))?;
         Ok(Self {
+            paths,
+            opened: files.iter().map(|file| file.path.clone()).collect(),
             extents: files.iter().map(|file| file.extent).filter(|extent| extent.bytes > 0).collect(),
             ..whole
         })
@@ -58,8 +61,9 @@ impl TableFile {
     /// The same rows with a column for each series.
     pub fn widened(self, asked: Widening<'_>, format: &Format) -> Result<Self> {
         let (path, extents, part_names) = (self.path.clone(), self.extents.clone(), self.part_names.clone());
+        let (paths, opened) = (self.paths.clone(), self.opened.clone());
         let wide = Self::over(&path, Box::new(Long::new(self, asked, true)?), format)?;
-        Ok(Self { extents, part_names, ..wide.ok_or_else(|| no_rows(&path))? })
+        Ok(Self { extents, paths, opened, part_names, ..wide.ok_or_else(|| no_rows(&path))? })
     }
 
     /// Of a source that is made of other tables.
@@ -90,6 +94,8 @@ impl TableFile {
             head_rows: 0,
             measured: Vec::new(),
             extents: Vec::new(),
+            paths: Vec::new(),
+            opened: Vec::new(),
             part_names: Vec::new(),
             bad_lines: format.bad_lines,
         }
@@ -158,6 +164,7 @@ fn head(source: &dyn Source, skip_rows: u64, keeps_empty: bool) -> Result<Vec<Re
     source.scan(&mut |record| {
         if record.row > skip_rows
             && !is_annotation(record)
+            && !record.is_remark
             && (keeps_empty || record.filled().next().is_some())
         {
             cells += record.len();

@@ -77,8 +77,14 @@ impl Source for Delimited {
             if self.separator == b' ' {
                 bytes = bytes.iter().filter(|field| !field.is_empty()).collect();
             }
-            let record =
-                Record { text: self.decode(bytes), typed: Vec::new(), row, is_torn: false, sensor: 0 };
+            let record = Record {
+                text: self.decode(bytes),
+                typed: Vec::new(),
+                row,
+                is_torn: false,
+                is_remark: false,
+                sensor: 0,
+            };
             if !visit(&record)? {
                 break;
             }

@@ -2,6 +2,7 @@
 
 use super::series::{SERIES_MAX, SeriesKey};
 use super::{Record, Result, Source, TableError, Visit};
+use crate::account::{Account, Reason, Unit};
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::error::{listed, quoted};
 use crate::dataset::table::file::TableFile;
@@ -163,6 +164,7 @@ impl Source for Long {
         let (mut wide, mut buffer) = (Record::default(), String::new());
         let widen = &mut |record: &Record| {
             wide.start(record.row);
+            wide.is_remark = record.is_remark;
             wide.is_torn = record.is_torn || record.len() <= self.value.max(self.key.sensor);
             wide.sensor =
                 self.sensors.position(self.key.name(&self.file, record, &mut buffer)).unwrap_or(usize::MAX);
@@ -174,7 +176,7 @@ impl Source for Long {
             }
             visit(&wide)
         };
-        self.file.lines(widen).map(drop)
+        self.file.all_lines(widen).map(drop)
     }
 
     fn describe(&self) -> String {
@@ -199,6 +201,26 @@ impl Source for Long {
                 .chain(self.sensors.names())
                 .collect(),
         )
+    }
+
+    fn first_series(&self) -> Option<usize> {
+        Some(self.kept.len())
+    }
+
+    fn enter_fields(&self, account: &mut Account) {
+        for (at, name) in self.file.header.names.iter().enumerate().filter(|(at, _)| !self.kept.contains(at))
+        {
+            account.count(Unit::Fields, 1, self.is_read(at).into());
+            let reason = match self.file.measured.contains(&at) {
+                _ if self.is_read(at) => continue,
+                true => Reason::unasked(
+                    "with further numbers beside the value of a long layout",
+                    "`skip` confirms that, and `sensor` with `value` reads one instead",
+                ),
+                false => Reason::known("beside the sensor and the value"),
+            };
+            account.leave_out_named(Unit::Fields, name, reason, quoted(&self.file.name()));
+        }
     }
 
     fn is_utc(&self, column: usize) -> bool {

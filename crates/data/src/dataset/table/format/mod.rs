@@ -53,6 +53,14 @@ pub trait Source: std::fmt::Debug + Send + Sync {
         None
     }
 
+    /// The column from which on each is a series of a long layout.
+    fn first_series(&self) -> Option<usize> {
+        None
+    }
+
+    /// Enters the fields of the file that are not among its columns.
+    fn enter_fields(&self, _: &mut crate::account::Account) {}
+
     /// Whether the typed dates of a column are in UTC, rather than clock times.
     fn is_utc(&self, _column: usize) -> bool {
         false

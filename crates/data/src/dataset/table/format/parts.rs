@@ -118,8 +118,9 @@ impl Source for Parts {
             whole.sensor =
                 self.parts.iter().position(|(_, other)| absent(other) == absent(origins)).unwrap_or(0);
             let width = super::long::least_width(&file.header.names, file.is_lossy);
-            file.lines(&mut |record| {
+            file.all_lines(&mut |record| {
                 whole.start(number << ROW_BITS | record.row);
+                whole.is_remark = record.is_remark;
                 whole.is_torn = record.is_torn || record.len() < width;
                 for origin in origins.iter().filter(|_| !record.is_torn) {
                     whole.push(match origin {

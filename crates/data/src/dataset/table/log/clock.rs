@@ -2,6 +2,7 @@
 
 use super::moment::{self, Moment};
 use super::{DAY, HOUR, SECOND};
+use crate::account::{Account, Reason};
 use crate::dataset::table::cell::{Cell, Record};
 use crate::dataset::table::date::Zone;
 use crate::dataset::table::error::{Result, Tally, listed};
@@ -136,7 +137,7 @@ pub(super) struct Clock<'a> {
     pub zone: Option<Zone>,
     pub unreadable: Tally,
     pub unset: Tally,
-    pub set_back: Tally,
+    set_back: Tally,
     repeated: Tally,
     ambiguous: Tally,
     /// The earliest and the latest of the ambiguous dates, with the month first and with the day first.
@@ -279,6 +280,16 @@ impl<'a> Clock<'a> {
     pub fn check(&self) -> Result<()> {
         let hint = "correct the line, or name the column of dates, Unix times or counts under `time`";
         self.file.check_torn(&self.unreadable, self.rows, hint)
+    }
+
+    pub fn enter(&self, account: &mut Account) {
+        for (rows, why) in [
+            (&self.unreadable, "torn or without a time"),
+            (&self.unset, "from a clock that was not set"),
+            (&self.set_back, "from a clock that was set back"),
+        ] {
+            self.file.leave_out(account, rows, Reason::known(why));
+        }
     }
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {

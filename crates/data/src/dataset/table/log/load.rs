@@ -5,10 +5,11 @@ use super::duration;
 use super::resample::{Readings, Resampler};
 use super::survey::Surveyed;
 use super::windowing::{LogTask, Windowing};
+use crate::account::{Account, Reason, Unit};
 use crate::dataset::samples::windows::{Source, Stretch, Windows};
 use crate::dataset::table::cell::{Record, boolean};
 use crate::dataset::table::encode::{Encoder, Quoting};
-use crate::dataset::table::error::{Result, TableError, quoted};
+use crate::dataset::table::error::{Result, TableError, Tally, quoted};
 use crate::dataset::table::load::unknown_label;
 use crate::dataset::table::outputs::Outputs;
 use crate::dataset::table::schema::TableSchema;
@@ -21,6 +22,8 @@ use std::collections::BTreeMap;
 
 /// Fewer windows can neither be learned from nor hide in their mean.
 const WINDOWS_MIN: u64 = 10;
+/// Any gap costs a few rows. A warning needs one in so many.
+const WARNED_SHARE: u64 = 20;
 
 #[derive(Clone, Copy, Default)]
 struct Step {
@@ -28,6 +31,26 @@ struct Step {
     label: u16,
     ends_window: bool,
     is_measured: bool,
+    /// The rows whose readings it holds.
+    rows: u16,
+}
+
+/// The last steps of the windows in a stretch.
+fn window_ends(steps: &[Step], horizon: usize) -> impl Iterator<Item = usize> {
+    (0..steps.len().saturating_sub(horizon))
+        .filter(move |end| steps[*end].ends_window && steps[end + horizon].is_measured)
+}
+
+/// The rows that some window reads or forecasts.
+fn rows_in_windows(steps: &[Step], how: &Windowing) -> u64 {
+    let mut are_read = vec![false; steps.len()];
+    let mut next = 0;
+    for end in window_ends(steps, how.horizon()) {
+        are_read[next.max(end + 1 - how.window)..=end].fill(true);
+        are_read[end + how.horizon()] = true;
+        next = end;
+    }
+    steps.iter().zip(are_read).filter(|(_, is_read)| *is_read).map(|(step, _)| u64::from(step.rows)).sum()
 }
 
 struct Device<'a> {
@@ -36,6 +59,8 @@ struct Device<'a> {
     split: Split,
     label: Option<u16>,
     source: Source,
+    /// Of the current stretch.
+    rows: Tally,
 }
 
 struct Loader<'a> {
@@ -47,6 +72,9 @@ struct Loader<'a> {
     /// Of training and of testing.
     stretches: [Vec<(Source, Stretch, Vec<Step>)>; 2],
     longest: [usize; 2],
+    account: Account,
+    /// The rows of the current file that lie in no window.
+    stranded: Tally,
 }
 
 impl TableData {
@@ -64,7 +92,17 @@ impl TableData {
             memory::ensure((4.0 * values) as u64, &format!("the steps of {}", quoted(&part.file.name())))?;
         }
         let (owners, devices, group_keys, stretches) = Default::default();
-        let mut loader = Loader { schema, how, owners, devices, group_keys, stretches, longest: [0; 2] };
+        let mut loader = Loader {
+            schema,
+            how,
+            owners,
+            devices,
+            group_keys,
+            stretches,
+            longest: [0; 2],
+            account: self.account(schema),
+            stranded: Tally::default(),
+        };
         let mut notes = Vec::new();
         for (part, log) in self.parts.iter().filter_map(|part| Some((part, part.log.as_ref()?))) {
             notes.extend(log.warnings.iter().cloned().chain(loader.read(part, log, quoting)?));
@@ -106,7 +144,8 @@ impl TableData {
         }
         test.look_back_a_day(&train);
         let [train, test] = [train, test].map(|windows| loader.samples(windows, &self.parts[0]));
-        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) })
+        Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
+            .with_account(Some(loader.account)))
     }
 }
 
@@ -129,6 +168,7 @@ impl<'a> Loader<'a> {
             steps: Vec::new(),
             split: Split::Train,
             label: None,
+            rows: Tally::default(),
             source,
         }
     }
@@ -157,7 +197,9 @@ impl<'a> Loader<'a> {
                 .ok_or_else(|| unknown_label(part, schema, split, record.row).quoting(quoted(label))),
             label => Ok(label.map(|label| is_anomalous(label).into())),
         };
-        log.disorder.sorted(file, &mut Clock::new(file, &format)?, |(position, placed, record), _| {
+        let mut clock = Clock::new(file, &format)?;
+        let (mut empty, mut replaced) = <(Tally, Tally)>::default();
+        let lines = log.disorder.sorted(file, &mut clock, |(position, placed, record), _| {
             let Some(((device, stamp), split)) =
                 placed.zip(part.splits.get(position as usize).copied().flatten())
             else {
@@ -165,18 +207,32 @@ impl<'a> Loader<'a> {
             };
             let device = &mut devices[device];
             encoder.read(record, &mut readings.values, &mut readings.are_present);
+            let label = label_of(record, split)?;
+            let lost = match readings.are_present.contains(&true) {
+                true => (split == device.split
+                    && device.resampler.has_readings_of(how.tick(stamp.time), &readings))
+                .then_some(&mut replaced),
+                false => label.is_none().then_some(&mut empty),
+            };
             if let Some(ended) = device.resampler.push(how.tick(stamp.time), &readings, split != device.split)
             {
                 self.keep(device, ended);
             }
             (device.split, device.label) =
-                (split, label_of(record, split)?.or(device.label.filter(|_| log.summary.long.is_some())));
+                (split, label.or(device.label.filter(|_| log.summary.long.is_some())));
+            let rows = device
+                .steps
+                .get(device.resampler.len() - 1)
+                .map_or(0, |step| step.rows)
+                .saturating_add(lost.is_none().into());
+            lost.unwrap_or(&mut device.rows).add(record.row, "");
             device.steps.resize(device.resampler.len() - 1, Step::default());
             device.steps.push(Step {
                 label: device.label.unwrap_or(0),
                 ends_window: device.resampler.window().is_some()
                     && (device.label.is_some() || how.task != LogTask::Classes),
                 is_measured: device.resampler.is_measured(),
+                rows,
             });
             Ok(())
         })?;
@@ -184,11 +240,28 @@ impl<'a> Loader<'a> {
             let ended = std::mem::take(&mut device.resampler.stretch);
             self.keep(device, ended);
         }
+        file.enter_lines(&mut self.account, &lines);
+        clock.enter(&mut self.account);
+        file.leave_out(&mut self.account, &empty, Reason::known("without a reading that the model takes"));
+        file.leave_out(
+            &mut self.account,
+            &replaced,
+            Reason::known("replaced by a later reading in the same `step`"),
+        );
+        let (stranded, why) = (std::mem::take(&mut self.stranded), "in no full window");
+        let reason = match WARNED_SHARE * stranded.count > lines.rows {
+            true => Reason::unasked(why, "raise `step` or `max_gap`, or shorten `window`"),
+            false => Reason::known(why),
+        };
+        file.leave_out(&mut self.account, &stranded, reason);
         encoder.finish(quoting)
     }
 
     fn keep(&mut self, device: &mut Device<'_>, stretch: Stretch) {
         let (steps, split) = (std::mem::take(&mut device.steps), device.split as usize);
+        let (rows, used) = (std::mem::take(&mut device.rows), rows_in_windows(&steps, self.how));
+        self.account.count(Unit::Rows, 0, used);
+        self.stranded.add_several(rows.first_row, rows.count - used);
         self.longest[split] = self.longest[split].max(steps.len());
         if steps.len() >= self.how.window + self.how.horizon() {
             self.stretches[split].push((device.source, stretch, steps));
@@ -199,16 +272,19 @@ impl<'a> Loader<'a> {
         let (mut windows, horizon) = (Windows::new(self.how, is_by_class), self.how.horizon());
         let (mut stretches, mut counted) =
             (std::mem::take(&mut self.stretches[split as usize]), (0..stride).cycle());
+        let mut possible = 0;
         stretches.sort_by_key(|(source, ..)| source.device);
         for (source, stretch, steps) in stretches {
-            let ends = (0..steps.len() - horizon)
-                .filter(|end| steps[*end].ends_window && steps[end + horizon].is_measured);
+            let ends = window_ends(&steps, horizon).inspect(|_| possible += 1);
             windows.push(
                 source,
                 stretch,
                 ends.filter(|_| counted.next() == Some(0)).map(|end| (end, steps[end].label)),
             );
         }
+        let skipped = possible - windows.len() as u64;
+        self.account.count(Unit::Samples, skipped, 0);
+        self.account.leave_out(Unit::Samples, skipped, Reason::known("skipped by `stride`"), String::new);
         windows
     }
 

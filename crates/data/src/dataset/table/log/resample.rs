@@ -73,6 +73,11 @@ impl<'a> Resampler<'a> {
         ended
     }
 
+    /// Whether this step already has every reading of a row.
+    pub fn has_readings_of(&self, tick: i64, row: &Readings) -> bool {
+        self.read_at.iter().zip(&row.are_present).all(|(at, is_present)| !is_present || *at == Some(tick))
+    }
+
     fn has_targets_within(&self, steps: i64) -> bool {
         self.how
             .targets()
