@@ -35,7 +35,7 @@ pub struct PredictArgs {
     /// Seed of the sampling
     #[arg(long, value_name = "N", default_value_t = GenerateOptions::default().seed)]
     seed: u64,
-    /// Give each text to a language model as a user's chat message
+    /// Give each text to a language model as a user's chat message; the default for one that was trained on chats
     #[arg(long)]
     chat: bool,
     /// The folder of a pretrained model's base, if it has moved

@@ -46,7 +46,7 @@ fn only_hosts_that_run_the_model_get_its_weights() {
 #[test]
 fn messages_from_a_site_quote_no_text() {
     let project = Project::new(Family::Llama);
-    project.run("deploy check s.yml --local", &SITES, true, "site `west` has 10 training");
+    project.run("deploy check s.yml --local", &SITES, true, "site `west` has 11 training");
     for line in [r#"{"SECRET": 1}"#, "SECRET", r#"{"messages": [{"role": "tool", "content": "SECRET"}]}"#] {
         project.write("sites/west/pets.jsonl", line);
         let said = project.run(

@@ -58,7 +58,7 @@ fn documents_are_cut_into_rows() {
     project.write("chat.jsonl", format!("\u{feff}{chat}\r\n\r\n{chat}"));
     project.write("text.csv", "Id\tText\n1\t\"a cat\neats\"\n \n\t\n2\ta a a a a a a a a\n");
     for (sets, rows, tokens, predicted) in [
-        (&["data.test=notes.txt"][..], 12, 96, 84),
+        (&["data.test=notes.txt"][..], 13, 100, 87),
         (&["data.test=text.csv"], 3, 14, 11),
         (&["data.test=chat.jsonl"], 2, 14, 12),
         (&["data.train=chat.jsonl", "data.test=chat.jsonl", "data.assistant_only=true"], 2, 14, 4),

@@ -3,6 +3,7 @@
 //! whole: batches, orders and changes of images are named by shard and position, never by a sample's place in the
 //! whole set.
 
+use super::account::{Account, Unit};
 use super::dataset::table::TableSchema;
 use super::dataset::unit::Units;
 use super::dataset::{Average, DataSet, Names, Order, Samples, Windows};
@@ -39,6 +40,9 @@ pub struct Portion {
 struct Metadata {
     names: Names,
     table: Option<TableSchema>,
+    /// A model file records it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_chats: bool,
     /// Of the training, test and validation samples.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     units: Vec<Option<Units>>,
@@ -129,6 +133,7 @@ impl Portion {
         let metadata = Metadata {
             names,
             table: whole.table_schema().cloned(),
+            has_chats: whole.account().is_some_and(Account::has_chats),
             units,
             blocks: data.test.blocks.clone(),
             resize: whole.train.resize,
@@ -202,6 +207,11 @@ impl Portion {
             .into_iter()
             .chain(&mut data.validation)
             .for_each(|samples| samples.resize = metadata.resize);
+        if metadata.has_chats {
+            let mut account = Account::default();
+            account.count(Unit::Chats, 0, 0);
+            data = data.with_account(Some(account));
+        }
         if let Some(schema) = metadata.table {
             data = data.with_table(schema, Vec::new());
         }

@@ -36,6 +36,10 @@ impl documents::Tokenizer for Tokenizer {
         Ok((self.0.post_process(encoding, None, true)?.get_ids().to_vec(), is_truncated))
     }
 
+    fn spell(&self, ids: &[u32]) -> Result<String, Failure> {
+        self.0.decode(ids, false)
+    }
+
     fn decode(&self, ids: &[u32]) -> Result<String, Failure> {
         self.0.decode(ids, true)
     }

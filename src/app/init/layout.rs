@@ -66,7 +66,7 @@ impl Layout {
                 String::new()
             };
             return Err(Usage(format!(
-                "--model needs text or images, and `{given}` is read as a table{header}; name its one column of text with --data-option text=COLUMN"
+                "--model needs text or images, and `{given}` is read as a table{header}; name its one column of text with --data-option text=COLUMN, or a question and its answer with --data-option prompt=COLUMN and answer=COLUMN"
             )));
         }
         // Chats need no output, but damaged or missing ones are not recognised.

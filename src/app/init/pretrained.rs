@@ -43,8 +43,19 @@ pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptio
     }
     let ignored: Vec<&str> =
         options.label.iter().chain(&options.group).chain(&options.skip).map(String::as_str).collect();
-    let outline =
-        |path: &Path| documents::outline(path, &ignored, options.label.as_deref(), written("text="));
+    let outline = |path: &Path| {
+        let found = documents::outline(
+            path,
+            &ignored,
+            options.label.as_deref(),
+            written("text=").or(written("prompt=")),
+        )?;
+        Some(match written("prompt=") {
+            None => found,
+            Some(_) if options.label.is_none() => Outline::Chats,
+            Some(_) => Outline::Texts("text".to_owned()),
+        })
+    };
     let train = below.get("train").map_or(path, PathBuf::as_path);
     if train == path
         && below.len() > 1
@@ -70,12 +81,17 @@ fn base(options: &InitOptions, default: &str) -> String {
 impl Recipe {
     /// The options with which text is read.
     pub fn text_draft(layout: &Layout) -> Vec<(&'static str, String)> {
-        match &layout.kind {
-            Kind::Text(Text { outline: Outline::Chats, .. }) => {
-                vec![("assistant_only", noted(true, "the loss counts only the answers"))]
-            }
-            Kind::Text(Text { outline: Outline::Texts(field), .. }) => vec![("text", scalar(field))],
-            _ => Vec::new(),
+        let Kind::Text(text) = &layout.kind else { return Vec::new() };
+        let answers_only = ("assistant_only", noted(true, "the loss counts only the answers"));
+        match &text.outline {
+            Outline::Chats => vec![answers_only],
+            Outline::Pairs([prompt, answer]) => vec![
+                ("prompt", noted(scalar(prompt), "a pattern over the fields")),
+                ("answer", scalar(answer)),
+                answers_only,
+            ],
+            Outline::Texts(field) => vec![("text", scalar(field))],
+            Outline::Plain => Vec::new(),
         }
     }
 
@@ -88,7 +104,8 @@ impl Recipe {
     ) -> Result<Self, Usage> {
         let folders =
             text.sites.iter().map(PathBuf::as_path).chain(text.files.as_ref().map(|_| Path::new("")));
-        let sizes: Result<Vec<_>, _> = folders.map(|folder| documents::size(data, folder, tables)).collect();
+        let sizes: Result<Vec<_>, _> =
+            folders.clone().map(|folder| documents::size(data, folder, tables)).collect();
         let (records, bytes): (Vec<_>, Vec<_>) =
             sizes.map_err(|error| Usage(error.to_string()))?.into_iter().unzip();
         // Even a short note needs rows for each client and for the test.
@@ -105,6 +122,10 @@ impl Recipe {
         }
         let mut recipe = Self::for_language(clients, rows, &text.outline, options);
         recipe.dataset.extend(is_plain.then(|| ("length", noted(length, "tokens per row"))));
+        let mut prompts = folders.map(|folder| documents::shared_system(data, folder, tables));
+        let system =
+            prompts.next().flatten().filter(|first| prompts.all(|other| other.as_ref() == Some(first)));
+        recipe.dataset.extend(system.map(|text| ("system", noted(scalar(&text), "`predict` uses it too"))));
         Ok(recipe)
     }
 
@@ -129,7 +150,7 @@ impl Recipe {
     fn for_language(clients: usize, rows: usize, outline: &Outline, options: &InitOptions) -> Self {
         let epoch = rows.div_ceil(clients * BATCH);
         // Few chats are usually answers to be learned by heart, and averaging dilutes what only one client knows.
-        let is_few = *outline == Outline::Chats && epoch <= 20;
+        let is_few = matches!(outline, Outline::Chats | Outline::Pairs(_)) && epoch <= 20;
         let (steps, rate) = if is_few { (80, 0.001) } else { (epoch.clamp(10, 2000), 0.0003) };
         let rounds = if is_few { 20 } else { 10 };
         let limit = (rows > 10 * TEST_ROWS).then(|| ("limit_test", TEST_ROWS.to_string()));

@@ -113,7 +113,7 @@ fn dataset(
         [("target", &options.targets), ("forecast", &options.forecast), ("skip", &options.skip)]
     {
         let names: Vec<String> = names.iter().map(|name| scalar(name)).collect();
-        entries.extend((!names.is_empty() && !is_text).then(|| (key, format!("[{}]", names.join(", ")))));
+        entries.extend((!names.is_empty()).then(|| (key, format!("[{}]", names.join(", ")))));
     }
     entries.extend(options.anomalies.then(|| ("anomalies", "true".to_owned())));
     for (key, length) in [("horizon", &options.horizon), ("window", &options.window)] {
@@ -139,6 +139,10 @@ fn dataset(
             || Usage(format!("--data-option: expected KEY=VALUE, such as day_first=true, found `{option}`"));
         let (key, value) = option.split_once('=').filter(|_| !option.contains('\n')).ok_or_else(invalid)?;
         entries.retain(|(known, _)| *known != key);
+        if ["prompt", "answer", "system"].contains(&key) && !value.starts_with(['"', '\'']) {
+            entries.push((key, scalar(&value.replace("\\n", "\n"))));
+            continue;
+        }
         // A separator, a decimal mark or a pattern would be YAML syntax.
         let is_mark =
             matches!(value.as_bytes(), [byte] if !byte.is_ascii_alphanumeric()) || value.starts_with('*');

@@ -79,7 +79,7 @@ impl SavedModel {
         let prompts = fields.prompts(input, &encoder, chat, model.positions(), &mut warnings)?;
         warnings.iter().for_each(|warning| warn(warning));
         for prompt in prompts.into_iter().take_while(|_| go_on()) {
-            let stop = encoder.end_token().into_iter().collect();
+            let stop = encoder.stop_tokens();
             let how = Sampling { tokens, temperature, seed: derived(seed, rows.len() as u64), stop };
             let new = model.generate(&self.weights, &prompt.ids, how)?;
             rows.push((prompt.text, encoder.continuation(&prompt.ids, &new)?));

@@ -1,9 +1,11 @@
 //! The training and test documents of a scenario or a site.
 
+use super::account::{FieldLog, of_files};
 use super::files::{EXTENSIONS, Files};
 use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
+use crate::account::{Account, Unit};
 use crate::dataset::table::vocabulary::normalised;
 use crate::dataset::table::{Limits, Refusal};
 use crate::dataset::unit::RecordKeys;
@@ -15,6 +17,9 @@ use hcddl_domain::behaviour::Legacy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+/// A few symbols are unknown in any text.
+const UNKNOWN_PERCENT: usize = 5;
+
 /// Documents that were read, but not tokenised yet.
 pub struct Corpus {
     pub(super) train: Vec<Document>,
@@ -23,22 +28,27 @@ pub struct Corpus {
     files: Files,
     /// What was skipped within the files.
     skipped: Vec<String>,
+    fields: FieldLog,
+    account: Account,
 }
 
 impl Corpus {
     pub(super) fn open(train: &Path, test: Option<&Path>, options: &Options) -> Result<Self, OptionError> {
         let files = Files::find(train, test, options)?;
+        let account = of_files(train, test, &files);
+        let mut fields = FieldLog::default();
         let mut skipped = Vec::new();
         let mut read = |files: &[PathBuf]| -> Result<Vec<Document>, OptionError> {
             let mut documents = Vec::new();
             for file in files {
-                documents.extend(read::file(file, &options.fields(), &mut skipped)?);
+                documents.extend(read::file(file, &options.fields(), &mut skipped, &mut fields)?);
             }
             Ok(documents)
         };
         let (train_documents, test) = (read(&files.train)?, read(&files.test)?);
         skipped.dedup();
-        let corpus = Self { train: train_documents, test, options: options.clone(), files, skipped };
+        let corpus =
+            Self { train: train_documents, test, options: options.clone(), files, skipped, fields, account };
         corpus.check_labels()?;
         if options.isolates_records
             && matches!(corpus.train[..], [Document { content: Content::Plain(_), .. }])
@@ -125,6 +135,8 @@ impl Corpus {
             let message = format!("the number of classes is {}", classes.len());
             return Err(OptionError::new("label", message, "2 to 65536"));
         }
+        let mut account = self.account([&train, &test], encoder)?;
+        account.example = train.example(encoder, classes);
         let mut notes = self.notes([&train, &test], encoder);
         notes.extend(similar_classes(classes));
         let (train, test) = match self.test.is_empty() {
@@ -135,7 +147,33 @@ impl Corpus {
             if is_labelled { Output::Classes(classes.len()) } else { Output::Tags(encoder.vocabulary) };
         let shape =
             DataShape { input: Input::Token { vocabulary: encoder.vocabulary + 1 }, sequence: true, output };
-        Ok(DataSet { train, test, notes, ..super::empty_set(shape, classes) })
+        Ok(DataSet { train, test, notes, ..super::empty_set(shape, classes) }.with_account(Some(account)))
+    }
+
+    fn account(&self, splits: [&Rows; 2], encoder: &Encoder) -> Result<Account, OptionError> {
+        let (mut account, mut fields) = (self.account.clone(), self.fields.clone());
+        for document in self.documents().filter(|_| !self.options.behaviour.has(Legacy::LossyReaders)) {
+            if let Content::Chat(chat) = &document.content {
+                encoder.check_rendering(chat, &document.place, &mut fields)?;
+            }
+        }
+        fields.enter(&mut account, &self.options);
+        for rows in splits {
+            account.add(&rows.account, None);
+            account.count(Unit::Tokens, 0, rows.token_count() as u64);
+        }
+        Ok(account)
+    }
+
+    /// The system prompt that all training chats have.
+    pub(super) fn shared_system(&self) -> Option<&str> {
+        let mut prompts = self.train.iter().map(|document| match &document.content {
+            Content::Chat(chat) if chat.messages[0]["role"] == "system" => {
+                chat.messages[0]["content"].as_str()
+            }
+            _ => None,
+        });
+        prompts.next()?.filter(|first| self.train.len() > 1 && prompts.all(|other| other == Some(first)))
     }
 
     fn rows(
@@ -194,7 +232,13 @@ impl Corpus {
         let is_labelled = options.label.is_some();
         let has_unused_labels =
             options.label.is_none() && self.documents().any(|document| document.label.is_some());
+        let unknown =
+            encoder.unknown_token.map_or(0, |id| 100 * train.count_of(id) / train.token_count().max(1));
+        let has_chats = self.documents().any(|document| matches!(document.content, Content::Chat(_)));
         let notes = [
+            (unknown >= UNKNOWN_PERCENT).then(|| format!("{unknown} % of the tokens are unknown to the model; choose one that was trained on this language")),
+            (options.system.is_none() && self.shared_system().is_some()).then(|| "all chats have the same system prompt; write it as `dataset.system`, so that `predict` uses it too".to_owned()),
+            (options.system.is_some() && !has_chats).then(|| "`dataset.system` has no effect on training: there are no chats".to_owned()),
             (truncated > 0 && !is_labelled).then(|| {
                 let length = options.length.unwrap_or(encoder.positions);
                 format!("{truncated} of {all} chats are truncated to {length} tokens (`dataset.length`); the longest has {longest}")

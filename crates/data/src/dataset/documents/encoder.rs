@@ -1,5 +1,7 @@
 //! A model's tokenizer and chat template.
 
+mod rendering;
+
 use super::read::Place;
 use super::tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
 use super::{Chat, LENGTH, TEXT_MODEL, TextModel, refusal};
@@ -13,6 +15,7 @@ const WORKING_BYTES: u64 = 200;
 /// A cut is tested with this many characters on each side.
 const CONTEXT_CHARS: usize = 64;
 const CUTS_TRIED: usize = 16;
+const EXCERPT_TOKENS: usize = 40;
 
 /// Turns text into token ids and back.
 pub struct Encoder {
@@ -24,6 +27,7 @@ pub struct Encoder {
     /// The most tokens in a row.
     pub(super) positions: usize,
     end_token: Option<u32>,
+    pub(super) unknown_token: Option<u32>,
     /// Whether errors leave out what the template says, since it may quote a message.
     is_redacting: bool,
 }
@@ -56,7 +60,10 @@ impl Encoder {
         });
         let named = model.special_tokens.get("eos_token").and_then(|token| tokenizer.id(token));
         let end_token = named.or(model.end_token).filter(|id| (*id as usize) < model.vocabulary);
+        // `unk_token` would not do: GPT-2 gives that name to its end token.
+        let unknown_token = ["[UNK]", "<unk>"].into_iter().find_map(|token| tokenizer.id(token));
         Ok(Self {
+            unknown_token,
             tokenizer,
             template,
             has_template,
@@ -101,6 +108,16 @@ impl Encoder {
         // Decoded alone, the first token may lose its leading space.
         let whole = decode(&[prompt, new].concat())?;
         whole.strip_prefix(&decode(prompt)?).map_or_else(|| decode(new), |rest| Ok(rest.to_owned()))
+    }
+
+    /// The beginning and the end of some tokens, on one line.
+    pub(super) fn excerpt(&self, ids: &[u32]) -> String {
+        let spell = |ids| self.tokenizer.spell(ids).unwrap_or_default().replace('\n', "\\n");
+        let text = match ids.len().checked_sub(EXCERPT_TOKENS).filter(|end| *end > EXCERPT_TOKENS) {
+            Some(end) => format!("{} .. {}", spell(&ids[..EXCERPT_TOKENS]), spell(&ids[end..])),
+            None => spell(ids),
+        };
+        text.replace(char::is_control, " ")
     }
 
     fn encode(&self, text: &str, adds_special: bool) -> Result<Tokens, OptionError> {
@@ -165,7 +182,7 @@ impl Encoder {
         place: &Place,
         call: impl FnOnce(&dyn ChatTemplate) -> Result<T, TemplateError>,
     ) -> Result<T, OptionError> {
-        let hint = "use an instruction-tuned model, put a chat_template.jinja into the model's folder, or use plain text";
+        let hint = "use an instruction-tuned model, name a chat_template.jinja in `model.chat_template`, or use plain text";
         let template =
             self.template.as_deref().map_err(|why| place.error(&format!("is a chat, but {why}"), hint))?;
         call(template).map_err(|error| {

@@ -1,11 +1,13 @@
 //! New text for a trained model: each line of a text file, or each record.
 
+use super::account::FieldLog;
 use super::read::{self, Content, Document, Place};
 use super::rows::Rows;
-use super::{Chat, Encoder, Options};
+use super::{Chat, Encoder, Options, pattern};
 use crate::dataset::raw::Inputs;
+use crate::dataset::table::ModelNeeds;
 use crate::dataset::table::cell::NO_BREAK;
-use hcddl_domain::behaviour::Behaviour;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -16,6 +18,17 @@ use std::path::Path;
 pub struct Fields {
     pub(super) text: String,
     pub(super) label: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) prompt: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) answer: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) system: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) skip: Vec<String>,
+    /// The model was trained on chats, so a new text is a user's message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_chat: bool,
     /// New text needs no group.
     #[serde(skip)]
     pub(super) group: Option<String>,
@@ -48,20 +61,43 @@ fn shown(content: &Content) -> String {
 }
 
 impl Fields {
-    pub(in crate::dataset) fn of(choice: &Choice) -> Option<Self> {
+    /// Private sites do not say whether they have chats, so the options count too.
+    pub(in crate::dataset) fn of(choice: &Choice, has_chats: bool) -> Option<Self> {
         let mut choice = choice.clone();
-        choice.options.retain(|key, _| ["text", "label", "length", "assistant_only"].contains(&key.as_str()));
-        Options::from_choice(&choice).ok().map(|options| options.fields())
+        let is_former = ModelNeeds::take(&mut choice).behaviour.has(Legacy::LossyReaders);
+        let stored = ["text", "prompt", "answer", "system", "skip", "label", "length", "assistant_only"];
+        choice.options.retain(|key, _| stored.contains(&key.as_str()));
+        let fields = Options::from_choice(&choice).ok()?.fields();
+        let is_chat =
+            has_chats || fields.assistant_only || fields.answer.is_some() || fields.system.is_some();
+        Some(Self { is_chat: is_chat && !is_former, ..fields })
+    }
+
+    /// A line of text stands for the one field of a pattern.
+    pub(super) fn in_pattern(&self, line: &str) -> String {
+        let single = self.prompt.as_deref().filter(|prompt| pattern::fields(prompt).count() == 1);
+        single
+            .and_then(|prompt| pattern::fill::<()>(prompt, |_| Ok(line.to_owned())).ok())
+            .unwrap_or_else(|| line.to_owned())
+    }
+
+    fn question(&self, text: &str) -> Chat {
+        let system = self.system.iter().map(|text| json!({"role": "system", "content": text}));
+        Chat {
+            is_completion: self.is_chat,
+            ..Chat::new(system.chain([json!({"role": "user", "content": text})]).collect())
+        }
     }
 
     fn documents(&self, path: &Path, notes: &mut Vec<String>) -> Result<Vec<Document>, OptionError> {
-        let documents = read::file(path, &Self { is_input: true, ..self.clone() }, notes)?;
+        let documents =
+            read::file(path, &Self { is_input: true, ..self.clone() }, notes, &mut FieldLog::default())?;
         let [Document { content: Content::Plain(text), place, .. }] = &documents[..] else {
             return Ok(documents);
         };
         let lines = text.lines().zip(1..).filter(|(text, _)| !text.trim().is_empty());
         let document = |(text, line): (&str, u64)| Document {
-            content: Content::Text(text.to_owned()),
+            content: Content::Text(self.in_pattern(text)),
             group: None,
             label: None,
             place: Place { line, ..place.clone() },
@@ -116,8 +152,8 @@ impl Fields {
                     chat.messages.pop_if(|last| last["role"] == "assistant");
                     encoder.chat(chat, true, &place)?
                 }
-                Content::Text(text) if is_chat => {
-                    encoder.chat(&Chat::new(vec![json!({"role": "user", "content": text})]), true, &place)?
+                Content::Text(text) if is_chat || self.is_chat => {
+                    encoder.chat(&self.question(text), true, &place)?
                 }
                 Content::Plain(text) | Content::Text(text) => encoder.ids(text, true)?,
             };

@@ -3,11 +3,13 @@
 //! A stored token is its id plus 1, because batches pad with 0. For next-token prediction, a token's tag is 1 if the loss
 //! counts it and 0 otherwise: the targets are the tokens themselves, and their ids need not fit a tag's 16 bits.
 
+mod account;
 mod corpus;
 mod encoder;
 mod files;
 mod inputs;
 mod outline;
+mod pattern;
 mod read;
 mod record;
 mod rows;
@@ -17,7 +19,7 @@ mod tokenizer;
 pub use corpus::Corpus;
 pub use encoder::Encoder;
 pub use inputs::{Fields, Prompt};
-pub use outline::{Outline, field_names, has_no_records, outline, size};
+pub use outline::{Outline, field_names, has_no_records, outline, shared_system, size};
 pub(crate) use rows::empty_set;
 pub use text_model::TextModel;
 pub use tokenizer::{
@@ -62,6 +64,15 @@ pub(crate) struct Options {
     length: Option<usize>,
     /// The field or column with the text.
     text: String,
+    /// The field with the user's message, or a pattern over fields such as `"{question}\n{choices}"`. `{a.b}` and `{a.0}` reach
+    /// into a field, and a list gives a line for each item. Default: recognised, for Alpaca and similar layouts.
+    prompt: Option<String>,
+    /// Likewise, the assistant's answer.
+    answer: Option<String>,
+    /// The system prompt of each chat that has none, in training and in `predict`.
+    system: Option<String>,
+    /// Fields to leave out.
+    skip: Vec<String>,
     /// The field or column with the class. Without it, a language model predicts the next token. Default for encoders: `label`.
     label: Option<String>,
     /// The class names, in the order of the model's outputs. Default: all labels, sorted.
@@ -88,6 +99,10 @@ impl Default for Options {
             test_fraction: None,
             length: None,
             text: "text".to_owned(),
+            prompt: None,
+            answer: None,
+            system: None,
+            skip: Vec::new(),
             label: None,
             classes: None,
             assistant_only: false,
@@ -122,6 +137,24 @@ impl Options {
             let are_distinct = classes.iter().collect::<BTreeSet<_>>().len() == classes.len();
             OptionError::check(are_distinct, "classes", classes.join(", "), "different names")?;
         }
+        for (key, text) in [("prompt", &options.prompt), ("answer", &options.answer)] {
+            let text = text.as_deref().unwrap_or_default();
+            OptionError::check(
+                pattern::fields(text).next().is_some(),
+                key,
+                text.escape_debug(),
+                "a field, or a text with fields in braces; a brace itself is doubled",
+            )?;
+        }
+        if options.answer.is_some() != (options.prompt.is_some() && options.label.is_none())
+            || options.prompt.is_some() && options.text != "text"
+        {
+            return Err(refusal(
+                "prompt",
+                "`prompt` goes with either `answer` or `label`, and replaces `text`",
+                "set one of these pairs",
+            ));
+        }
         Ok(options)
     }
 
@@ -141,6 +174,11 @@ impl Options {
     fn fields(&self) -> Fields {
         Fields {
             text: self.text.clone(),
+            prompt: self.prompt.clone(),
+            answer: self.answer.clone(),
+            system: self.system.clone(),
+            skip: self.skip.clone(),
+            is_chat: false,
             label: self.label.clone(),
             group: self.group.clone(),
             length: self.length(),

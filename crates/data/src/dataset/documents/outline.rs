@@ -22,6 +22,8 @@ pub enum Outline {
     Chats,
     /// Records whose only input is the text in this field.
     Texts(String),
+    /// Records for these values of `prompt` and `answer`.
+    Pairs([String; 2]),
 }
 
 /// What a file or a folder holds, apart from the `ignored` fields; `None` for anything else, such as a table. `field` is
@@ -51,6 +53,9 @@ pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option
     if let Some(label) = label {
         field_names(file, Some(label)).ok()?.iter().find(|name| name.eq_ignore_ascii_case(label))?;
     }
+    if let Some(patterns) = pair(&records).filter(|_| !is_labelled) {
+        return Some(Outline::Pairs(patterns));
+    }
     if records.iter().any(has_chat) && !is_labelled {
         return Some(Outline::Chats);
     }
@@ -61,6 +66,35 @@ pub fn outline(path: &Path, ignored: &[&str], label: Option<&str>, field: Option
     // Text without a name is no index: the first row is a title.
     (is_free_text(&records, name) && (named.is_some() || !has_unnamed_text(&records)))
         .then(|| Outline::Texts(name.clone()))
+}
+
+/// A proposal for `prompt` and `answer` from the names of the fields, where the reader's own layouts fall short.
+fn pair(records: &[Map<String, Value>]) -> Option<[String; 2]> {
+    let find = |name: &str| {
+        records[0].keys().find(|key| {
+            key.eq_ignore_ascii_case(name) && records.iter().all(|record| record.contains_key(*key))
+        })
+    };
+    let answer = ["answer", "output", "response", "completion", "solution"].into_iter().find_map(find)?;
+    let asked = Vec::from_iter(
+        ["instruction", "prompt", "question", "query", "problem", "input", "context", "passage"]
+            .into_iter()
+            .filter_map(find),
+    );
+    let choices = ["choices", "options"].into_iter().find_map(find);
+    let is_new = choices.is_some() || !has_chat(&records[0]) && find("text").is_none();
+    let prompt = Vec::from_iter(asked.iter().chain(&choices).map(|name| format!("{{{name}}}"))).join("\n\n");
+    (is_new && asked.iter().any(|name| is_free_text(records, name))).then(|| [prompt, answer.clone()])
+}
+
+/// The system prompt that all chats have. The arguments are those of [`size`].
+pub fn shared_system(data: &Choice, folder: &Path, tables: &dyn Tables) -> Option<String> {
+    corpus(data, folder, tables).ok()?.shared_system().map(str::to_owned)
+}
+
+fn corpus(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<Corpus, OptionError> {
+    let (_, own, _) = crate::options::taken::<DataSet, DataOptions>(data, tables)?;
+    Corpus::of_site(folder, &Options::from_choice(&own)?, None)
 }
 
 /// The names of the fields in a file's first record. The name of a `known` one helps to find the header.
@@ -110,8 +144,7 @@ fn has_unnamed_text(records: &[Map<String, Value>]) -> bool {
 /// # Errors
 /// An option or a record is wrong.
 pub fn size(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<(usize, usize), OptionError> {
-    let (_, own, _) = crate::options::taken::<DataSet, DataOptions>(data, tables)?;
-    let documents = Corpus::of_site(folder, &Options::from_choice(&own)?, None)?.train;
+    let documents = corpus(data, folder, tables)?.train;
     let bytes = |content: &Content| match content {
         Content::Plain(text) | Content::Text(text) => text.len(),
         Content::Chat(chat) => {
@@ -121,7 +154,7 @@ pub fn size(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<(usize,
     Ok((documents.len(), documents.iter().map(|document| bytes(&document.content)).sum()))
 }
 
-fn is_identifier(name: &str) -> bool {
+pub(super) fn is_identifier(name: &str) -> bool {
     ["", "id", "idx", "index", "unnamed: 0", "__index_level_0__"].contains(&name.to_lowercase().as_str())
 }
 

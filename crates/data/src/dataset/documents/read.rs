@@ -1,7 +1,8 @@
 //! Reads documents from files. Errors name the file and line, and never quote the text: they may leave a site.
 
+use super::account::FieldLog;
 use super::record::{document, known_names};
-use super::{Chat, Fields, refusal};
+use super::{Chat, Fields, pattern, refusal};
 use crate::dataset::files::{read_text, unpacked_name, wrong};
 use crate::dataset::images::name;
 use crate::dataset::table::format::{Damage, Sought, objects};
@@ -76,13 +77,17 @@ pub(super) struct Place {
 }
 
 impl Place {
+    fn unit(&self) -> &'static str {
+        if matches!(Format::of(&self.file), Some(Format::Json | Format::Binary)) { "record" } else { "line" }
+    }
+
+    /// Without the file's folder.
+    pub fn short(&self) -> String {
+        format!("{} {} of {}", self.unit(), self.line, crate::dataset::readers::quoted(&name(&self.file)))
+    }
+
     pub fn error(&self, problem: &str, hint: &str) -> OptionError {
-        let unit = if matches!(Format::of(&self.file), Some(Format::Json | Format::Binary)) {
-            "record"
-        } else {
-            "line"
-        };
-        refusal("", format!("{unit} {} of `{}` {problem}", self.line, self.file.display()), hint)
+        refusal("", format!("{} {} of `{}` {problem}", self.unit(), self.line, self.file.display()), hint)
     }
 }
 
@@ -91,6 +96,7 @@ pub(super) fn file(
     path: &Path,
     fields: &Fields,
     notes: &mut Vec<String>,
+    log: &mut FieldLog,
 ) -> Result<Vec<Document>, OptionError> {
     let mut documents = Vec::new();
     match Format::of(path).unwrap_or(Format::Plain) {
@@ -99,9 +105,11 @@ pub(super) fn file(
             let own = [Some(&*fields.text), fields.label.as_deref(), fields.group.as_deref()];
             let skipped = records(
                 path,
-                own.into_iter().flatten(),
+                own.into_iter()
+                    .flatten()
+                    .chain(fields.prompt.iter().flat_map(|prompt| pattern::fields(prompt))),
                 fields.behaviour.has(Legacy::VerbatimRecords),
-                &mut |object, place| document(object, place, fields).map(|one| documents.push(one)),
+                &mut |object, place| document(object, place, fields, log).map(|one| documents.push(one)),
             )?;
             notes.extend(skipped.into_iter().map(|note| format!("`{}`: {note}", name(path))));
         }
@@ -115,7 +123,9 @@ fn plain(path: &Path, fields: &Fields) -> Result<Option<Document>, OptionError> 
     if text.contains('\0') {
         return Err(wrong(path, "is a binary file", "text in UTF-8"));
     }
-    if serde_json::from_str(first).is_ok_and(|object| document(object, place.clone(), fields).is_ok()) {
+    if serde_json::from_str(first)
+        .is_ok_and(|object| document(object, place.clone(), fields, &mut FieldLog::default()).is_ok())
+    {
         return Err(place.error("is a JSON record", "give a JSON Lines file the extension .jsonl"));
     }
     Ok(Some(Document { content: Content::Plain(text), label: None, group: None, place }))

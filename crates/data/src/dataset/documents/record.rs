@@ -1,13 +1,16 @@
 //! What a record holds: a text, or a chat in one of the common layouts.
 
+use super::account::{FieldLog, UNREAD};
 use super::read::{Content, Document, Place};
-use super::{Chat, Fields};
+use super::{Chat, Fields, pattern};
+use crate::account::Reason;
 use crate::dataset::table::cell::NO_BREAK;
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
 use serde_json::{Map, Value, json};
 
-/// The fields of a question and its answer: Alpaca's, Dolly's, TRL's and the plain ones.
+/// The fields of a question and its answer: Alpaca's, Dolly's, TRL's and the plain ones. Any other layout is named by
+/// `prompt` and `answer`.
 const PAIRS: [[&str; 2]; 5] = [
     ["instruction", "output"],
     ["instruction", "response"],
@@ -20,6 +23,7 @@ const LISTS: [&str; 3] = ["messages", "conversations", "conversation"];
 struct Record<'a> {
     fields: Map<String, Value>,
     place: &'a Place,
+    log: &'a mut FieldLog,
 }
 
 fn has(fields: &Map<String, Value>, name: &str) -> bool {
@@ -43,15 +47,28 @@ pub(super) fn document(
     object: Map<String, Value>,
     place: Place,
     fields: &Fields,
+    log: &mut FieldLog,
 ) -> Result<Document, OptionError> {
-    let mut record = Record { fields: object, place: &place };
+    object.keys().for_each(|name| log.find(name));
+    let mut record = Record { fields: object, place: &place, log };
+    for name in fields.skip.iter().filter(|name| record.fields.remove(*name).is_some()) {
+        record.log.lose(name, UNREAD, &place);
+    }
+    let named = record.named(fields)?;
     let label = record.take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
     let group = fields.group.as_deref().and_then(|name| record.take(name)).as_ref().and_then(class_name);
     let [label, group] = [label, group].map(|name| match name {
         Some(name) if !fields.behaviour.has(Legacy::LossyReaders) => Some(name.replace(NO_BREAK, " ")),
         name => name,
     });
-    let content = record.content(fields)?;
+    let content = named.map_or_else(|| record.content(fields), Ok)?;
+    // In a table of mixed layouts, each record has the others' fields empty.
+    for (name, _) in record.fields.iter().filter(|(_, value)| !value.is_null() && *value != "") {
+        record.log.lose(name, UNREAD, &place);
+    }
+    if label.is_some() && fields.label.is_none() {
+        log.lose("label", Reason::known("of labels, which a language model does not learn"), &place);
+    }
     Ok(Document { content, label, group, place })
 }
 
@@ -100,10 +117,66 @@ impl Record<'_> {
         }
     }
 
+    /// The value at a path such as `answers.text.0`.
+    fn at(&self, path: &str) -> Option<&Value> {
+        let (name, rest) = path.split_once('.').unwrap_or((path, ""));
+        self.fields
+            .get(path)
+            .or_else(|| self.fields.get(name)?.pointer(&format!("/{}", rest.replace('.', "/"))))
+    }
+
+    /// What `prompt` and `answer` make of the record, if they are set.
+    fn named(&mut self, fields: &Fields) -> Result<Option<Content>, OptionError> {
+        let Some(prompt) = &fields.prompt else { return Ok(None) };
+        if let Some(Value::String(text)) = self.fields.get("messages").filter(|_| fields.is_input) {
+            return Ok(Some(Content::Text(fields.in_pattern(text))));
+        }
+        let fill = |key: &str, text: &str| {
+            pattern::fill(text, |path| {
+                let missing = || {
+                    self.place.error(
+                        &format!("has no field `{path}`"),
+                        &format!("add it, or correct `dataset.{key}`"),
+                    )
+                };
+                self.at(path).map(pattern::spelled).ok_or_else(missing)
+            })
+        };
+        let asked = match fill("prompt", prompt) {
+            Err(_) if fields.is_input && has(&self.fields, "messages") => return Ok(None),
+            asked => asked?,
+        };
+        let answer = fields
+            .answer
+            .as_ref()
+            .filter(|_| !fields.is_input)
+            .map(|answer| fill("answer", answer))
+            .transpose()?;
+        let paths = fields.answer.iter().chain([prompt]).flat_map(|text| pattern::fields(text));
+        for path in paths.filter(|path| fields.group.as_deref() != Some(path)) {
+            self.fields.remove(path).or_else(|| self.fields.remove(path.split_once('.')?.0));
+        }
+        if fields.answer.is_none() {
+            return Ok(Some(Content::Text(asked)));
+        }
+        let turns = [("user", asked)]
+            .into_iter()
+            .chain(answer.filter(|text| !text.is_empty()).map(|text| ("assistant", text)));
+        let mut chat = Chat {
+            is_completion: true,
+            ..Chat::new(turns.map(|(role, text)| json!({"role": role, "content": text})).collect())
+        };
+        self.add_context(&mut chat, fields)?;
+        Ok(Some(Content::Chat(chat)))
+    }
+
     fn content(&mut self, fields: &Fields) -> Result<Content, OptionError> {
         // Alpaca has its records as `text` too, in which no answer can be told apart.
         let prefers_chat = fields.assistant_only && fields.text == "text" && has_chat(&self.fields);
-        let own = self.take(&fields.text).filter(|text| !(prefers_chat && text.is_string()));
+        let mut own = self.take(&fields.text);
+        if own.take_if(|text| prefers_chat && text.is_string()).is_some() {
+            self.log.lose("text", Reason::known("with the same chat as one text"), self.place);
+        }
         let own = own.or_else(|| LISTS.into_iter().find_map(|name| self.take(name)));
         let question =
             || PAIRS.into_iter().find(|[question, _]| fields.is_input && has(&self.fields, question));
@@ -118,14 +191,14 @@ impl Record<'_> {
             (None, Some(pair)) => self.exchange(pair)?,
             (None, None) => {
                 let problem = format!("has no field `{}` or `messages`", fields.text);
-                let hint = "name the field with the text in `dataset.text`; a chat may also be `conversations`, `instruction` with `output`, or `prompt` with `completion`";
+                let hint = "name the field with the text in `dataset.text`; name those of a question and its answer in `dataset.prompt` and `dataset.answer`";
                 return Err(self.place.error(&problem, hint));
             }
         };
         if fields.behaviour.has(Legacy::VerbatimRecords) {
             chat.variables.clear();
         } else {
-            self.add_context(&mut chat)?;
+            self.add_context(&mut chat, fields)?;
         }
         Ok(Content::Chat(chat))
     }
@@ -159,8 +232,10 @@ impl Record<'_> {
         let turns = history.iter().flat_map(|pair| ["user", "assistant"].into_iter().zip(pair));
         let mut chat = Chat::new(turns.map(|(role, text)| json!({"role": role, "content": text})).collect());
         let mut asked = self.take(question).unwrap_or_default();
-        for more in ["input", "context"].into_iter().filter_map(|name| self.optional(name)) {
-            if !asked.is_array() {
+        for name in ["input", "context"] {
+            if !asked.is_array()
+                && let Some(more) = self.optional(name)
+            {
                 asked = format!("{}\n\n{}", text_of(&asked), text_of(&more)).into();
             }
         }
@@ -178,8 +253,10 @@ impl Record<'_> {
         Ok(chat)
     }
 
-    fn add_context(&mut self, chat: &mut Chat) -> Result<(), OptionError> {
-        if let Some(system) = self.optional("system").filter(|_| chat.messages[0]["role"] != "system") {
+    fn add_context(&mut self, chat: &mut Chat, fields: &Fields) -> Result<(), OptionError> {
+        if chat.messages[0]["role"] != "system"
+            && let Some(system) = self.optional("system").or_else(|| fields.system.clone().map(Value::from))
+        {
             chat.messages.insert(0, json!({"role": "system", "content": text_of(&system)}));
         }
         for name in ["tools", "documents"] {

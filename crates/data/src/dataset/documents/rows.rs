@@ -2,6 +2,7 @@
 
 use super::read::{Content, Document};
 use super::{Encoder, Options};
+use crate::account::{Account, Reason, Unit};
 use crate::dataset::{DataSet, Features, Labels, Samples};
 use crate::shape::{DataShape, Output};
 use hcddl_domain::OptionError;
@@ -25,11 +26,50 @@ pub(super) struct Rows {
     pub split: usize,
     /// Documents that gave no row.
     pub skipped: usize,
+    pub account: Account,
 }
+
+const TRUNCATED: Reason = Reason::known("beyond `dataset.length`");
+const UNPREDICTED: Reason = Reason::known("with nothing to predict");
 
 impl Rows {
     pub fn record_count(&self) -> u32 {
         self.records.last().map_or(0, |last| last + 1)
+    }
+
+    pub fn token_count(&self) -> usize {
+        self.tokens.len()
+    }
+
+    pub fn count_of(&self, id: u32) -> usize {
+        self.tokens.iter().filter(|token| **token == id + 1).count()
+    }
+
+    /// The first row, with its learned part marked.
+    pub fn example(&self, encoder: &Encoder, classes: &[String]) -> Option<String> {
+        let ids = Vec::from_iter(self.tokens[..*self.ends.first()? as usize].iter().map(|token| token - 1));
+        if let Some(class) = classes.get(usize::from(self.labels[0])) {
+            return Some(format!("{} «{}»", encoder.excerpt(&ids), hcddl_domain::text::in_line(class)));
+        }
+        let mut rest = &ids[..];
+        let runs = self.labels[..ids.len()].chunk_by(|a, b| a == b).take(4).map(|tags| {
+            let text = encoder.excerpt(rest.split_off(..tags.len()).unwrap_or_default());
+            if tags[0] == 1 { format!("«{text}»") } else { text }
+        });
+        let text: String = runs.collect();
+        Some(text + if rest.is_empty() { "" } else { " .." })
+    }
+
+    fn lose(&mut self, tokens: usize, reason: Reason, document: &Document) {
+        self.account.leave_out(Unit::Tokens, tokens as u64, reason, || document.place.short());
+    }
+
+    /// Enters a document with so many tokens, once its rows were added.
+    fn enter(&mut self, document: &Document, tokens: usize, has_rows: bool) {
+        let unit = if matches!(document.content, Content::Chat(_)) { Unit::Chats } else { Unit::Records };
+        self.account.count(Unit::Tokens, tokens as u64, 0);
+        self.account.count(unit, 1, has_rows.into());
+        self.account.leave_out(unit, (!has_rows).into(), UNPREDICTED, || document.place.short());
     }
 
     fn push(&mut self, ids: impl Iterator<Item = u32>, record: u32) {
@@ -55,6 +95,12 @@ impl Rows {
             return Err(document.place.error("has no text to classify", "remove the line"));
         }
         self.truncated += usize::from(is_truncated || ids.len() > length);
+        let found = match &document.content {
+            Content::Plain(text) | Content::Text(text) if is_truncated => encoder.ids(text, true)?.len(),
+            _ => ids.len(),
+        };
+        self.lose(found.saturating_sub(length), TRUNCATED, document);
+        self.enter(document, found, true);
         ids.truncate(length);
         self.push(ids.into_iter(), self.record_count());
         self.labels.push(class);
@@ -71,6 +117,10 @@ impl Rows {
         let (first, is_plain) = (self.record_count(), matches!(document.content, Content::Plain(_)));
         let (mut tokens, length) =
             (tokens(document, encoder, options)?, options.length_of(&document.content, encoder));
+        let found = tokens.len();
+        if is_plain && options.behaviour.has(Legacy::LossyReaders) {
+            tokens.truncate((found / length).max(1) * length);
+        }
         if tokens.len() > length && !is_plain {
             self.longest = self.longest.max(tokens.len());
             // The rest of a chat would be an answer without its question.
@@ -83,14 +133,18 @@ impl Rows {
                 self.split += 1;
             }
         }
+        self.lose(found - tokens.len(), TRUNCATED, document);
         for row in tokens.chunks(length) {
             // Nothing precedes a row's first token, so it is never predicted.
             let tags = row[1..].iter().map(|(_, counts)| u16::from(*counts));
             if tags.clone().any(|tag| tag == 1) {
                 self.push(row.iter().map(|(id, _)| *id), if is_plain { self.record_count() } else { first });
                 self.labels.extend([0].into_iter().chain(tags));
+            } else {
+                self.lose(row.len(), UNPREDICTED, document);
             }
         }
+        self.enter(document, found, self.record_count() > first);
         self.skipped += usize::from(self.record_count() == first);
         Ok(())
     }
@@ -108,7 +162,7 @@ fn tokens(
     encoder: &Encoder,
     options: &Options,
 ) -> Result<Vec<(u32, bool)>, OptionError> {
-    let (place, length) = (&document.place, options.length_of(&document.content, encoder));
+    let place = &document.place;
     let ids = match &document.content {
         Content::Chat(chat) if options.assistant_only => return encoder.attributed(chat, place),
         Content::Chat(chat) => encoder.chat(chat, false, place)?,
@@ -119,11 +173,7 @@ fn tokens(
             ids.extend(encoder.end_token().filter(|end| ids.last() != Some(end)));
             ids
         }
-        Content::Plain(text) => {
-            let mut ids = encoder.long(text)?;
-            ids.truncate((ids.len() / length).max(1) * length);
-            ids
-        }
+        Content::Plain(text) => encoder.long(text)?,
     };
     Ok(ids.into_iter().map(|id| (id, true)).collect())
 }

@@ -39,11 +39,14 @@ pub trait Tokenizer: Send + Sync {
     fn encode(&self, text: &str, adds_special: bool) -> Result<Tokens, Failure>;
     /// The ids of the first `length` tokens with the special tokens around them, and whether the text had more.
     fn truncated(&self, text: &str, length: usize) -> Result<(Vec<u32>, bool), Failure>;
+    /// With special tokens.
+    fn spell(&self, ids: &[u32]) -> Result<String, Failure>;
     /// Leaves out special tokens.
     fn decode(&self, ids: &[u32]) -> Result<String, Failure>;
 }
 
 /// What a template renders.
+#[derive(Clone)]
 pub struct Chat {
     /// Each has a `role` and a `content`.
     pub messages: Vec<Value>,

@@ -148,7 +148,10 @@ impl Signature {
             {
                 return None;
             }
-            (_, documents::NAME, Features::Tokens(_)) => Preprocessing::Documents(Fields::of(choice)?),
+            (_, documents::NAME, Features::Tokens(_)) => Preprocessing::Documents(Fields::of(
+                choice,
+                data.account().is_some_and(super::Account::has_chats),
+            )?),
             (_, "conllu" | "ud_english_ewt", _) => Preprocessing::Words,
             (_, "text" | "tinyshakespeare", _) => Preprocessing::Characters {
                 window: Some(number("window").map_or(super::text::WINDOW, |n| n as usize)),
