@@ -4,6 +4,7 @@
 use super::files::CONFIG;
 use super::refusal;
 use hcddl_domain::{Choice, OptionError};
+use hcddl_learn::data::documents::TextModel;
 use hcddl_learn::safetensors::{self, DESCRIPTION, PEFT_PREFIX};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ const HEADS: [&str; 5] = ["classifier.", "pre_classifier.", "score.", "fc.", "be
 
 pub(super) fn adopt(model: &mut Choice, init_from: &mut Option<PathBuf>) -> Result<(), OptionError> {
     rename(&mut model.options, "quantize", "quantise");
+    read_template(model)?;
     if let Some(Value::Object(lora)) = model.options.get_mut("lora") {
         own_names(lora)?;
     }
@@ -64,7 +66,42 @@ pub(super) fn adopt(model: &mut Choice, init_from: &mut Option<PathBuf>) -> Resu
     if path.ends_with("model.safetensors") && !path.exists() {
         path.set_file_name(ADAPTER_WEIGHTS);
     }
-    if path.ends_with(ADAPTER_WEIGHTS) { take_options(model, path) } else { Ok(()) }
+    if !path.ends_with(ADAPTER_WEIGHTS) {
+        return Ok(());
+    }
+    take_options(model, path)?;
+    take_tokenizer(model, path);
+    read_template(model)
+}
+
+/// An adapter was trained with the tokenizer and the template beside it. A stored run has made its choice.
+fn take_tokenizer(model: &mut Choice, weights: &Path) {
+    let [tokenizer, _, template] = TextModel::FILES.map(|name| weights.with_file_name(name));
+    if model.options.get("checksum").is_some_and(Value::is_string) {
+        return;
+    }
+    if tokenizer.is_file() {
+        model.options.entry("tokenizer").or_insert(json!(weights.parent().map(Path::to_string_lossy)));
+    } else if template.is_file() {
+        model.options.entry("chat_template").or_insert(template.to_string_lossy().into());
+    }
+}
+
+/// Replaces the name of a template's file by its text, which then reaches every host and the model file.
+fn read_template(model: &mut Choice) -> Result<(), OptionError> {
+    let is_template = |text: &str| text.contains("{{") || text.contains("{%");
+    let Some(Value::String(given)) = model.options.get_mut("chat_template") else { return Ok(()) };
+    if !is_template(given) {
+        let text = std::fs::read(&given).ok().and_then(|bytes| hcddl_domain::text::decode(bytes).ok());
+        *given = text.filter(|text| is_template(text)).ok_or_else(|| {
+            refusal(
+                "chat_template",
+                format!("`{given}` is neither a Jinja template nor a readable file with one"),
+                "name a file such as chat_template.jinja",
+            )
+        })?;
+    }
+    Ok(())
 }
 
 /// With both names, reading the options reports the second.

@@ -17,13 +17,18 @@ use std::fs;
 use std::path::Path;
 
 const TOKENIZER_CONFIG: &str = "tokenizer_config.json";
-const TOKENIZER: [&str; 6] = [
+const TOKENIZER: [&str; 11] = [
     "tokenizer.json",
     TOKENIZER_CONFIG,
     "special_tokens_map.json",
     "chat_template.jinja",
     "vocab.txt",
     "tokenizer.model",
+    "spiece.model",
+    "sentencepiece.bpe.model",
+    "added_tokens.json",
+    "vocab.json",
+    "merges.txt",
 ];
 /// The metadata key that marks weights which another export may replace.
 const MARK: &str = "exported_by";
@@ -62,6 +67,9 @@ impl FineTuned {
             weights = safetensors::with_metadata(&weights, key, text).unwrap_or(weights);
         }
         let mut files = Files::from([(ADAPTER_CONFIG, config.into_bytes()), (ADAPTER_WEIGHTS, weights)]);
+        if self.source.settings.tokenizer.is_some() || self.source.settings.chat_template.is_some() {
+            files.extend(self.tokenizer_files());
+        }
         if !classes.is_empty() {
             // peft has no place for them, and transformers takes a folder with a config.json for a whole model.
             let numbered = || classes.iter().cloned().enumerate();
@@ -127,13 +135,18 @@ impl FineTuned {
         }
     }
 
+    fn tokenizer_files(&self) -> Files {
+        let read = |name: &'static str| Some((name, fs::read(self.source.text_folder().join(name)).ok()?));
+        let template =
+            self.source.settings.chat_template.clone().map(|text| ("chat_template.jinja", text.into_bytes()));
+        TOKENIZER.into_iter().filter_map(read).chain(template).collect()
+    }
+
     fn text_files(&self, length: usize, config: &mut Value) -> Result<Files, OptionError> {
-        let read = |name: &'static str| Some((name, fs::read(self.source.folder.join(name)).ok()?));
-        let (mut files, end_token): (Files, _) =
-            (TOKENIZER.into_iter().filter_map(read).collect(), self.encoder()?.end_token());
+        let mut files = self.tokenizer_files();
         if self.is_generative() {
             let ends = std::collections::BTreeSet::from_iter(
-                self.source.config.end_tokens().iter().copied().chain(end_token),
+                self.source.config.end_tokens().iter().copied().chain(self.encoder()?.stop_tokens()),
             );
             // As `predict`, which takes the likeliest token.
             let generation = json!({

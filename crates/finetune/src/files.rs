@@ -83,7 +83,7 @@ impl Source {
 
     /// Compares the files with the recorded checksum, or records theirs.
     fn verify(&mut self, weights: Digest) -> Result<(), OptionError> {
-        let text_files = TextModel::files_in(&self.folder);
+        let text_files = TextModel::files_in(self.text_folder());
         let found = checksum::text(weights, checksum::of_files(&text_files)?);
         let (was, is) = (
             checksum_parts(self.settings.checksum.get_or_insert_with(|| found.clone())),
@@ -102,14 +102,22 @@ impl Source {
         Err(refusal("checksum", message, "restore the original files, or start a new run without `checksum`"))
     }
 
+    /// Where the tokenizer is. A copy of the model has it beside the weights, as the checksum then confirms.
+    pub fn text_folder(&self) -> &std::path::Path {
+        let has_moved =
+            |folder: &std::path::Path| self.is_pushed || self.settings.checksum.is_some() && !folder.is_dir();
+        self.settings.tokenizer.as_deref().filter(|folder| !has_moved(folder)).unwrap_or(&self.folder)
+    }
+
     pub fn text_model(&self) -> Result<TextModel, OptionError> {
         let mut model = TextModel::read(
-            &self.folder,
+            self.text_folder(),
             self.config.vocabulary(),
             self.config.end_tokens().first().copied(),
         )?;
         let today =
             || chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now()).date_naive().to_string();
+        model.chat_template = self.settings.chat_template.clone().or(model.chat_template);
         model.positions = Some(self.config.positions());
         model.date = self
             .settings
@@ -178,6 +186,7 @@ pub fn deployed_files(model: &Choice, with_tokenizer: bool) -> Result<Vec<Deploy
         .map(|path| Deployed { is_for_all: source.starts_from_base() || path.ends_with(CONFIG), path });
     let companions =
         Config::COMPANIONS.into_iter().map(|name| source.folder.join(name)).filter(|path| path.is_file());
-    let small = companions.chain(TextModel::files_in(&source.folder).into_iter().filter(|_| with_tokenizer));
+    let small =
+        companions.chain(TextModel::files_in(source.text_folder()).into_iter().filter(|_| with_tokenizer));
     Ok(weights.chain(small.map(|path| Deployed { path, is_for_all: true })).collect())
 }

@@ -26,6 +26,10 @@ pub(super) struct Settings {
     pub quantise: Option<u8>,
     /// What a head on text reads. Default: `model` if `from` is a trained classifier, otherwise `mean`.
     pub pooling: Option<Pooled>,
+    /// A folder whose tokenizer and chat template replace the model's. Default: that of an adapter, if it has a tokenizer.
+    pub tokenizer: Option<std::path::PathBuf>,
+    /// A chat template in Jinja, or a file with one, to replace the tokenizer's. A run records its text.
+    pub chat_template: Option<String>,
     /// The day that a chat template writes, as YYYY-MM-DD. A run records it. Default: today, in UTC.
     pub date: Option<String>,
     /// The digest of the configuration, weights, tokenizer and chat template. A run records it, and refuses other files.

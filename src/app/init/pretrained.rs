@@ -78,6 +78,11 @@ fn base(options: &InitOptions, default: &str) -> String {
     scalar(&folder.map_or(name.to_owned(), |path| path.display().to_string()))
 }
 
+/// An adapter brings its own rank and layers.
+fn is_adapter(options: &InitOptions) -> bool {
+    options.model.as_ref().is_some_and(|folder| Path::new(folder).join("adapter_config.json").is_file())
+}
+
 impl Recipe {
     /// The options with which text is read.
     pub fn text_draft(layout: &Layout) -> Vec<(&'static str, String)> {
@@ -118,7 +123,7 @@ impl Recipe {
         };
         let clients = if text.sites.is_empty() { (rows / 100).clamp(2, 4) } else { text.sites.len() };
         if options.label.is_some() {
-            return Ok(Self::for_head(clients, rows, &base(options, TEXT_ENCODER), 0.01));
+            return Ok(Self::for_head(clients, rows, options, TEXT_ENCODER, 0.01));
         }
         let mut recipe = Self::for_language(clients, rows, &text.outline, options);
         recipe.dataset.extend(is_plain.then(|| ("length", noted(length, "tokens per row"))));
@@ -130,18 +135,24 @@ impl Recipe {
     }
 
     pub fn for_photos(clients: usize, rows: usize, options: &InitOptions) -> Self {
-        Self::for_head(clients, rows, &base(options, IMAGE_ENCODER), 0.005)
+        Self::for_head(clients, rows, options, IMAGE_ENCODER, 0.005)
     }
 
     /// Features are cached, so many epochs cost little more than one.
-    fn for_head(clients: usize, rows: usize, base: &str, rate: f64) -> Self {
+    fn for_head(clients: usize, rows: usize, options: &InitOptions, default: &str, rate: f64) -> Self {
+        let base = base(options, default);
+        let (trained, rate) = match is_adapter(options) {
+            true => ("lora", 0.0005),
+            false => (
+                "head                   # `lora`, at a learning rate of 0.0005, is slower and often better",
+                rate,
+            ),
+        };
         let (rounds, steps) = (30, (rows / clients / 32).clamp(10, 200));
         Self {
             clients,
             dataset: Vec::new(),
-            model: format!(
-                "\n  name: pretrained\n  from: {base}\n  train: head                   # `lora`, at a learning rate of 0.0005, is slower and often better"
-            ),
+            model: format!("\n  name: pretrained\n  from: {base}\n  train: {trained}"),
             training: training(rounds, steps, 32, rate),
             evaluation: vec![("every", noted(5, "rounds between evaluations"))],
         }
@@ -153,12 +164,14 @@ impl Recipe {
         let is_few = matches!(outline, Outline::Chats | Outline::Pairs(_)) && epoch <= 20;
         let (steps, rate) = if is_few { (80, 0.001) } else { (epoch.clamp(10, 2000), 0.0003) };
         let rounds = if is_few { 20 } else { 10 };
+        let lora =
+            if is_adapter(options) { "" } else { "\n  lora: {rank: 16, alpha: 32, targets: [all-linear]}" };
         let limit = (rows > 10 * TEST_ROWS).then(|| ("limit_test", TEST_ROWS.to_string()));
         Self {
             clients,
             dataset: limit.into_iter().collect(),
             model: format!(
-                "\n  name: pretrained\n  from: {}\n  lora: {{rank: 16, alpha: 32, targets: [all-linear]}}\n  # quantise: 8                 # less memory; 4 for a billion weights in 2 GB\n  # recompute: true             # less memory, more time",
+                "\n  name: pretrained\n  from: {}{lora}\n  # quantise: 8                 # less memory; 4 for a billion weights in 2 GB\n  # recompute: true             # less memory, more time",
                 base(options, LANGUAGE_MODEL)
             ),
             training: [

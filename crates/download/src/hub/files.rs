@@ -19,6 +19,9 @@ pub const OPTIONAL: [&str; 7] = [
     "chat_template.jinja",
     "chat_template.json",
 ];
+/// Only exports need them, so a model that was cached without them still opens offline.
+const FOR_EXPORTS: [&str; 4] =
+    ["tokenizer.model", "spiece.model", "sentencepiece.bpe.model", "added_tokens.json"];
 /// The limit that the safetensors format sets.
 const HEADER_BYTES_MAX: u64 = 100_000_000;
 
@@ -37,9 +40,10 @@ pub fn collect(
     let optional = OPTIONAL.into_iter().filter(|file| listed.contains(*file));
     // Early BERT models have only their vocabulary.
     let words = Some("vocab.txt").filter(|file| listed.contains(*file) && !listed.contains("tokenizer.json"));
-    let small: Vec<&str> =
+    let mut small: Vec<&str> =
         [CONFIG].into_iter().chain(optional).chain(words).chain(sharded.then_some(INDEX)).collect();
     small.iter().try_for_each(|file| obtain(file))?;
+    small.extend(FOR_EXPORTS.into_iter().filter(|file| listed.contains(*file) && obtain(file).is_ok()));
     let shards = if sharded { shards(&folder.join(INDEX))? } else { [WEIGHTS.to_owned()].into() };
     shards.iter().try_for_each(|file| require(name, listed, file))?;
     shards.iter().try_for_each(|file| obtain(file))?;

@@ -32,6 +32,14 @@ impl Written {
         };
         let mut model = written.clone();
         locate(&mut model);
+        for key in ["tokenizer", "chat_template"] {
+            let beside = model
+                .options
+                .get(key)
+                .and_then(Value::as_str)
+                .and_then(|name| folder.join(name).canonicalize().ok());
+            model.options.extend(beside.map(|path| (key.to_owned(), path.to_string_lossy().into())));
+        }
         pretrained::adopt(&mut model, &mut self.file.training.init_from)
             .map_err(|error| self.source.option_error("model", error))?;
         // An adapter's base may be a folder too.

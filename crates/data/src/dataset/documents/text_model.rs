@@ -11,7 +11,7 @@ use std::path::Path;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TextModel {
     pub(super) tokenizer: String,
-    pub(super) chat_template: Option<String>,
+    pub chat_template: Option<String>,
     pub(super) special_tokens: SpecialTokens,
     pub(super) vocabulary: usize,
     pub(super) end_token: Option<u32>,
