@@ -105,6 +105,7 @@ impl FineTuned {
         TOKENIZER.iter().chain(&Config::COMPANIONS).for_each(|name| drop(fs::remove_file(folder.join(name))));
         let mut exported = write(folder, files)?;
         exported.files.push(weights);
+        exported.warnings.extend(merged.needs_wide_range.then(|| "this export works only in f32 or bf16; for f16 or quantisation, train with `model.pooling: model`".to_owned()));
         if let Preprocessing::Pixels(pixels) = &signature.preprocessing
             && self.source.config.fixed_size().is_some()
             && pixels.options(signature.shape)["centre_crop"].is_number()

@@ -5,12 +5,13 @@
 //! constants then fix the variance, which makes the normalisations and the pooler that follow linear. The classifier undoes
 //! their factor, and subtracts a feature that started as zero to undo their shift.
 //!
-//! The large numbers need the range of f32 or bf16.
+//! In a decoder, the large numbers need the range of f32 or bf16. An encoder's normalisations can shrink the residual stream and
+//! remove the constants before a linear layer reads them, so it survives f16 and 8-bit quantisation.
 
 use super::Merged;
 use crate::config::{Kind, MEAN_LAYER};
 use crate::model::Role;
-use crate::models::MeanLayer;
+use crate::models::{MeanLayer, PostNorms};
 use crate::{Base, Config, Error, Model, Options, Parameter, Tuning};
 use std::path::Path;
 
@@ -20,6 +21,12 @@ const GAIN: f32 = (1u64 << 36) as f32;
 const CONSTANT: f32 = (1 << 18) as f32;
 /// DistilBERT's pooler cuts off what is below zero, so logits are raised by this much.
 const ABOVE_ZERO: f32 = 256.0;
+
+/// An encoder's factor on the residual stream, and on the input of its tanh. PyTorch quantises a smaller range too coarsely.
+const SHRINK: f32 = 1.0 / 512.0;
+/// Their product fits an f16.
+const ENCODER_GAIN: f32 = 64.0;
+const ENCODER_CONSTANT: f32 = 512.0;
 
 impl Merged<'_> {
     pub(super) fn add_mean_layer(&mut self, layer: &MeanLayer, classes: usize) -> Result<(), Error> {
@@ -32,6 +39,10 @@ impl Merged<'_> {
             )));
         }
         self.add_neutral_tensors(layer)?;
+        if let Some(norms) = layer.post_norms.as_ref().filter(|_| 2 * classes <= width) {
+            return self.fill_encoder(layer, norms, classes);
+        }
+        self.needs_wide_range = true;
         let mut biases = self.values(&format!("{head}.bias"), &[classes])?;
         biases.extend([0.0, CONSTANT, -CONSTANT]);
         // GPT-2 computes queries, keys and values in one layer.
@@ -57,6 +68,45 @@ impl Merged<'_> {
         for (class, row) in self.tensor(head, "weight").chunks_mut(width).enumerate() {
             (row[class], row[classes]) = (deviation, -deviation);
         }
+        Ok(())
+    }
+
+    fn fill_encoder(&mut self, layer: &MeanLayer, norms: &PostNorms, classes: usize) -> Result<(), Error> {
+        let model = self.model;
+        let (width, head) = (model.base.config().features(), model.classifier().0);
+        for name in ["weight", "bias"].map(|last| format!("{}.{last}", norms.before)) {
+            let shrunk = self.values(&name, &[width])?.iter().map(|value| value * SHRINK).collect();
+            self.made.insert(name, shrunk);
+        }
+        let biases = self.values(&format!("{head}.bias"), &[classes])?;
+        self.tensor(&layer.values, "bias")[..classes].copy_from_slice(&biases);
+        let weights = self.values(&format!("{head}.weight"), &[classes, width])?;
+        self.connect(
+            &layer.values,
+            weights.iter().enumerate().map(|(at, weight)| (at % width, at / width, weight / SHRINK)),
+        );
+        self.connect(&layer.output, (0..classes).map(|at| (at, at, ENCODER_GAIN)));
+        let constants = (width - classes - 1) / 2 * 2;
+        for ([dense, norm], size) in
+            norms.outputs.iter().zip([ENCODER_GAIN * ENCODER_CONSTANT, ENCODER_CONSTANT])
+        {
+            self.tensor(dense, "bias")[width - constants..]
+                .chunks_mut(2)
+                .for_each(|pair| pair.copy_from_slice(&[size, -size]));
+            let (kept, removed) = self.tensor(norm, "weight").split_at_mut(classes + 1);
+            kept.fill(ENCODER_CONSTANT * (constants as f32 / width as f32).sqrt());
+            removed.fill(0.0);
+        }
+        // Each logit passes with both signs, of which a ReLU keeps one and a tanh both.
+        let factor = if model.base.config().kind == Kind::DistilBert { 1.0 } else { 0.5 } / SHRINK;
+        let signed = || (0..classes).flat_map(|class| [(class, class, 1.0), (class, classes + class, -1.0)]);
+        let pooler = model.architecture().pooler().expect("an encoder's classifier has a pooler").name;
+        self.connect(
+            pooler,
+            signed()
+                .flat_map(|(class, to, sign)| [(class, to, sign * SHRINK), (classes, to, -sign * SHRINK)]),
+        );
+        self.connect(head, signed().map(|(class, from, sign)| (from, class, sign * factor)));
         Ok(())
     }
 

@@ -20,6 +20,8 @@ use std::path::{Path, PathBuf};
 pub struct Merged<'a> {
     /// config.json.
     pub config: Value,
+    /// Whether it has constants that f16 and quantisation destroy.
+    pub needs_wide_range: bool,
     pub(super) model: &'a Model,
     weights: &'a [f32],
     pub(super) tensors: Vec<Parameter>,
@@ -42,6 +44,7 @@ impl Model {
             weights,
             tensors,
             made: BTreeMap::new(),
+            needs_wide_range: false,
         };
         if let (Some(layer), Pooling::Mean, Task::Classify { classes }) =
             (self.architecture().mean_layer(), self.pooling, self.options.task)

@@ -192,6 +192,15 @@ impl Architecture for Bert {
             moved_norm: None,
             output_norm: None,
             neutral_scale: 1.0,
+            post_norms: Some(super::PostNorms {
+                before: format!(
+                    "{}.{}.{}",
+                    self.names.layers,
+                    self.sizes.layers - 1,
+                    self.names.outputs[1][1]
+                ),
+                outputs: self.names.outputs.map(|pair| pair.map(module)),
+            }),
         })
     }
 }

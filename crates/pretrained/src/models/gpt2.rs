@@ -83,6 +83,7 @@ impl Architecture for Gpt2 {
             output: module("attn.c_proj"),
             moved_norm: Some(["transformer.ln_f".to_owned(), module("ln_1")]),
             output_norm: None,
+            post_norms: None,
             neutral_scale: 1.0,
         })
     }

@@ -206,6 +206,7 @@ impl Architecture for Llama {
             output: module("self_attn.o_proj"),
             moved_norm: Some(["model.norm".to_owned(), module("input_layernorm")]),
             output_norm: (self.kind == Kind::Gemma3).then(|| module("post_attention_layernorm")),
+            post_norms: None,
             neutral_scale: f32::from(self.kind != Kind::Gemma3),
         })
     }

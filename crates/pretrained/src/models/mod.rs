@@ -46,6 +46,15 @@ pub(crate) struct MeanLayer {
     pub output_norm: Option<String>,
     /// The weight with which a normalisation does not scale.
     pub neutral_scale: f32,
+    pub post_norms: Option<PostNorms>,
+}
+
+/// Of an encoder, which normalises after each residual sum.
+pub(crate) struct PostNorms {
+    /// The model's own last normalisation.
+    pub before: String,
+    /// The dense layer and the normalisation that end the attention, and those that end the layer.
+    pub outputs: [[String; 2]; 2],
 }
 
 /// A model as a chain of stages. Text is `[tokens, width]`, with all rows one after another.
