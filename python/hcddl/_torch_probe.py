@@ -67,7 +67,8 @@ class Probe:
             self._note_step(self._try_step())
             found.apply(trainer)
             if is_private:
-                check_module(trainer.replica, bool(trainer.payloads))
+                with trainer.replica.active(training=True):
+                    check_module(trainer.replica, bool(trainer.payloads))
             self._try_evaluation()
             trainer.may_sleep = can_count and (before.may_sleep or slept.sleep_s > 0)
             trainer.counts_work = can_count and (trainer.may_sleep or bool(self._task.fit) or self._do_shapes_vary())

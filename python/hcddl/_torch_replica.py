@@ -66,6 +66,7 @@ class Replica:
         self._check()
         self.overrides: dict[str, Tensor] = {}
         self.frozen: set[str] = set()
+        self._mode: bool | None = None
         self.changing = set(self.buffers)
         self._parts = dict(module.named_modules())
         self._slots = [
@@ -118,6 +119,7 @@ class Replica:
 
     @contextlib.contextmanager
     def active(self, training: bool) -> Iterator[nn.Module]:
+        modes = [part.training for part in self._parts.values()]
         self._set_mode(training)
         swapped = {name: self.parameters[name] for name in self._loaded if name in self.parameters}
         saved = [(param, param.data, param.grad, param.requires_grad) for param in swapped.values()]
@@ -139,14 +141,22 @@ class Replica:
                     f"pass `buffers={unexpected}` to send it with the model"
                 )
         finally:
+            self._put_modes(modes)
             for param, *before in saved:
                 param.data, param.grad, param.requires_grad = before  # type: ignore[assignment]
             for name, part, key in self._slots:
                 part._buffers[key] = self.buffers[name]
 
+    def _put_modes(self, modes: list[bool]) -> None:
+        for part, mode in zip(self._parts.values(), modes, strict=True):
+            if part.training != mode:
+                part.training = mode
+
     def _set_mode(self, training: bool) -> None:
         # `train()` takes as long as the forward pass of a small network.
-        if self._modes.get(training) == [part.training for part in self._parts.values()]:
+        is_last, self._mode = self._mode == training, training
+        if is_last and training in self._modes:
+            self._put_modes(self._modes[training])
             return
         self.module.train(training)
         # Frozen statistics cannot follow the data, so training must normalise with them as evaluation does.

@@ -219,3 +219,9 @@ def test_fedproto_sends_only_its_prototypes():
     assert summary.metrics["client_accuracy_mean"] > 0.9
     for size in (summary.bytes_up, summary.bytes_down):
         assert 1320 <= size / summary.client_fits < 1600
+
+
+def test_a_module_keeps_its_mode():
+    module = nn.Sequential(nn.Linear(4, 2), nn.Dropout(0.1))
+    hcddl.simulate(SCENARIO, learner=learner(module), threads=1)
+    assert all(part.training for part in module.modules())
