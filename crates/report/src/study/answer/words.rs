@@ -176,8 +176,25 @@ impl Answer<'_> {
                 warnings.push("an untrained model meets the target; choose a harder one".to_owned());
             }
         }
+        warnings.extend(self.without_effect());
         warnings.extend(self.verdicts.iter().find_map(|verdict| self.unequal_work(verdict.condition)));
         warnings
+    }
+
+    /// Equal final losses show equal training, as where a user's own code ignores the seeds or a setting.
+    fn without_effect(&self) -> Option<String> {
+        let [losses, times] = ["loss", "virtual_time_s"].map(|column| {
+            Vec::from_iter(
+                (0..self.estimates.len())
+                    .map(|setting| self.study.values(&self.study.of_setting(setting), column)),
+            )
+        });
+        let are_equal = |own: &Vec<f64>| own.len() > 1 && own.iter().all(|value| *value == own[0]);
+        let is_finished = !losses.is_empty() && losses.iter().all(|own| !own.is_empty());
+        if is_finished && losses.len() > 1 && losses.iter().all(|own| *own == losses[0]) {
+            return times.iter().all(|own| *own == times[0]).then(|| "all levels give the same loss and time, so their settings have no effect on this training".to_owned());
+        }
+        (is_finished && losses.iter().chain(&times).all(are_equal)).then(|| "all seeds give the same loss and time, so they are one observation and the intervals mean nothing; vary other seeds, or build the model in a function".to_owned())
     }
 
     fn unequal_work(&self, condition: usize) -> Option<String> {
