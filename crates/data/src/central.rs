@@ -1,8 +1,8 @@
 //! A central data set with its limits and validation set, dealt to shards, with what each shard holds
 //! out for testing. These options belong to every data set and every partitioner; their rows never see them.
 
-use super::account::Unit;
 use super::augment::Pipeline;
+use super::dataset::account::Unit;
 use super::dataset::look::counts;
 use super::dataset::table::ModelNeeds;
 use super::dataset::{

@@ -3,7 +3,6 @@
 //! Sources come from a [`central`] dataset that is partitioned, from the [`portion`] that was pushed to a device, or from a
 //! node's own folder ([`sites`]).
 
-mod account;
 pub mod augment;
 pub mod batch;
 pub mod central;

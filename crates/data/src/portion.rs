@@ -3,7 +3,7 @@
 //! whole: batches, orders and changes of images are named by shard and position, never by a sample's place in the
 //! whole set.
 
-use super::account::{Account, Unit};
+use super::dataset::account::{Account, Unit};
 use super::dataset::table::TableSchema;
 use super::dataset::unit::Units;
 use super::dataset::{Average, DataSet, Names, Order, Samples, Windows};

@@ -5,7 +5,7 @@ mod listing;
 use super::files::{file_error, find_folder, given, wrong};
 use super::images::{CROPS, WHITE, files_at, is_image, read_image};
 use super::{BuildData, DataSet, Normalise, Samples, shuffled};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::protection::Protection;
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};

@@ -1,8 +1,8 @@
 //! What samples look like to a person, and what is unlikely about them.
 
 use super::{DataSet, Features, Labels, Samples};
-use crate::account::Account;
 use crate::batch::Batch;
+use crate::dataset::account::Account;
 use crate::shape::{Input, Output};
 use hcddl_kernels::Isa;
 use std::collections::BTreeSet;

@@ -1,5 +1,6 @@
 //! Data sets, one file each.
 
+pub(crate) mod account;
 #[doc(hidden)]
 pub mod blank;
 mod blobs;
@@ -37,7 +38,7 @@ mod tff;
 pub(crate) mod unit;
 
 #[doc(hidden)]
-pub use crate::account::Account;
+pub use account::Account;
 pub(crate) use files::of_set;
 pub use normalise::{Normalise, Scale};
 pub use overview::{Overview, Places};

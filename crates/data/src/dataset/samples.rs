@@ -27,7 +27,7 @@ pub struct Samples {
     #[serde(skip)]
     pub(super) origin: Option<std::sync::Arc<super::table::Origin>>,
     #[serde(skip)]
-    pub(crate) account: Option<std::sync::Arc<crate::account::Account>>,
+    pub(crate) account: Option<std::sync::Arc<crate::dataset::account::Account>>,
     /// Set under differential privacy, and where records have groups.
     #[serde(skip)]
     pub(crate) units: Option<crate::dataset::unit::Units>,

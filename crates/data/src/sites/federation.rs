@@ -1,7 +1,7 @@
 //! What every process knows about all sites: the schema and each site's size, but no sample.
 
 use super::{SiteSchema, at_site, refusal};
-use crate::account::Account;
+use crate::dataset::account::Account;
 use crate::dataset::table::{Moments, Snapshot};
 use crate::dataset::{DataSet, Features, Labels, Owners, Samples, Scale, documents};
 use crate::disclosure::{Gate, Released, Statistic, Topic};

@@ -4,7 +4,7 @@ use super::Options;
 use super::files::Files;
 use super::outline::is_identifier;
 use super::read::{Format, Place};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::dataset::images::files_at;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

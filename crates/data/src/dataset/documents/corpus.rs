@@ -5,7 +5,7 @@ use super::files::{EXTENSIONS, Files};
 use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
-use crate::account::{Account, Unit};
+use crate::dataset::account::{Account, Unit};
 use crate::dataset::table::vocabulary::normalised;
 use crate::dataset::table::{Limits, Refusal};
 use crate::dataset::unit::RecordKeys;

@@ -3,7 +3,7 @@
 use super::account::{FieldLog, UNREAD};
 use super::read::{Content, Document, Place};
 use super::{Chat, Fields, pattern};
-use crate::account::Reason;
+use crate::dataset::account::Reason;
 use crate::dataset::table::cell::NO_BREAK;
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;

@@ -2,7 +2,7 @@
 
 use super::read::{Content, Document};
 use super::{Encoder, Options};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::dataset::{DataSet, Features, Labels, Samples};
 use crate::shape::{DataShape, Output};
 use hcddl_domain::OptionError;

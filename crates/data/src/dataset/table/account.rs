@@ -7,7 +7,7 @@ use super::options::texts;
 use super::schema::TableSchema;
 use super::summary::Content;
 use super::survey::{Part, TableData};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use std::collections::BTreeSet;
 
 impl TableFile {

@@ -7,7 +7,7 @@ use super::read::assumed_decimal;
 use super::schema::TableSchema;
 use super::survey::{Part, Split, TableData};
 use super::vocabulary::{Counter, Lookup};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::dataset::{DataSet, Owners, Samples};
 use crate::disclosure::Gate;
 use crate::memory;

@@ -2,7 +2,7 @@
 
 use super::series::{SERIES_MAX, SeriesKey};
 use super::{Record, Result, Source, TableError, Visit};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::dataset::table::cell::Cell;
 use crate::dataset::table::error::{listed, quoted};
 use crate::dataset::table::file::TableFile;

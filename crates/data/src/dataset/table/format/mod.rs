@@ -59,7 +59,7 @@ pub trait Source: std::fmt::Debug + Send + Sync {
     }
 
     /// Enters the fields of the file that are not among its columns.
-    fn enter_fields(&self, _: &mut crate::account::Account) {}
+    fn enter_fields(&self, _: &mut crate::dataset::account::Account) {}
 
     /// Whether the typed dates of a column are in UTC, rather than clock times.
     fn is_utc(&self, _column: usize) -> bool {

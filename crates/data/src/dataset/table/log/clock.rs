@@ -2,7 +2,7 @@
 
 use super::moment::{self, Moment};
 use super::{DAY, HOUR, SECOND};
-use crate::account::{Account, Reason};
+use crate::dataset::account::{Account, Reason};
 use crate::dataset::table::cell::{Cell, Record};
 use crate::dataset::table::date::Zone;
 use crate::dataset::table::error::{Result, Tally, listed};

@@ -5,7 +5,7 @@ use super::duration;
 use super::resample::{Readings, Resampler};
 use super::survey::Surveyed;
 use super::windowing::{LogTask, Windowing};
-use crate::account::{Account, Reason, Unit};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::dataset::samples::windows::{Source, Stretch, Windows};
 use crate::dataset::table::cell::{Record, boolean};
 use crate::dataset::table::encode::{Encoder, Quoting};
