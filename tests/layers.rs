@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
 const LAYERS: [(&str, &[&str]); 25] = [
-    ("crates/files", &["atomic", "bytes", "columns", "lock"]),
+    ("crates/files", &["atomic", "bytes", "columns", "lock", "volatile"]),
     ("crates/download", &[]),
     (
         "crates/kernels",
@@ -336,4 +336,19 @@ fn a_users_tests_need_few_packages_and_no_c_compiler() {
         tree.lines().map(|line| line.split(' ').take(2).collect()).collect();
     assert!((100..170).contains(&packages.len()), "{} packages besides the user's", packages.len());
     assert!(packages.iter().all(|package| package[0] != "cc"), "{tree}");
+}
+
+#[test]
+fn a_stage_of_a_table_uses_no_later_one() {
+    let stages = ["cell", "read", "survey", "agree", "encode"];
+    let table = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/data/src/dataset/table");
+    for (at, stage) in stages.iter().enumerate() {
+        let mut files = vec![table.join(stage).with_extension("rs")];
+        sources(&table.join(stage), &mut files);
+        for file in files {
+            let text = fs::read_to_string(&file).unwrap();
+            let later = stages[at + 1..].iter().find(|later| text.contains(&format!("::{later}::")));
+            assert_eq!(later, None, "{}", file.display());
+        }
+    }
 }

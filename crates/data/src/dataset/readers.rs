@@ -2,10 +2,10 @@
 
 pub use super::cifar::{Images as CifarImages, PIXELS as CIFAR_PIXELS};
 pub use super::files::{Unpacked, open, wrong};
+pub use super::table::cell::date::{DAY_SECONDS, days};
 pub use super::table::cell::{Cell, Record};
-pub use super::table::date::{DAY_SECONDS, days};
 pub use super::table::error::{Result, TableError, listed, quoted};
-pub use super::table::format::{Source, Visit, VisitObject, head, unpacked};
+pub use super::table::read::format::{Source, Visit, VisitObject, head, unpacked};
 
 use hcddl_domain::OptionError;
 use hcddl_domain::addition::Addition;

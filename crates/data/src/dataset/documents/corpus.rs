@@ -6,7 +6,7 @@ use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
 use crate::dataset::account::{Account, Unit};
-use crate::dataset::table::vocabulary::normalised;
+use crate::dataset::table::cell::vocabulary::normalised;
 use crate::dataset::table::{Limits, Refusal};
 use crate::dataset::unit::RecordKeys;
 use crate::dataset::{DataSet, Samples, shuffled};

@@ -5,7 +5,7 @@ use super::record::{document, known_names};
 use super::{Chat, Fields, pattern, refusal};
 use crate::dataset::files::{read_text, unpacked_name, wrong};
 use crate::dataset::images::name;
-use crate::dataset::table::format::{Damage, Sought, objects};
+use crate::dataset::table::read::format::{Damage, Sought, objects};
 use crate::dataset::unit::{RecordKeys, group_key};
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;

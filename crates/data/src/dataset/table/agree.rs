@@ -1,16 +1,22 @@
 //! Derives one schema from the summaries of one or more tables.
 
-use super::encoding::Encoding;
+mod classes;
+mod disagreement;
+pub(crate) mod explain;
+mod inherited;
+pub(crate) mod merged;
+
+use super::cell::names::is_birth_name;
+use super::cell::vocabulary::Lookup;
 use super::error::{Result, TableError, listed, quoted};
-use super::explain::{self, Decision};
-use super::merged::{Merged, Site};
-use super::names::is_birth_name;
 use super::options::{ColumnSettings, Scalar, TableOptions, texts};
+use super::schema::encoding::Encoding;
 use super::schema::{Feature, Kind, TableSchema, Target};
-use super::summary::{Content, Summary};
-use super::vocabulary::Lookup;
+use super::survey::summary::{Content, Summary};
 use crate::dataset::DataSet;
+use explain::Decision;
 use hcddl_domain::behaviour::Legacy;
+use merged::{Merged, Site};
 use serde::{Deserialize, Serialize};
 
 /// A schema, and how it was reached.

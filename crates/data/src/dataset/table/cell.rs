@@ -1,7 +1,14 @@
 //! A row of any format, and what its cells mean.
 
-use super::date::{self, DAY_SECONDS};
-use super::number::{self, Decimal};
+pub(crate) mod date;
+pub(crate) mod names;
+pub(crate) mod notation;
+pub(crate) mod number;
+pub(crate) mod suffix;
+pub(crate) mod vocabulary;
+
+use date::DAY_SECONDS;
+use number::Decimal;
 use std::fmt::{self, Write};
 
 /// The texts that a boolean column reads as 1, in any case.
@@ -91,7 +98,7 @@ pub(super) fn boolean(text: &str) -> Option<f64> {
 
 /// Recognises missing cells.
 #[derive(Clone, Debug)]
-pub(super) struct Missing {
+pub(crate) struct Missing {
     texts: Vec<String>,
     numbers: Vec<f64>,
 }

@@ -1,23 +1,28 @@
 //! Turns rows into a model's inputs. Training and prediction share this code.
 
+mod account;
+pub(crate) mod apply;
+pub(crate) mod load;
+mod value;
+pub(crate) mod words;
+
+use super::cell::suffix::Suffix;
+use super::cell::vocabulary::{Lookup, is_digits};
 use super::cell::{Cell, Missing, Record};
-use super::encoding::Encoding;
 use super::error::{Result, Tally, quoted};
-use super::file::TableFile;
 use super::log::Layout;
-use super::read::ValueReader;
+use super::read::file::TableFile;
+use super::schema::encoding::Encoding;
 use super::schema::{Feature, Kind, TableSchema};
-use super::suffix::Suffix;
-use super::vocabulary::{Lookup, is_digits};
-use super::words;
 use hcddl_domain::math;
+use value::ValueReader;
 
 /// A scaled value beyond this is far from the training rows.
 const FAR: f64 = 10.0;
 
 /// Whether warnings may quote cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Quoting {
+pub(crate) enum Quoting {
     Cells,
     Nothing,
 }
@@ -30,7 +35,7 @@ impl Quoting {
     }
 }
 
-pub(super) struct Encoder<'a> {
+pub(crate) struct Encoder<'a> {
     file: &'a TableFile,
     columns: Vec<Column<'a>>,
     missing: Missing,

@@ -99,7 +99,7 @@ pub fn listed<T: AsRef<str>>(values: &[T], shown: usize) -> String {
 
 /// The rows in which something happened.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     pub count: u64,
     pub first_row: u64,
     pub example: String,

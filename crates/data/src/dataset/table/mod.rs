@@ -1,5 +1,7 @@
 //! Tables as people have them, with inferred preprocessing.
 //!
+//! It passes the stages `read`, `survey`, `agree` and `encode`, each of which uses only those before it. `log` extends all four.
+//!
 //! A file is streamed at least twice. [`TableData::open`] reduces it to a [`Summary`], [`agree()`] turns the summaries of all sites into a
 //! [`TableSchema`], and [`TableData::load`] encodes the rows. A central table is the case of one site.
 //!
@@ -18,73 +20,41 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod account;
 mod agree;
-mod apply;
 pub(super) mod cell;
-mod classes;
-pub(super) mod date;
-mod disagreement;
-mod draft;
 mod encode;
-mod encoding;
 pub(super) mod error;
-mod explain;
-mod file;
-mod folder;
-pub(super) mod format;
-mod header;
-mod holdout;
-#[doc(hidden)]
-pub mod inspect;
-mod limits;
-mod load;
 #[doc(hidden)]
 pub mod log;
-mod merged;
-mod names;
-mod needs;
-mod notation;
-mod number;
 mod options;
-mod outputs;
-mod people;
-mod profile;
-mod quantiles;
-mod read;
+pub(super) mod read;
 mod schema;
-mod snapshot;
-mod suffix;
-mod summary;
 mod survey;
-mod units;
-mod values;
-pub(super) mod vocabulary;
-mod words;
 
+pub use agree::explain::Decision;
 pub use agree::{Agreement, agree};
-pub use apply::Encoded;
 pub use cell::{FALSE_WORDS, TRUE_WORDS};
-pub use encoding::Encoding;
+pub use encode::apply::Encoded;
 pub use error::TableError;
-pub use explain::Decision;
-pub use folder::{files_in, tables_besides};
 pub use options::TableOptions;
+pub use read::folder::{files_in, tables_besides};
+pub use schema::encoding::Encoding;
 pub use schema::{Feature, Kind, TableSchema, Target};
-pub use summary::Summary;
 pub use survey::TableData;
+pub use survey::summary::Summary;
 #[doc(hidden)]
 pub use {
-    apply::Decoding,
-    encoding::InputName,
-    folder::{expand, is_partition, split_pattern},
-    limits::{Limits, Refusal},
-    needs::ModelNeeds,
-    snapshot::Snapshot,
-    words::WORD_PATTERN,
+    encode::apply::Decoding,
+    encode::words::WORD_PATTERN,
+    options::needs::ModelNeeds,
+    read::folder::{expand, is_partition, split_pattern},
+    read::snapshot::Snapshot,
+    schema::encoding::InputName,
+    survey::inspect,
+    survey::limits::{Limits, Refusal},
 };
 
-pub(crate) use {folder::former_table, summary::Moments, values::Values};
+pub(crate) use {read::folder::former_table, survey::summary::Moments, survey::values::Values};
 
 use super::files::given;
 use super::{BuildData, DataContext, DataSet};

@@ -1,16 +1,18 @@
 //! What a scenario may say about a table.
 
-use super::date::Zone;
-use super::encoding::{BINS_MAX, WORDS_MAX};
+pub(crate) mod needs;
+
+use super::cell::date::Zone;
+use super::cell::number::Decimal;
 use super::log::{Length, Scaling};
-use super::needs::ModelNeeds;
-use super::number::Decimal;
+use super::schema::encoding::{BINS_MAX, WORDS_MAX};
 use super::schema::{Kind, TableSchema};
 use crate::dataset::DataSet;
 use crate::protection::Protection;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
+use needs::ModelNeeds;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -132,7 +134,7 @@ pub struct TableOptions {
 /// A rule, or a weight for each named class.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected balanced, sqrt, or a mapping from classes to weights")]
-pub(super) enum ClassWeights {
+pub(crate) enum ClassWeights {
     Rule(WeightRule),
     ByName(BTreeMap<String, f32>),
 }
@@ -140,7 +142,7 @@ pub(super) enum ClassWeights {
 /// How a class's weight follows from its rarity.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum WeightRule {
+pub(crate) enum WeightRule {
     /// Every class counts the same.
     Balanced,
     /// The square root of that weight.
@@ -159,7 +161,7 @@ impl WeightRule {
 /// A name or value. YAML reads some of them as numbers or booleans.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a text or a number")]
-pub(super) enum Scalar {
+pub(crate) enum Scalar {
     Text(String),
     Number(f64),
     Bool(bool),
@@ -178,7 +180,7 @@ impl Scalar {
 /// One name or value, or a list of them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a text, a number or a list of them")]
-pub(super) enum Scalars {
+pub(crate) enum Scalars {
     One(Scalar),
     Several(Vec<Scalar>),
 }
@@ -206,7 +208,7 @@ pub(super) fn as_texts<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>
     expecting = "expected numeric, categorical, boolean or date, or a mapping with `type`, `fill`, `indicator`, `mean`, `std`, \
                  `categories`, `periods`, `trend` or `words`"
 )]
-pub(super) enum Override {
+pub(crate) enum Override {
     Kind(Kind),
     Settings(ColumnSettings),
 }
@@ -214,7 +216,7 @@ pub(super) enum Override {
 /// Settings of a column. The others are inferred.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct ColumnSettings {
+pub(crate) struct ColumnSettings {
     /// The column's type.
     #[serde(rename = "type")]
     pub kind: Option<Kind>,
@@ -251,7 +253,7 @@ impl Override {
 /// The options that say how a file is laid out. The rest is detected.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Format {
+pub(crate) struct Format {
     pub header: Option<bool>,
     pub skip_rows: Option<u64>,
     pub separator: Option<char>,
@@ -444,7 +446,7 @@ impl TableOptions {
 /// How the training file was read. A model keeps this to read other files in the same way.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Reading {
+pub(crate) struct Reading {
     pub format: Format,
     pub missing: Vec<String>,
     pub relabel: BTreeMap<String, String>,

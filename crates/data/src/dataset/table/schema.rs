@@ -1,12 +1,15 @@
 //! The preprocessing that turns a row into a model's inputs. Model files store it, so its fields keep their names.
 
-use super::encoding::Encoding;
+mod draft;
+pub(crate) mod encoding;
+
 use super::error::{Result, TableError, quoted};
 use super::log::{LogTask, Windowing};
 use super::options::{Reading, Scalar, as_text, as_texts};
 use crate::dataset::Windows;
 use crate::dataset::{DataSet, Features, Labels, Names, Samples};
 use crate::shape::{DataShape, Output};
+use encoding::Encoding;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,22 +1,33 @@
 //! The first pass over a table: assigns each row to a split, and profiles the training rows.
 
+mod holdout;
+pub mod inspect;
+pub(crate) mod limits;
+pub(crate) mod outputs;
+mod people;
+pub(crate) mod profile;
+pub(crate) mod quantiles;
+pub(crate) mod summary;
+mod units;
+pub(crate) mod values;
+
 use super::cell::Missing;
+use super::cell::notation::Notation;
+use super::cell::vocabulary::{Counter, normalised};
 use super::error::{Result, TableError, Tally, quoted};
-use super::file::TableFile;
-use super::holdout::Holdout;
 use super::log::{self, Surveyed};
-use super::notation::Notation;
 use super::options::{Format, Scalar, TableOptions, texts};
-use super::outputs::Outputs;
-use super::profile::Profile;
+use super::read::file::TableFile;
+use super::read::snapshot::{FixedFile, Snapshot, fix};
 use super::schema::{CLASSES_MAX, Kind, TableSchema};
-use super::snapshot::{FixedFile, Snapshot, fix};
-use super::summary::{ColumnSummary, Content, Summary};
-use super::vocabulary::{Counter, normalised};
 use crate::dataset::files::is_xz_or_zstd;
 use crate::dataset::unit::RecordKeys;
 use crate::disclosure::{Gate, Statistic, Topic};
+use holdout::Holdout;
+use outputs::Outputs;
+use profile::Profile;
 use std::collections::BTreeSet;
+use summary::{ColumnSummary, Content, Summary};
 
 /// A training file and its test rows, surveyed but not loaded.
 #[derive(Debug)]
@@ -29,13 +40,13 @@ pub struct TableData {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Split {
+pub(crate) enum Split {
     Train,
     Test,
 }
 
 #[derive(Debug)]
-pub(super) struct Part {
+pub(crate) struct Part {
     pub file: TableFile,
     pub outputs: Vec<usize>,
     pub owner: Option<usize>,
@@ -196,7 +207,7 @@ impl TableData {
                 "{shared} of its groups are also in the test file, so the score may not hold for new ones"
             )
         });
-        let rotated = Some(super::folder::rotated(&self.options.train).len())
+        let rotated = Some(super::read::folder::rotated(&self.options.train).len())
             .filter(|count| *count > 0 && self.options.needs.snapshots.is_empty());
         let rotated = rotated.map(|count| {
             format!("its rotated files are not read ({count}); a `*` after its name includes them")
@@ -481,7 +492,7 @@ impl Strata {
 }
 
 fn are_measurements(labels: &Counter, rows: usize) -> bool {
-    let value = |label: &str| super::number::parse(label, super::number::Decimal::Point);
+    let value = |label: &str| super::cell::number::parse(label, super::cell::number::Decimal::Point);
     let fractions =
         labels.counts.iter().filter(|(label, _)| value(label).is_some_and(|value| value.fract() != 0.0));
     fractions.count() > 20 || labels.len() > 20 && 2 * labels.len() > rows

@@ -4,12 +4,12 @@ use super::options::{STEPS_MAX, micros};
 use super::windowing::{Layout, LogTask, Windowing};
 use super::{DAY, LogSummary, duration};
 use crate::dataset::table::agree::Agreement;
+use crate::dataset::table::agree::explain::Decision;
+use crate::dataset::table::agree::merged::Site;
+use crate::dataset::table::cell::vocabulary::Lookup;
 use crate::dataset::table::error::{Result, TableError, listed, quoted};
-use crate::dataset::table::explain::Decision;
-use crate::dataset::table::merged::Site;
 use crate::dataset::table::options::{Scalar, TableOptions, texts};
 use crate::dataset::table::schema::{Feature, Kind};
-use crate::dataset::table::vocabulary::Lookup;
 use hcddl_domain::OptionError;
 
 const ANOMALY_WINDOW: usize = 10;

@@ -3,12 +3,12 @@
 use super::moment::{self, Moment};
 use super::{DAY, HOUR, SECOND};
 use crate::dataset::account::{Account, Reason};
+use crate::dataset::table::cell::date::Zone;
+use crate::dataset::table::cell::notation::Notation;
+use crate::dataset::table::cell::vocabulary::{Counter, is_digits};
 use crate::dataset::table::cell::{Cell, Record};
-use crate::dataset::table::date::Zone;
 use crate::dataset::table::error::{Result, Tally, listed};
-use crate::dataset::table::file::TableFile;
-use crate::dataset::table::notation::Notation;
-use crate::dataset::table::vocabulary::{Counter, is_digits};
+use crate::dataset::table::read::file::TableFile;
 use chrono::{Datelike, Timelike, Weekday};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Reads the time of one row, from one column or from several.
 
 use super::{DAY, SECOND};
+use crate::dataset::table::cell::date::{self, Zone};
+use crate::dataset::table::cell::notation::Notation;
+use crate::dataset::table::cell::vocabulary::is_digits;
 use crate::dataset::table::cell::{Cell, Record};
-use crate::dataset::table::date::{self, Zone};
-use crate::dataset::table::notation::Notation;
-use crate::dataset::table::vocabulary::is_digits;
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 
 /// What loggers write besides the forms that every table reads: `date`, `ctime`, Python's `logging`, and file names.

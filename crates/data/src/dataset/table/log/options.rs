@@ -1,8 +1,8 @@
 //! The options that make a table a log.
 
 use super::duration;
-use crate::dataset::table::format::parts::{CLASS, RECORDING};
 use crate::dataset::table::options::{Scalar, TableOptions, texts};
+use crate::dataset::table::read::format::parts::{CLASS, RECORDING};
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;

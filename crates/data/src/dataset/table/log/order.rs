@@ -3,7 +3,7 @@
 use super::clock::{Clock, Stamp};
 use crate::dataset::table::cell::{Cell, Record};
 use crate::dataset::table::error::{Result, Tally};
-use crate::dataset::table::file::{Irregular, TableFile};
+use crate::dataset::table::read::file::{Irregular, TableFile};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

@@ -7,12 +7,12 @@ use super::options::{Length, micros};
 use super::survey::widen;
 use super::timeline::{Timeline, round_steps};
 use crate::dataset::table::cell::Record;
+use crate::dataset::table::cell::names::{is_device_name, is_subject_name};
+use crate::dataset::table::cell::vocabulary::Counter;
 use crate::dataset::table::error::Result;
-use crate::dataset::table::file::TableFile;
-use crate::dataset::table::names::{is_device_name, is_subject_name};
 use crate::dataset::table::options::{Scalar, Scalars, TableOptions, texts};
+use crate::dataset::table::read::file::TableFile;
 use crate::dataset::table::survey::{Part, Split};
-use crate::dataset::table::vocabulary::Counter;
 
 const TIME_NAMES: [&str; 12] = [
     "timestamp",

@@ -4,15 +4,15 @@ use super::clock::{Clock, TimeFormat};
 use super::order::Disorder;
 use super::timeline::{Cuts, Timeline};
 use crate::dataset::table::cell::Missing;
+use crate::dataset::table::cell::vocabulary::Counter;
 use crate::dataset::table::error::Result;
-use crate::dataset::table::file::TableFile;
-use crate::dataset::table::format::long;
-use crate::dataset::table::limits::Refusal;
 use crate::dataset::table::options::{Scalar, TableOptions, texts};
-use crate::dataset::table::outputs::Outputs;
-use crate::dataset::table::profile::Profile;
+use crate::dataset::table::read::file::TableFile;
+use crate::dataset::table::read::format::long;
+use crate::dataset::table::survey::limits::Refusal;
+use crate::dataset::table::survey::outputs::Outputs;
+use crate::dataset::table::survey::profile::Profile;
 use crate::dataset::table::survey::{Part, Split};
-use crate::dataset::table::vocabulary::Counter;
 use serde::{Deserialize, Serialize};
 
 /// What a site reveals about the times of its log.

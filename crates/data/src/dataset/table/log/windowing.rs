@@ -4,7 +4,7 @@ use super::clock::TimeFormat;
 use super::options::STEPS_MAX;
 use crate::dataset::table::error::quoted;
 use crate::dataset::table::schema::{Kind, TableSchema};
-use crate::dataset::table::summary::Moments;
+use crate::dataset::table::survey::summary::Moments;
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};

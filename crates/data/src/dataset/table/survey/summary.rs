@@ -1,0 +1,100 @@
+//! All that a site reveals about its table: names, counts, means and variances.
+
+use super::quantiles::Centroid;
+use crate::dataset::table::cell::date::Zone;
+use crate::dataset::table::cell::number::Decimal;
+use crate::dataset::table::schema::Kind;
+use crate::disclosure::Released;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Aggregates of a table's training rows.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Summary {
+    /// The name of the training file, without its folder.
+    pub file: String,
+    /// Number of training rows.
+    pub train_rows: u64,
+    /// Number of test rows.
+    pub test_rows: u64,
+    /// The format and the origin of the test rows, in words.
+    pub(crate) description: String,
+    pub(crate) has_names: bool,
+    #[serde(default)]
+    pub(crate) is_split_at_random: bool,
+    pub(crate) min_count: u64,
+    pub(crate) columns: Vec<ColumnSummary>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) log: Option<Box<crate::dataset::table::log::LogSummary>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ColumnSummary {
+    pub name: String,
+    pub content: Content,
+    pub missing: u64,
+    pub moments: Released<Moments>,
+    pub levels: Released<BTreeMap<String, u64>>,
+    /// Rows whose category is too rare to be revealed.
+    pub withheld: u64,
+    pub has_fractions: bool,
+    pub day_first: Option<bool>,
+    pub decimal: Option<Decimal>,
+    pub zone: Option<Zone>,
+    /// It has numbers other than 0 and 1.
+    pub is_measured: bool,
+    pub is_prose: bool,
+    pub centroids: Released<Vec<Centroid>>,
+}
+
+/// What a column holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Content {
+    #[default]
+    Empty,
+    Values(Kind),
+    Identifier,
+    /// Many different numbers or dates, and much text.
+    Mixed,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Moments {
+    pub count: u64,
+    pub mean: f64,
+    /// The sum of squared deviations from the mean.
+    pub squares: f64,
+}
+
+impl FromIterator<Self> for Moments {
+    fn from_iter<I: IntoIterator<Item = Self>>(parts: I) -> Self {
+        parts.into_iter().fold(Self::default(), Self::merge)
+    }
+}
+
+impl Moments {
+    pub fn constant(value: f64, count: u64) -> Self {
+        Self { count, mean: value, squares: 0.0 }
+    }
+
+    /// T. Chan, G. Golub, R. LeVeque: Updating formulae and a pairwise algorithm for computing sample variances, 1979.
+    pub fn merge(self, other: Self) -> Self {
+        if other.count == 0 {
+            return self;
+        }
+        let count = self.count.saturating_add(other.count);
+        let (delta, share) = (other.mean - self.mean, other.count as f64 / count as f64);
+        let squares = self.squares + other.squares + delta * delta * self.count as f64 * share;
+        Self { count, mean: self.mean + delta * share, squares }
+    }
+
+    pub fn std(self) -> f64 {
+        (self.squares / self.count.max(1) as f64).sqrt()
+    }
+
+    /// What to divide by; a constant is only shifted.
+    pub fn scale(self) -> f64 {
+        if self.std() > 0.0 { self.std() } else { 1.0 }
+    }
+}
