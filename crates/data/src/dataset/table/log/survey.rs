@@ -120,8 +120,10 @@ pub(in super::super) fn open(
     let timeline = Timeline::read(&part, options)?;
     let (step_us, max_gap_us) = timeline.spacing(&part, options)?;
     let days = timeline.coverage(max_gap_us).0 / timeline.devices.len() as i64 / super::DAY;
-    let (cuts, group_keys) =
-        ((split == Split::Train).then(|| timeline.cuts(options, seed)).transpose()?, timeline.group_keys());
+    let (cuts, group_keys) = (
+        (split == Split::Train).then(|| timeline.cuts(options, seed, step_us)).transpose()?,
+        timeline.group_keys(),
+    );
     let Timeline { format: time, disorder, devices, warnings, .. } = timeline;
     let log = Surveyed {
         summary: LogSummary { time, step_us, max_gap_us, days, long, columns },

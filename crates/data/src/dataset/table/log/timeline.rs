@@ -269,7 +269,7 @@ impl Timeline {
     }
 
     /// Whole groups, or the latest rows of each device.
-    pub fn cuts(&self, options: &TableOptions, seed: u64) -> Result<Cuts> {
+    pub fn cuts(&self, options: &TableOptions, seed: u64, step: i64) -> Result<Cuts> {
         let mut cuts = Cuts::default();
         if options.test.is_some() {
             return Ok(cuts);
@@ -299,6 +299,14 @@ impl Timeline {
         for (key, mut own) in times {
             own.sort_unstable();
             own.dedup();
+            // At mixed rates, a fifth of the rows may be a hundredth of the time.
+            let steps = || own.chunk_by(|a, b| a / step == b / step);
+            if !options.is_lossy()
+                && options.test_rows.is_none()
+                && steps().any(|rows| rows.len() > 5 * self.series.len() / self.devices.len())
+            {
+                own = steps().map(|rows| rows[0]).collect();
+            }
             let (len, rows) = (own.len() as u64, options.test_rows);
             rows.map_or(Ok(()), |rows| {
                 OptionError::check(
