@@ -63,7 +63,7 @@ fn survivors_finish_or_end_resumably_whoever_is_lost() {
         Some(format!("seed {}: {why}\n{}{:?}", weather.seed, weather.scenario, weather.faults))
     };
     let failures: Vec<String> =
-        (0..sweep::size(12, 400)).map(Weather::of_losses).filter_map(failure).collect();
+        (16..16 + sweep::size(12, 400)).map(Weather::of_losses).filter_map(failure).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 

@@ -95,7 +95,8 @@ impl World for Desk {
         self.is_saving
     }
 
-    fn saved(&mut self, _: bool) -> anyhow::Result<()> {
+    fn saved(&mut self, wait: bool) -> anyhow::Result<()> {
+        self.is_saving &= !wait;
         self.full()
     }
 

@@ -99,7 +99,11 @@ impl World<'_> {
                     reason.is_complete() || End::from(&reason).is_resumable() && has_checkpoint
                 })
             {
-                return Err(format!("{} cannot be resumed: {:?}", self.name(node), slot.ended));
+                return Err(format!(
+                    "{} cannot be resumed: {:?}; checkpoint: {has_checkpoint}",
+                    self.name(node),
+                    slot.ended
+                ));
             }
             commits.push(result.version);
         }

@@ -82,6 +82,15 @@ impl World<'_> {
     }
 
     pub(super) fn after(&mut self, node: NodeId, told: anyhow::Result<()>) -> Result<(), String> {
+        // A process waits for its last checkpoint before it says farewell.
+        let slot = &mut self.slots[node.index()];
+        let ending = slot.stage.as_mut().filter(|stage| stage.farewell.is_some());
+        let last = ending
+            .and_then(|stage| stage.world.wants.extract_if(.., |want| matches!(want, Want::Save(_))).last());
+        if let Some(Want::Save(saved)) = last {
+            let lives = slot.lives;
+            self.saved(node, lives, &saved)?;
+        }
         self.do_wants(node);
         let now = self.now;
         let slot = &mut self.slots[node.index()];
