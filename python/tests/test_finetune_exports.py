@@ -97,6 +97,15 @@ def test_a_pipeline_classifies_text_as_predict_does(family, monkeypatch):
         assert "lora" not in way or classified(as_told(run, monkeypatch)) == expected, name
 
 
+@pytest.mark.parametrize("family", [family for family in TEXT if family not in DECODERS])
+def test_an_exported_encoder_works_in_half_precision(family):
+    save(family, transformers.AutoModelForMaskedLM)
+    run = train({})
+    run.export("hf", out="merged")
+    model = transformers.AutoModelForSequenceClassification.from_pretrained("merged").half().eval()
+    assert classified(model) == pytest.approx(probabilities(run, TEXTS), abs=0.01)
+
+
 @pytest.mark.parametrize("family", DECODERS)
 def test_a_language_model_generates_as_predict_does(family):
     save(family, transformers.AutoModelForCausalLM)

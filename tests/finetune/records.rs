@@ -119,3 +119,37 @@ fn unused_and_misspelt_labels_are_pointed_out() {
     project.run("init t.yml --data t.csv --label kind --model base", &[], true, "");
     project.run("check t.yml", &[], true, "`Cat` and `cat` differ only");
 }
+
+#[test]
+fn init_names_the_prompt_and_check_shows_what_is_learned() {
+    let project = Project::new(Family::Llama);
+    let record = |n| json!({"system": "bird", "query": "the cat ".repeat(n), "choices": ["dog", "fox"], "output": "fox", "hint": "a"});
+    project.write("q.json", json!(Vec::from_iter((1..9).map(record))).to_string());
+    project.run("init s.yml --force --data q.json --model base", &[], true, "");
+    let said = project.run("check s.yml", &[], true, "1 of 5 fields are left out: not read (`hint`");
+    assert!(said.contains("user the cat dog fox end assistant«fox end»"), "{said}");
+    // The template shows what `predict` gives it.
+    project.write("t.jinja", "{% if messages[-1].content == 'eats' %}{{ raise_exception(messages[0].content) }}{% endif %}{% for m in messages %}{{ m.content }} {% endfor %}");
+    project.train("sim", "run", &["training.rounds=1", "model.chat_template=t.jinja"]);
+    project.write("new.txt", "eats\n");
+    project.run("predict run new.txt", &[], false, "invalid operation: bird");
+}
+
+#[test]
+fn a_message_that_the_template_omits_is_refused() {
+    let project = Project::new(Family::Llama);
+    let chat = json!({"messages": [{"role": "user", "content": "cat"}, {"role": "assistant", "tool_calls": [{"name": "fox"}]}]});
+    project.write("c.json", json!(vec![chat; 4]).to_string());
+    project.run("check s.yml", &["data.train=c.json"], false, "has tool calls in its message 2");
+}
+
+#[test]
+fn an_adapter_brings_its_template_and_rank() {
+    let project = Project::new(Family::Llama);
+    project.write("c.json", json!(vec![json!({"question": "cat", "answer": "dog"}); 4]).to_string());
+    project.write("t.jinja", "{% for m in messages %}{{ m.content }} bird {% endfor %}");
+    project.train("sim", "run", &["data.train=c.json", "model.chat_template=t.jinja", "model.lora.rank=2"]);
+    project.run("export run --format peft --out adapter", &[], true, "");
+    project.run("init s.yml --force --data c.json --model adapter", &[], true, "");
+    project.run("check s.yml", &[], true, "cat bird«dog bird»");
+}

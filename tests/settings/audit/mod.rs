@@ -4,6 +4,7 @@
 //! `AUDIT_SEEDS=1000..3000` runs other scenarios, or repeats one, and `AUDIT_DEPLOY_ALL=1` deploys each.
 //! The folder of a scenario that fails is kept.
 
+mod account;
 mod data;
 mod deployed;
 mod draw;
