@@ -69,6 +69,8 @@ pub enum Legacy {
     /// Readers merge tagged series, keep non-breaking spaces, and drop short rows, slow periods, xz files, the ends of plain texts
     /// and messages that a template omits.
     LossyReaders,
+    /// A baseline is its last model, also where the run keeps its best.
+    UnselectedBaselines,
 }
 
 impl Legacy {
@@ -96,6 +98,7 @@ impl Legacy {
             | Self::PersonalLayersSent
             | Self::ImitatedLoaders
             | Self::LossyReaders
+            | Self::UnselectedBaselines
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

@@ -3,11 +3,14 @@
 use super::pool::Pool;
 use super::probe::mean;
 use super::scoring::Evaluator;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Params};
-use hcddl_learn::{GoOn, Learner, Split};
+use hcddl_learn::capability::Scoring;
+use hcddl_learn::tally::{Statistics, Tally};
+use hcddl_learn::{EvalPart, GoOn, Learner, Split};
 use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReport, clients};
 use hcddl_plan::measure::metrics::Values;
-use hcddl_plan::plan::{LocalWork, Plan, Push};
+use hcddl_plan::plan::{BestBy, LocalWork, Plan, Push};
 use hcddl_protocol::node::work::{Train, Trained, UpdateKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +22,25 @@ pub struct Baseline {
     seed: u64,
     jobs: u64,
     steps: u64,
+    /// How the run chooses its model, unless it keeps the last.
+    best: Option<BestBy>,
+}
+
+/// So many models of a baseline are validated, which bounds the cost in a long run.
+const CANDIDATES_MAX: u64 = 64;
+
+/// On a site's own validation samples, or on all that this process has.
+fn validate(learner: &dyn Learner, node: Option<NodeId>, model: &[f32]) -> EvalPart {
+    let scoring = learner
+        .capabilities()
+        .scoring
+        .zip(node)
+        .filter(|(scoring, node)| scoring.evaluated_len(Some(*node)) > scoring.test_len(*node));
+    let of_part = |part| Tally::from(learner.evaluate(model, Split::Validation, part));
+    match scoring {
+        Some((scoring, node)) => scoring.validate(model, node, Statistics::default()).sums(),
+        None => (0..learner.eval_parts(Split::Validation)).map(of_part).sum::<Tally>().sums(),
+    }
 }
 
 impl Baseline {
@@ -37,7 +59,14 @@ impl Baseline {
             LocalWork::Steps(steps) => steps,
             LocalWork::Epochs(epochs) => epochs * learner.batches_per_epoch(node),
         };
+        let has_own = |scoring: &dyn Scoring| scoring.evaluated_len(Some(node)) > scoring.test_len(node);
+        let can_validate = learner.has_validation()
+            && (plan.learning.sites.is_none() || learner.capabilities().scoring.is_some_and(has_own));
+        let selects = plan.extension().selection.keeps_best
+            && can_validate
+            && !plan.behaviour().has(Legacy::UnselectedBaselines);
         Self {
+            best: selects.then_some(plan.evaluation.best),
             seed: plan.seeds.init,
             jobs,
             steps: tiers.first().and_then(|tier| tier.steps).unwrap_or(steps),
@@ -62,11 +91,13 @@ impl Baseline {
     fn train(
         self,
         learner: &dyn Learner,
+        node: Option<NodeId>,
         go_on: GoOn<'_>,
         run: impl Fn(&Train) -> Result<Trained, String>,
     ) -> Option<Params> {
         let mut job = Train::new(Params::new(learner.init(self.seed)), self.steps, UpdateKind::Model);
-        for _ in 0..self.jobs {
+        let mut best = (f64::INFINITY, None);
+        for done in 1..=self.jobs {
             if !go_on() {
                 return None;
             }
@@ -74,12 +105,26 @@ impl Baseline {
                 run(&job).inspect_err(|why| tracing::warn!("a baseline is left out: {why}")).ok()?;
             (job.model, job.opt) = (trained.tensor, trained.opt);
             job.cursor += self.steps;
+            if let Some(by) = self
+                .best
+                .filter(|_| done == self.jobs || done.is_multiple_of(self.jobs.div_ceil(CANDIDATES_MAX)))
+            {
+                let sums = validate(learner, node, job.model.values()?);
+                let cost = if matches!(by, BestBy::ValAccuracy) && learner.score().is_some() {
+                    -sums.correct
+                } else {
+                    sums.loss_sum
+                };
+                if cost < best.0 {
+                    best = (cost, Some(job.model.clone()));
+                }
+            }
         }
-        Some(job.model)
+        best.1.or(Some(job.model))
     }
 
     fn alone(self, learner: &dyn Learner, node: NodeId, go_on: GoOn<'_>) -> Option<Params> {
-        self.train(learner, go_on, |job| learner.train(node, job))
+        self.train(learner, Some(node), go_on, |job| learner.train(node, job))
     }
 
     /// Trains and evaluates a site's own model, which never leaves it.
@@ -143,6 +188,11 @@ pub fn simulate(
 /// One model that takes the steps of all sites together.
 fn pooled(learner: &dyn Learner, sites: &[(NodeId, Baseline)], go_on: GoOn<'_>) -> Option<Params> {
     let each = sites.iter().map(|(_, baseline)| *baseline);
-    let all = each.reduce(|a, b| Baseline { jobs: a.jobs.max(b.jobs), steps: a.steps + b.steps, ..a })?;
-    all.train(learner, go_on, learner.capabilities().scoring?.pooled()?)
+    let all = each.reduce(|a, b| Baseline {
+        jobs: a.jobs.max(b.jobs),
+        steps: a.steps + b.steps,
+        best: a.best.or(b.best),
+        ..a
+    })?;
+    all.train(learner, None, go_on, learner.capabilities().scoring?.pooled()?)
 }
