@@ -11,6 +11,8 @@ pub(crate) const METRICS: [&str; 7] = ["accuracy", "auroc", "f1", "balanced_accu
 const OF_LOGS: [&str; 4] = ["mae_no_change", "coverage", "alarm_rate", "false_alarm_rate"];
 /// Larger confusion matrices are left to summary.json.
 const CLASSES_SHOWN: usize = 20;
+/// A site with fewer test samples may score badly by chance.
+const JUDGED_SAMPLES_MIN: u64 = 50;
 
 /// Rules that count the classes, and thresholds from the sites' validation samples, would have no noise.
 const PRIVATE_REMEDY: &str = "a rare class needs a written weight, as in `dataset.class_weights: {rare: 5}`";
@@ -114,9 +116,21 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
     ignored
         .filter(|_| details.quantile.is_none())
         .into_iter()
-        .chain(trivial)
+        .chain(trivial.or_else(|| of_sites(details)))
         .chain(details.quantile.into_iter().flat_map(|share| of_log(&summary.metrics, share)))
         .collect()
+}
+
+/// A good total may only show that the sites differ from each other.
+fn of_sites(details: &EvaluationSummary) -> Option<String> {
+    let is_trivial = |site: &&SiteSummary| {
+        site.test_samples >= JUDGED_SAMPLES_MIN
+            && [("r2", 0.0), ("auroc", 0.5)]
+                .iter()
+                .any(|(metric, trivial)| site.metrics.get(*metric).is_some_and(|score| score <= trivial))
+    };
+    let names = Vec::from_iter(details.sites.iter().filter(is_trivial).map(|site| &site.name));
+    (!names.is_empty()).then(|| format!("at {}, the model is no better than a constant of that site; `evaluation.baselines` shows what a site can do alone", listed(&names, 5)))
 }
 
 fn of_noisy_scores(summary: &Summary, details: &EvaluationSummary) -> Option<String> {
@@ -194,27 +208,41 @@ pub(crate) fn confusion(caption: &str, classes: &[String], matrix: &[Vec<u64>]) 
     grid(caption, "true \\ predicted", &classes.iter().map(String::as_str).collect::<Vec<_>>(), &rows)
 }
 
+/// By how much the federated model is better at a site, with the ends of an interval (R. Newcombe, 1998). That takes the two
+/// scores for independent, so it errs on the wide side.
+fn gain(site: &SiteSummary, metric: &str) -> Option<[f64; 3]> {
+    let federated = (*site.metrics.get(metric)?, *site.intervals.get(metric)?);
+    let alone = (*site.alone.get(metric)?, *site.alone_intervals.get(metric)?);
+    let ((a, [a_low, a_high]), (b, [b_low, b_high])) =
+        if metric == "mae" { (alone, federated) } else { (federated, alone) };
+    let length = |x: f64, y: f64| (x * x + y * y).sqrt();
+    Some([a - b, a - b - length(a - a_low, b_high - b), a - b + length(a_high - a, b - b_low)])
+}
+
 /// One metric of the baselines and the federated model, on each site's own test samples.
 pub(crate) fn baselines_by_site(evaluation: &EvaluationSummary, metric: &str) -> Option<Grid> {
-    let gain = |site: &SiteSummary| {
-        let (alone, federated) = (site.alone.get(metric)?, site.metrics.get(metric)?);
-        Some(if matches!(metric, "mae" | "loss") { alone - federated } else { federated - alone })
+    let compared = evaluation
+        .sites
+        .iter()
+        .filter(|site| site.alone.contains_key(metric) && site.metrics.contains_key(metric))
+        .count();
+    let gains = || evaluation.sites.iter().filter_map(|site| gain(site, metric));
+    let better = gains().filter(|[_, low, _]| *low > 0.0).count();
+    let worse = gains().filter(|[.., high]| *high < 0.0).count();
+    let caption = match gains().next() {
+        Some(_) => format!(
+            "On each site's own test samples, federating clearly improved {metric} at {better} of {compared} sites and worsened it at {worse}"
+        ),
+        None => "Each model on each site's own test samples".to_owned(),
     };
-    let gains: Vec<f64> = evaluation.sites.iter().filter_map(gain).collect();
-    let (better, worse) =
-        (gains.iter().filter(|gain| **gain > 0.0).count(), gains.iter().filter(|gain| **gain < 0.0).count());
-    let caption = format!(
-        "On each site's own test samples, federating improved {metric} at {better} of {} sites and worsened it at {worse}",
-        gains.len()
-    );
     let row = |site: &SiteSummary| {
-        (
-            site.name.clone(),
-            [&site.alone, &site.metrics, &site.pooled].map(|values| cell(values, metric)).to_vec(),
-        )
+        let scores = [&site.alone, &site.metrics, &site.pooled].map(|values| cell(values, metric));
+        let gain =
+            gain(site, metric).map(|[gain, low, high]| format!("{gain:+.3} ({low:+.3} to {high:+.3})"));
+        (site.name.clone(), scores.into_iter().chain([gain]).collect())
     };
     let rows: Vec<_> = evaluation.sites.iter().map(row).collect();
-    grid(&caption, metric, &["alone", "federated", "pooled"], &rows).filter(|_| !gains.is_empty())
+    grid(&caption, metric, &["alone", "federated", "pooled", "gain (95 %)"], &rows).filter(|_| compared > 0)
 }
 
 /// Every model on all test samples, which only a simulation can measure.

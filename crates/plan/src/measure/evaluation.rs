@@ -288,6 +288,14 @@ impl<'a> Scorer<'a> {
         })
     }
 
+    pub fn intervals(&self, tally: &Tally) -> BTreeMap<String, [f64; 2]> {
+        let decided = self.decided(tally);
+        self.defined_values(tally)
+            .into_keys()
+            .filter_map(|name| decided.interval(&name, self.classes()).map(|ends| (name, ends)))
+            .collect()
+    }
+
     /// The summary of a central test set.
     pub fn summary(&self, version: Version, tally: &Tally) -> EvaluationSummary {
         let confusion_matrix = self.confusion_matrix(tally);
@@ -303,10 +311,7 @@ impl<'a> Scorer<'a> {
             quantile: self.quantile(),
             positive: (count == 2)
                 .then(|| self.learner.names().classes.pop().unwrap_or_else(|| "1".to_owned())),
-            intervals: scores
-                .keys()
-                .filter_map(|name| Some((name.clone(), decided.interval(name, count)?)))
-                .collect(),
+            intervals: self.intervals(tally),
             trivial: scores
                 .keys()
                 .filter_map(|name| Some((name.clone(), decided.trivial(name, count)?)))
@@ -327,6 +332,11 @@ impl<'a> Scorer<'a> {
             train_samples: self.learner.shard_len(node) as u64,
             test_samples: report.samples,
             metrics: self.defined_values(&report.test),
+            intervals: if self.plan.evaluation.baselines {
+                self.intervals(&report.test)
+            } else {
+                BTreeMap::new()
+            },
             confusion_matrix: self.confusion_matrix(&report.test),
             ..SiteSummary::default()
         }
@@ -389,7 +399,9 @@ impl<'a> Scorer<'a> {
             .collect();
         for site in &mut summary.sites {
             if let Some(report) = by_name.get(site.node.as_str()) {
-                site.alone = self.of_baseline(&report.validation).defined_values(&report.test);
+                let scorer = self.of_baseline(&report.validation);
+                site.alone = scorer.defined_values(&report.test);
+                site.alone_intervals = scorer.intervals(&report.test);
             }
         }
     }

@@ -173,6 +173,7 @@ pub fn simulate(
         let mut site = scorer.site(node, &evaluator.site(node, &common));
         if let Some((own, overall, validation)) = pool.wait(alone) {
             let scorer = scorer.of_baseline(&validation);
+            site.alone_intervals = scorer.intervals(&own);
             (site.alone, site.alone_overall) = (scorer.defined_values(&own), scorer.defined_values(&overall));
         }
         if let Some((scorer, model)) = &pooled {

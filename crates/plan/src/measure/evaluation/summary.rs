@@ -87,6 +87,12 @@ pub struct SiteSummary {
     /// The model that it trained alone, on its test samples.
     #[serde(deserialize_with = "crate::measure::outcome::numbers")]
     pub alone: Values,
+    /// With baselines, the approximate 95 % intervals of `metrics`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub intervals: BTreeMap<String, [f64; 2]>,
+    /// Those of `alone`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub alone_intervals: BTreeMap<String, [f64; 2]>,
     /// The same model on all test samples. Simulation only.
     #[serde(deserialize_with = "crate::measure::outcome::numbers")]
     pub alone_overall: Values,
@@ -111,9 +117,11 @@ impl EvaluationSummary {
     /// Takes over what does not depend on the evaluated model: the target, and the sites' baselines.
     #[doc(hidden)]
     pub fn keep_from(&mut self, other: Self) {
-        let mut alone: BTreeMap<String, Values> =
-            other.sites.into_iter().map(|site| (site.node, site.alone)).collect();
-        self.sites.iter_mut().for_each(|site| site.alone = alone.remove(&site.node).unwrap_or_default());
+        let mut alone: BTreeMap<String, _> =
+            other.sites.into_iter().map(|site| (site.node, (site.alone, site.alone_intervals))).collect();
+        self.sites.iter_mut().for_each(|site| {
+            (site.alone, site.alone_intervals) = alone.remove(&site.node).unwrap_or_default()
+        });
         self.target = other.target;
     }
 
