@@ -91,6 +91,17 @@ fn of_mean(value: f64, shares: &[(f64, f64)]) -> [f64; 2] {
     })
 }
 
+/// Of a positive R² on independent samples, by the delta method. A large error adds to the targets' variance too, so it scales the odds of R²
+/// and cannot make it negative. Only the products of errors and predictions can.
+fn of_explained(r2: f64, errors: &Errors) -> [f64; 2] {
+    let of_odds = (errors.scatter() / errors.sum.powi(2) + 2.0 / errors.count).sqrt();
+    let of_products = Z * (1.0 - r2) / errors.count.sqrt();
+    [-1.0, 1.0].map(|sign: f64| {
+        let end = r2 / (r2 + (1.0 - r2) * math::exp(-sign * Z * of_odds));
+        (r2 + sign * ((end - r2).powi(2) + of_products.powi(2)).sqrt()).min(1.0)
+    })
+}
+
 impl Tally {
     #[doc(hidden)]
     pub fn add_error(&mut self, error: f64, block: Option<u8>) {
@@ -173,6 +184,9 @@ impl Tally {
                     (target.squared - target.absolute.powi(2) / target.count).max(0.0).sqrt() / target.count
                 });
                 around(self.mae()?, mean(errors)? / self.mae()?)
+            }
+            "r2" if effect == 1.0 && self.r2().is_some_and(|r2| 0.0 < r2 && r2 < 1.0) => {
+                of_explained(self.r2()?, errors)
             }
             "r2" => {
                 // The variance of the targets is uncertain too, and the better the model, the less that cancels.
