@@ -72,7 +72,11 @@ pub fn inspect(options: &TableOptions) -> Result<Findings> {
 }
 
 fn consecutive(order: &[usize]) -> Pairs {
-    order.windows(2).map(|pair| (pair[0], pair[1])).collect()
+    apart(order, 1)
+}
+
+fn apart(order: &[usize], lag: usize) -> Pairs {
+    order.windows(lag + 1).map(|rows| (rows[0], rows[lag])).collect()
 }
 
 impl Sample {
@@ -158,6 +162,39 @@ impl Sample {
             && self.differences(key, &pairs).iter().any(|difference| *difference < ALIKE)
     }
 
+    /// An ordinary column whose order explains why neighbours are alike. In a log, the next row is far closer than a later one.
+    fn sort_key(&self, rows: &[usize]) -> Option<&Column> {
+        let explains = |key: &&Column| {
+            // Where the key jumps or starts again, the output jumps as in a log.
+            let is_close =
+                |pair: &(usize, usize)| key.difference(&vec![*pair]).is_some_and(|gap| gap < ALIKE);
+            let [next, later] = [1, 4]
+                .map(|lag| self.output.difference(&apart(rows, lag).into_iter().filter(is_close).collect()));
+            next.zip(later).is_some_and(|(next, later)| next > 0.6 * later)
+        };
+        let is_ordinary = |column: &&Column| {
+            let is_counter = column.kind == Kind::Whole && column.distinct == rows.len();
+            let is_time = has_word(&column.name, &TIME_WORDS)
+                || has_word(&column.name, &["year", "month", "week", "day", "hour", "uptime"]);
+            column.distinct > 1
+                && column.kind != Kind::Date
+                && !is_counter
+                && !is_time
+                && !is_identifier_name(&column.name)
+        };
+        self.columns.iter().filter(is_ordinary).filter(|column| column.is_grouped(rows)).find(explains)
+    }
+
+    /// Whether a row shares its output, and most of its measurements, with the next but not with later ones.
+    fn has_replicates(&self, rows: &[usize]) -> bool {
+        let [next, later] =
+            [1, (rows.len() / 20).clamp(5, 50)].map(|lag| self.differences(None, &apart(rows, lag)));
+        let alike = next.iter().zip(&later).filter(|(next, later)| **next < 0.6 * later.min(1.0)).count();
+        alike > 1
+            && 3 * alike > 2 * next.len()
+            && self.output.difference(&consecutive(rows)).is_some_and(|difference| difference < 0.7)
+    }
+
     fn is_time(&self, column: &Column) -> bool {
         let is_named = column.kind.is_numeric() && has_word(&column.name, &TIME_WORDS);
         let is_date = column.kind == Kind::Date || is_named && column.could_be_dates;
@@ -178,6 +215,16 @@ impl Sample {
             let continues =
                 self.columns.iter().any(|column| column.is_sorted && column.is_later_in_test == Some(true));
             let is_log = self.drifts(None, &rows) && !self.output.is_grouped(&rows);
+            if is_log
+                && !continues
+                && let Some(key) = self.sort_key(&rows)
+            {
+                warnings.extend((!self.has_test_file).then(|| format!("the rows are sorted by {}, and are split at random; if they are in time order, add --time COLUMN or --data-option ordered=true", quoted(&key.name))));
+                return None;
+            }
+            if !is_log && !self.has_test_file && self.has_replicates(&rows) {
+                warnings.push("neighbouring rows are alike, as repeated measurements of one subject are, so the score of a random split may not hold; name a column of subjects with --group".to_owned());
+            }
             return (is_log && (continues || !self.has_test_file)).then_some(Dependence::Order);
         };
         let problem = if time.is_later_in_test == Some(false) {
