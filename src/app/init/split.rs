@@ -43,7 +43,8 @@ pub(super) fn recognise(
     draft: &Session<'_>,
     flags: &InitOptions,
 ) -> Vec<(&'static str, String)> {
-    let Some(Findings { dependence, test_fraction, codes, personal, warnings }) = findings(layout, draft)
+    let Some(Findings { dependence, test_fraction, mut codes, telling_site, personal, warnings }) =
+        findings(layout, draft)
     else {
         return Vec::new();
     };
@@ -99,7 +100,8 @@ pub(super) fn recognise(
         let names: Vec<String> = flags.skip.iter().chain(&personal).map(|name| scalar(name)).collect();
         options.push(("skip", format!("[{}]", names.join(", "))));
     }
-    if !codes.is_empty() && !["columns", "schema", "group", "time"].into_iter().any(is_written) {
+    codes.retain(|_| !["columns", "schema", "group", "time"].into_iter().any(is_written));
+    if !codes.is_empty() {
         cx.note(
             "columns",
             &format!(
@@ -107,6 +109,16 @@ pub(super) fn recognise(
                 listed(&codes, 10)
             ),
         );
+    }
+    if let Some(site) = telling_site.filter(|_| {
+        flags.epsilon.is_none()
+            && flags.group != flags.site
+            && !["columns", "schema"].into_iter().any(is_written)
+    }) {
+        cx.note("columns", &format!("the sites differ in their level, so {} is an input too; for a model of unknown sites, remove it from `dataset.columns`", quoted(&site)));
+        codes.push(flags.site.clone().unwrap_or(site));
+    }
+    if !codes.is_empty() {
         let each: Vec<String> = codes.iter().map(|name| format!("{}: categorical", scalar(name))).collect();
         options.push(("columns", format!("{{{}}}", each.join(", "))));
     }

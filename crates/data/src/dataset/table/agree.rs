@@ -98,7 +98,7 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
     };
     let outputs =
         options.outputs().iter().map(|name| assign("", name, Role::Output)).collect::<Result<_>>()?;
-    if let Some(owner) = &options.owner {
+    if let Some(owner) = options.owner.as_ref().filter(|_| !options.reads_owner()) {
         assign("owner", &owner.text(), Role::Unused("the owner of each row"))?;
     }
     let owner = options.owner.as_ref().map(Scalar::text);

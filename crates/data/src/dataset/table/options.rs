@@ -34,7 +34,7 @@ pub struct TableOptions {
     pub(super) label: Option<Scalar>,
     /// The column or columns of regression targets, instead of `label`.
     pub(super) target: Option<Scalars>,
-    /// The column that identifies each row's owner, for `partition: natural`.
+    /// The column that identifies each row's owner, for `partition: natural`. It is also an input if `columns` lists it.
     pub(super) owner: Option<Scalar>,
     /// The column that names the person or thing that a row is about. Whole groups are held out for testing and validation,
     /// and DP-SGD protects each group as one unit.
@@ -352,6 +352,10 @@ impl TableOptions {
 
     pub(super) fn is_lossy(&self) -> bool {
         self.needs.behaviour.has(Legacy::LossyReaders)
+    }
+
+    pub(super) fn reads_owner(&self) -> bool {
+        !self.is_log() && self.owner.as_ref().is_some_and(|owner| self.columns.contains_key(&owner.text()))
     }
 
     pub(super) fn has_units(&self) -> bool {

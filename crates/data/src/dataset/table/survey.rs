@@ -349,7 +349,7 @@ impl Part {
                 .concat()
                 .iter()
                 .filter_map(|name| file.columns.column(name))
-                .chain(self.owner)
+                .chain(self.owner.filter(|_| !options.reads_owner()))
                 .chain(self.group)
         {
             profiles[at] = None;

@@ -39,6 +39,8 @@ pub struct Findings {
     pub test_fraction: Option<f64>,
     /// Columns of whole numbers whose size means nothing.
     pub codes: Vec<String>,
+    /// The `owner` column, if the output differs much between its sites.
+    pub telling_site: Option<String>,
     /// Columns besides the group that tell who a person is.
     pub personal: Vec<String>,
     pub warnings: Vec<String>,
@@ -58,6 +60,13 @@ pub fn inspect(options: &TableOptions) -> Result<Findings> {
     found.dependence = subject.or_else(|| sample.log(&mut found.warnings));
     found.personal = sample.personal(options, found.dependence.as_ref());
     found.test_fraction = found.dependence.as_ref().and_then(|dependence| sample.test_fraction(dependence));
+    let is_telling = |site: &&Column| {
+        sample
+            .output
+            .difference(&consecutive(&sample.order(site)))
+            .is_some_and(|within| within < 0.9 - 2.0 / (sample.shuffled.len() as f64).sqrt())
+    };
+    found.telling_site = sample.owner.as_ref().filter(is_telling).map(|site| site.name.clone());
     // Where rows repeat, any value that one subject or period has looks like a code. A test file with the same subjects
     // shows that they are meant to be known.
     if found.dependence.is_none() && (found.warnings.is_empty() || sample.has_test_file) {

@@ -157,6 +157,8 @@ impl Column {
 pub(super) struct Sample {
     pub columns: Vec<Column>,
     pub output: Column,
+    /// Unless a test file lacks it.
+    pub owner: Option<Column>,
     pub has_test_file: bool,
     /// The file has no further rows.
     pub is_whole: bool,
@@ -188,6 +190,7 @@ impl Sample {
         Ok(Self {
             columns: (0..names.len()).filter(is_input).map(|at| column(at, false)).collect(),
             output: column(part.outputs[0], options.label.is_some()),
+            owner: part.owner.filter(|at| tested(*at).is_some() == test.is_some()).map(|at| column(at, true)),
             has_test_file: test.is_some(),
             is_whole: shuffled.len() * names.len() < CELLS_MAX,
             shuffled,
