@@ -58,3 +58,73 @@ fn a_log_with_few_episodes_gets_a_longer_test_period() {
         &["changes too rarely", "test_fraction: 0."],
     );
 }
+
+#[test]
+fn replicates_in_a_file_sorted_by_class_are_warned_of() {
+    let (farms, mut rows) = (Farms::new(), blocks(|_, _| String::new()));
+    rows.sort_by_key(|row| row.ends_with("ok\n"));
+    write(&farms.path("rows.csv"), format!("a,b,c,d,state\n{}", rows.concat()));
+    farms.run(&["init", "--data=rows.csv", "--label=state"], true, &["repeated measurements", "--group"]);
+}
+
+/// Sorted by town and area. Each town has its own level of prices, and one house in so many is far dearer.
+fn houses(outliers: usize) -> Farms {
+    let (farms, mut stream) = (Farms::new(), Stream::new(1, "houses", 0, 0));
+    let house = |at: usize| {
+        let (town, area) = (at / 200, (at % 200) as f64 / 2.0);
+        let price = area
+            + 100.0 * town as f64
+            + 10.0 * stream.normal()
+            + 700.0 * f64::from(at % outliers == outliers - 1);
+        format!("t{town},{area},{:.1},{price:.1}\n", area / 10.0 + stream.normal())
+    };
+    write(
+        &farms.path("rows.csv"),
+        "town,area,rooms,price\n".to_owned() + &String::from_iter((0..600).map(house)),
+    );
+    farms
+}
+
+#[test]
+fn a_sorted_table_is_no_log_and_its_sites_keep_their_levels() {
+    let farms = houses(usize::MAX);
+    farms.run(&["init", "--data=rows.csv", "--target=price", "--site=town"], true, &["sorted by `area`"]);
+    farms.run(&["sim", "scenario.yml", "--out=run"], true, &[]);
+    assert!(farms.json("run/summary.json")["metrics"]["r2"].as_f64().unwrap() > 0.9);
+    farms.run(
+        &["sim", "scenario.yml", "--out=blind", "--set=dataset.columns={}"],
+        true,
+        &["no better than a constant"],
+    );
+}
+
+#[test]
+fn outliers_leave_the_interval_of_a_good_regression_above_zero() {
+    let farms = houses(150);
+    farms.run(&["init", "--data=rows.csv", "--test=rows.csv", "--target=price"], true, &[]);
+    farms.run(&["sim", "scenario.yml", "--out=run"], true, &[]);
+    // With 8 outliers for 4, which a bootstrap draws one time in 20, R² is about 0.53.
+    let low = farms.json("run/summary.json")["evaluation"]["intervals"]["r2"][0].as_f64().unwrap();
+    assert!((0.35..0.6).contains(&low), "{low}");
+}
+
+#[test]
+fn sites_with_enough_rows_of_their_own_are_promised_no_gain() {
+    let (farms, mut stream) = (Farms::new(), Stream::new(1, "gain", 0, 0));
+    for file in ["east/train", "east/test", "west/train", "west/test"] {
+        let row = |_| {
+            let x = [(); 6].map(|()| stream.normal());
+            format!("{},{}\n", x.map(|x| format!("{x:.3}")).join(","), x[0] > 1.5 * stream.normal())
+        };
+        write(
+            &farms.path(&format!("own/{file}.csv")),
+            "a,b,c,d,e,f,y\n".to_owned() + &String::from_iter((0..700).map(row)),
+        );
+    }
+    farms.run(&["init", "--data=own", "--label=y"], true, &[]);
+    farms.run(
+        &["sim", "scenario.yml", "--out=run", "--set=evaluation.baselines=true"],
+        true,
+        &["at 0 of 2 sites"],
+    );
+}
