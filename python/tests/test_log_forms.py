@@ -61,6 +61,11 @@ def test_a_form_trains_as_the_plain_log(write):
     assert train(write()).summary.weight_digest == train(saved(PLAIN)).summary.weight_digest
 
 
+def test_a_percentage_is_forecast_as_it_was_logged():
+    file = saved(PLAIN.assign(temp=PLAIN.temp.astype(str) + "%"))
+    assert train(file).predict(file)["prediction"][-1].as_py() == pytest.approx(20, abs=2)
+
+
 def test_an_hourly_history_is_used():
     times = pd.date_range("2025-01-01", periods=1000, freq="1h").append(
         pd.date_range("2025-02-11 16:00", periods=3000, freq="30s")

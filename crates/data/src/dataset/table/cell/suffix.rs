@@ -3,7 +3,7 @@
 use super::Cell;
 use super::number::{self, Decimal};
 
-const UNITS: &str = "c f k degc degf deg %rh rh pa hpa kpa mbar mb bar psi inhg mmhg v mv a ma w mw kw wh kwh va hz khz mhz ghz \
+const UNITS: &str = "c f k degc degf deg % %rh rh pa hpa kpa mbar mb bar psi inhg mmhg v mv a ma w mw kw wh kwh va hz khz mhz ghz \
     lx lux ppm ppb db dba dbm rpm mm cm m km in m/s km/h mph g kg l ml l/min m3 m³ ug/m3 µg/m³ μg/m³ w/m2 w/m² ohm ohms ms s kb gb";
 
 /// That of one column. A cell with another unit than the first stays text, since 1.2 kW are not 1.2 W.
