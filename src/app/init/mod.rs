@@ -165,7 +165,7 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         let mut recipe = Recipe::for_text(text, &load(&draft)?.plan.learning.data, options, cx.registry)?;
         recipe.dataset.splice(..0, draft.dataset);
         if let (Outline::Texts(field), None) = (&text.outline, &options.label) {
-            cx.note("task", &format!("the model learns to continue the texts in `{field}`, and reads no other field; to classify them, add --label FIELD"));
+            cx.note("task", &format!("a language model learns to continue the texts in `{field}`, and reads no other field; to classify them, add --label FIELD"));
         }
         if options.model.is_none() {
             cx.note(

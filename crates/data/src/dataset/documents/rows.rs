@@ -30,7 +30,7 @@ pub(super) struct Rows {
 }
 
 const TRUNCATED: Reason = Reason::known("beyond `dataset.length`");
-const UNPREDICTED: Reason = Reason::known("with nothing to predict");
+const UNPREDICTED: Reason = Reason::known("with nothing to predict within `dataset.length`");
 
 impl Rows {
     pub fn record_count(&self) -> u32 {

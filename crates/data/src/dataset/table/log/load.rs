@@ -41,8 +41,8 @@ fn window_ends(steps: &[Step], horizon: usize) -> impl Iterator<Item = usize> {
         .filter(move |end| steps[*end].ends_window && steps[end + horizon].is_measured)
 }
 
-/// The rows that some window reads or forecasts.
-fn rows_in_windows(steps: &[Step], how: &Windowing) -> u64 {
+/// Which steps some window reads or forecasts.
+fn in_windows(steps: &[Step], how: &Windowing) -> Vec<bool> {
     let mut are_read = vec![false; steps.len()];
     let mut next = 0;
     for end in window_ends(steps, how.horizon()) {
@@ -50,7 +50,7 @@ fn rows_in_windows(steps: &[Step], how: &Windowing) -> u64 {
         are_read[end + how.horizon()] = true;
         next = end;
     }
-    steps.iter().zip(are_read).filter(|(_, is_read)| *is_read).map(|(step, _)| u64::from(step.rows)).sum()
+    are_read
 }
 
 struct Device<'a> {
@@ -59,8 +59,8 @@ struct Device<'a> {
     split: Split,
     label: Option<u16>,
     source: Source,
-    /// Of the current stretch.
-    rows: Tally,
+    /// The first row of each step.
+    first_rows: Vec<u64>,
 }
 
 struct Loader<'a> {
@@ -168,7 +168,7 @@ impl<'a> Loader<'a> {
             steps: Vec::new(),
             split: Split::Train,
             label: None,
-            rows: Tally::default(),
+            first_rows: Vec::new(),
             source,
         }
     }
@@ -214,18 +214,24 @@ impl<'a> Loader<'a> {
                 .then_some(&mut replaced),
                 false => label.is_none().then_some(&mut empty),
             };
+            // A sensor's first reading begins a new stretch, which takes over the other readings of its step.
+            let is_same_step = split == device.split && device.resampler.tick() == how.tick(stamp.time);
+            let earlier = device
+                .steps
+                .last_mut()
+                .filter(|_| is_same_step)
+                .map_or(0, |step| std::mem::take(&mut step.rows));
             if let Some(ended) = device.resampler.push(how.tick(stamp.time), &readings, split != device.split)
             {
                 self.keep(device, ended);
             }
             (device.split, device.label) =
                 (split, label.or(device.label.filter(|_| log.summary.long.is_some())));
-            let rows = device
-                .steps
-                .get(device.resampler.len() - 1)
-                .map_or(0, |step| step.rows)
-                .saturating_add(lost.is_none().into());
-            lost.unwrap_or(&mut device.rows).add(record.row, "");
+            let rows = earlier.saturating_add(lost.is_none().into());
+            if let Some(lost) = lost {
+                lost.add(record.row, "");
+            }
+            device.first_rows.resize(device.resampler.len(), record.row);
             device.steps.resize(device.resampler.len() - 1, Step::default());
             device.steps.push(Step {
                 label: device.label.unwrap_or(0),
@@ -250,7 +256,7 @@ impl<'a> Loader<'a> {
         );
         let (stranded, why) = (std::mem::take(&mut self.stranded), "in no full window");
         let reason = match WARNED_SHARE * stranded.count > lines.rows {
-            true => Reason::unasked(why, "raise `step` or `max_gap`, or shorten `window`"),
+            true => Reason::unasked(why, "a longer `step` or `max_gap` may include them"),
             false => Reason::known(why),
         };
         file.leave_out(&mut self.account, &stranded, reason);
@@ -259,9 +265,15 @@ impl<'a> Loader<'a> {
 
     fn keep(&mut self, device: &mut Device<'_>, stretch: Stretch) {
         let (steps, split) = (std::mem::take(&mut device.steps), device.split as usize);
-        let (rows, used) = (std::mem::take(&mut device.rows), rows_in_windows(&steps, self.how));
-        self.account.count(Unit::Rows, 0, used);
-        self.stranded.add_several(rows.first_row, rows.count - used);
+        for ((step, row), is_read) in
+            steps.iter().zip(std::mem::take(&mut device.first_rows)).zip(in_windows(&steps, self.how))
+        {
+            if is_read {
+                self.account.count(Unit::Rows, 0, step.rows.into());
+            } else {
+                self.stranded.add_several(row, step.rows.into());
+            }
+        }
         self.longest[split] = self.longest[split].max(steps.len());
         if steps.len() >= self.how.window + self.how.horizon() {
             self.stretches[split].push((device.source, stretch, steps));
