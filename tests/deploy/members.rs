@@ -182,7 +182,7 @@ fn a_late_table_is_compared_with_the_others() {
 
 #[test]
 fn a_late_log_gets_the_scale_that_it_would_have_had() {
-    let clinics = with_other_units("time: at, forecast: weight, scaling: site");
+    let clinics = with_other_units("time: at, forecast: weight, horizon: 1, scaling: site");
     let scale = |run: &str| {
         let model = fs::read(clinics.site.path(run).join("model.safetensors")).unwrap();
         let description = hcddl_learn::saved::description(&model).unwrap().unwrap();

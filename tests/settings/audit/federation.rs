@@ -54,6 +54,7 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     write(&room.path("controller/s.yml"), fs::read(case.path("scenario.yml"))?);
     room.expect(0, "deploy token tokens");
     let (names, mut devices) = (Vec::from_iter((0..6).map(|site| format!("site{site}"))), Vec::new());
+    let members = format!("deploy.members=[{}]", names.join(", "));
     for name in &names {
         for file in ["train.csv", "test.csv"] {
             write(
@@ -71,7 +72,14 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
             format!("deploy.port={}", hcddl::transport::free_ports(16)?[0]),
         ];
         let output = command
-            .args(case.sets.iter().chain(&local).chain(more).map(|set| format!("--set={set}")))
+            .args(
+                case.sets
+                    .iter()
+                    .map(|set| if set.starts_with("deploy.members") { &members } else { set })
+                    .chain(&local)
+                    .chain(more)
+                    .map(|set| format!("--set={set}")),
+            )
             .output()?;
         let said = String::from_utf8([output.stdout, output.stderr].concat())?;
         write(&room.path(&format!("controller/{out}.txt")), &said);
