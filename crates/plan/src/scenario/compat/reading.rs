@@ -301,7 +301,7 @@ fn has(value: &Value, path: &str) -> bool {
     for key in path.split('.') {
         match here {
             Value::String(text) => return text.contains('('),
-            map => match map.get(key) {
+            collection => match at(collection, key) {
                 Some(below) => here = below,
                 None => return false,
             },

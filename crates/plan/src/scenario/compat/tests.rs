@@ -46,6 +46,13 @@ fn an_older_config_tells_what_became_of_it() {
     );
 }
 
+#[test]
+fn a_setting_that_went_into_a_list_counts_as_kept() {
+    let text = "num_server_rounds: 5\narch: hierarchical\nglobal_server: {type: sync, local_servers: [{type: sync, num_workers: 3}]}\n";
+    let (_, yaml) = imported(&[("config.yml", text)], &[]);
+    assert!(yaml.contains("num_workers = 3: kept as topology.servers.0.workers"), "{yaml}");
+}
+
 /// Waves of 4 updates: it ended after the second one, and evaluated where 5 divides the number of updates.
 #[test]
 fn an_older_asynchronous_server_has_waves() {
