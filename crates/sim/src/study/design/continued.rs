@@ -1,6 +1,6 @@
 //! Continues a study with the defaults and data that it began with.
 
-use super::{Cell, Hasher, Pins, Registry, Study, StudyOptions, StudyWritten};
+use super::{Cell, Pins, Registry, Study, StudyOptions, StudyWritten};
 use crate::study::StudyError;
 use crate::study::dir::{StudyDir, file, read_json, replace};
 use crate::study::identity::{Contents, identity, identity_in_first_release};
@@ -10,6 +10,7 @@ use hcddl_plan::plan::Plan;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
 use hcddl_plan::scenario::defaults::{Defaults, Revision, corrections};
+use hcddl_plan::scenario::embedded::Hasher;
 use hcddl_plan::scenario::file::DeployFile;
 use hcddl_runtime::record::provenance::{self, Provenance};
 use hcddl_yaml as yaml;
