@@ -223,7 +223,8 @@ class Uplink(TypedDict, total=False):
     the parent's policy optimises deltas (`fedadam`); `model` if the parent's policy mixes models
     (`fedasync`); else `delta`."""
     wait: Union[bool, None]
-    """Whether clients wait until the parent has answered a push. Default: true for round-based policies."""
+    """Whether clients wait until the parent has answered a push. Default: true for round-based policies, and
+    where the privacy noise follows from a budget."""
     window: Union[int, None]
     """Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server
     continues and merges its commits into the next push. Default: 1."""
@@ -694,8 +695,8 @@ class Deploy(TypedDict, total=False):
     """How often in a row a crashed node or a rebooted host is restarted; 0 disables restarts."""
     min_workers: Union[int, None]
     """The fewest reachable workers or peers with which a run starts or resumes. With fewer workers, servers
-    pause, also in a simulation. If unset, one is enough, but a run in which some never took part exits with
-    1."""
+    pause, also in a simulation. A run that kept them succeeds. If unset, one is enough, but local data needs
+    all sites at the start, and a run that ends without some exits with 1."""
     autostart: Union[str, None]
     """Install a `systemd` user service or a `cron` entry that rejoins the run after a reboot. The run then
     continues without a controller."""
@@ -711,11 +712,14 @@ class Deploy(TypedDict, total=False):
     """The source of differential-privacy noise and sampling. `secret` protects the data. `seeded` makes the
     run replayable, and its epsilon is then no guarantee."""
     max_pause: Union[Union[str, float], None]
-    """How long a server waits for enough workers, also in a simulation. A deployment then ends, and can be
-    resumed."""
+    """How long a server waits for enough workers, also in a simulation, and a controller for the root or any
+    peer. A deployment then ends, and can be resumed."""
     emulate_network: Union[bool, None]
     """Whether deployed nodes hold each message back by the latency and bandwidth of `network`, on top of the
     real network's."""
+    members: Union[Any, None]
+    """The names of the devices or inventory hosts that train, such as `[east, west]`. They become the workers
+    or peers in alphabetical order. `topology: flat` without a number has one worker for each."""
 
 
 class Expect(TypedDict, total=False):
