@@ -184,6 +184,19 @@ def test_a_study_names_what_it_cannot_compare(tmp_path):
         hcddl.study(STUDY, learner=own, out=tmp_path / "study")
 
 
+@pytest.mark.parametrize(
+    ("varied", "words"),
+    [
+        ({"axes": {"training.optimizer.lr": [0.01, 0.5]}}, "all levels give the same loss"),
+        ({"seeds": {"data": 1, "init": 3, "interleaving": 1}}, "all seeds give the same loss"),
+    ],
+)
+def test_a_study_says_when_the_code_ignores_what_it_varies(varied, words):
+    with pytest.warns(hcddl.HcddlWarning, match=words):
+        hcddl.study(STUDY | varied, learner=learner(nn.Linear(4, 2), fit=epoch))
+    assert len(set(hcddl.study(STUDY | varied, learner=learner()).runs["loss"].to_pylist())) > 1
+
+
 def test_a_loaded_run_checks_its_module(tmp_path):
     def register(seed, activation):
         torch.manual_seed(seed)
