@@ -62,10 +62,13 @@ def test_plain_text_has_the_loss_of_transformers(tokenizer):
     text = "\n\n".join(LINES)
     assert len(text) > 1 << 14, "it must be tokenised in pieces"
     run, model = fine_tune(llama(), "notes.txt", text, {"rank": 2, "alpha": 8, "freeze_a": True}, length=32)
-    rows = torch.tensor(tokenizer(text, add_special_tokens=False).input_ids).unfold(0, 32, 32)
-    assert run.summary.loss == pytest.approx(model(rows, labels=rows).loss.item(), abs=2e-5)
+    rows = torch.tensor(tokenizer(text, add_special_tokens=False).input_ids).split(32)
+    assert len(rows[-1]) < 32, "the end of the file must be a short row"
+    labels = torch.nn.utils.rnn.pad_sequence(rows, batch_first=True, padding_value=-100)
+    rows = labels.clamp(min=0)
+    assert run.summary.loss == pytest.approx(model(rows, labels=labels).loss.item(), abs=2e-5)
     with model.disable_adapter():
-        assert run.summary.loss < model(rows, labels=rows).loss.item() - 0.01
+        assert run.summary.loss < model(rows, labels=labels).loss.item() - 0.01
 
 
 @pytest.mark.parametrize("assistant_only", [False, True])
