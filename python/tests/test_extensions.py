@@ -188,7 +188,7 @@ def test_all_that_can_be_added_works_and_repeats():
 def test_what_does_not_repeat_is_found():
     @hcddl.fold
     def noisy(updates, weights, model):
-        return updates.mean(axis=0) + np.random.normal(size=updates.shape[1]) * 0.01
+        return updates.mean(axis=0) + np.random.default_rng().normal(size=updates.shape[1]) * 0.01
 
     with pytest.raises(hcddl.HcddlError, match="two runs part at evaluation"):
         hcddl.check_repeats(SMALL, policy="sync", set={"tiers.global.fold": "noisy", "evaluation.every": 10})

@@ -53,7 +53,6 @@ def test_state_survives_a_resume(rule, policy):
     assert hcddl.resume(part).summary.weight_digest == whole.summary.weight_digest
 
 
-@pytest.mark.filterwarnings("ignore:.*without a check of `history`")
 def test_state_that_no_checkpoint_holds_is_named():
     history = []
 
@@ -63,8 +62,9 @@ def test_state_that_no_checkpoint_holds_is_named():
 
     part = hcddl.simulate(NATIVE, aggregator=forgetful, on_round=lambda row: row["version"] >= 3)
     history.clear()
-    with pytest.warns(hcddl.HcddlWarning, match="keeps state in `history`"):
+    with pytest.warns(hcddl.HcddlWarning, match="`history`") as caught:
         hcddl.resume(part)
+    assert any("keeps state in `history`" in str(warning.message) for warning in caught)
 
 
 @pytest.mark.parametrize("update", ["delta", "model"])

@@ -65,20 +65,21 @@ def test_loaders_make_the_batches(data):
     assert found.loss == pytest.approx(expected.loss)
 
 
-def test_samplers_choose_the_samples_in_any_process():
-    whole, seen = samples(90, 0), {}
+def test_samplers_choose_the_samples_in_any_process(tmp_path):
+    whole = samples(90, 0)
     parts = [range(10), range(10, 40), range(40, 90)]
     loaders = [DataLoader(whole, 5, sampler=SubsetRandomSampler(part, torch.Generator())) for part in parts]
 
     def fit(model, loader):
         client = hcddl.torch.client()
         assert isinstance(loader, DataLoader) and (len(loader.dataset), loader.batch_size) == (len(parts[client.id]), 5)
-        seen[client.id, client.version] = torch.cat([x[:, 0] for x, _ in loader]).tolist()
+        torch.save(torch.cat([x[:, 0] for x, _ in loader]).tolist(), tmp_path / f"{client.id}-{client.version}")
         train(model, loader)
 
     one, two = (simulate(data=loaders, fit=fit, threads=threads).summary for threads in (1, 2))
     assert (one.weight_digest, one.trace_digest) == (two.weight_digest, two.trace_digest)
-    assert seen[1, 1] != seen[1, 2] and sorted(seen[1, 2]) == sorted(whole.tensors[0][10:40, 0].tolist())
+    first, second = torch.load(tmp_path / "1-1"), torch.load(tmp_path / "1-2")
+    assert first != second and sorted(second) == sorted(whole.tensors[0][10:40, 0].tolist())
 
 
 class OwnLoss(nn.Module):

@@ -127,7 +127,6 @@ def test_results_do_not_depend_on_worker_processes(tmp_path):
 
 
 @pytest.mark.parametrize("labels", [None, "y"])
-@pytest.mark.filterwarnings("ignore:your code keeps state in `seen`")
 def test_the_scenario_partitions_one_dataset(labels):
     seen = {}
 
@@ -138,7 +137,8 @@ def test_the_scenario_partitions_one_dataset(labels):
 
     data = [{"x": x, "y": y} for x, y in PAIRS] if labels else PAIRS
     learner = hcddl.torch.learner(mlp, data, loss=loss, labels=labels)
-    run = simulate(learner, 3, {"partition": {"name": "by_class", "test_share": 0.25}})
+    with pytest.warns(hcddl.HcddlWarning, match="keeps state in `seen`"):
+        run = simulate(learner, 3, {"partition": {"name": "by_class", "test_share": 0.25}})
     assert seen.pop(None) == {0, 1, 2} and sorted(map(sorted, seen.values())) == [[0], [1], [2]]
     assert run.accuracy is None
 
