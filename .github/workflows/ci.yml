@@ -25,11 +25,19 @@ jobs:
       image: rust:1.95.0-bookworm
       # The lab creates network namespaces, and its killed processes need a parent that reaps them.
       options: --privileged --init
+    env:
+      # PyTorch's GPU libraries would take 4 of the runner's 14 GB.
+      UV_TORCH_BACKEND: cpu
+      # Outside `target`, which is cached.
+      HCDDL_TEST_VENV: /tmp/python
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.event_name == 'push' }}
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: bash .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
