@@ -99,3 +99,11 @@ fn a_table_that_no_site_reads_draws_a_warning() {
         farms.run(&["check", "s.yml"], true, &["site `west`: the folder has tables that are not read (1)"]);
     assert!(!said.contains("site `east`: the folder"), "{said}");
 }
+
+#[test]
+fn a_non_breaking_space_makes_no_second_class_of_images() {
+    let farms = Farms::with_images();
+    farms.images("east/barn owl", 0, 10, 2);
+    farms.images("west/barn\u{a0}owl", 0, 10, 2);
+    farms.run(&["check", "s.yml"], false, &[r"barn\u{a0}owl", "merge the folders"]);
+}

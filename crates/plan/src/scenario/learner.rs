@@ -2,6 +2,7 @@
 
 mod abilities;
 mod budget;
+mod classes;
 
 use super::Written;
 use crate::measure::evaluation::misfit;
@@ -164,6 +165,7 @@ impl Written {
             ));
         }
         self.check_budget(plan, learner)?;
+        self.check_class_folders(plan, learner)?;
         let is_private = |tier: &&TierPlan| tier.private.is_some() && !learner.statistics().is_empty();
         match plan.tiers.iter().find(is_private) {
             Some(tier) => {
