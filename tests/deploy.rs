@@ -33,6 +33,7 @@ mod privacy;
 mod programs;
 mod resumed;
 mod rows;
+mod services;
 pub mod site;
 mod strangers;
 mod unattended;
