@@ -5,7 +5,7 @@ use hcddl_files::atomic::Replacement;
 use hcddl_learn::data::raw::{Inputs, Preprocessing};
 pub use hcddl_learn::saved::GenerateOptions;
 use hcddl_learn::saved::SavedModel;
-use hcddl_report::export::predictions::Predictions;
+use hcddl_report::export::predictions::{History, Predictions};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
@@ -133,6 +133,7 @@ fn infer(
 ) -> anyhow::Result<()> {
     let (path, mut order) = (options.input.as_path(), InputOrder::default());
     let (input, mut before, mut outcome) = (path.display(), 0, Ok(()));
+    let mut history = History::default();
     let mut handle = |inputs: Inputs| {
         anyhow::ensure!(before + inputs.samples.len() > 0, Usage(format!("`{input}` holds no samples")));
         inputs.warnings.iter().for_each(|warning| cx.warn(warning));
@@ -151,7 +152,9 @@ fn infer(
         }
         before += outputs[0].len();
         let positions: Vec<u64> = inputs.places.iter().map(|(position, _)| *position).collect();
-        order.push(Predictions::new(model, inputs, outputs), &positions).map_or(Ok(()), &mut *sink)
+        order
+            .push(Predictions::new(model, inputs, outputs, &mut history), &positions)
+            .map_or(Ok(()), &mut *sink)
     };
     let visit = &mut |inputs| {
         outcome = handle(inputs);

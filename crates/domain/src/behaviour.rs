@@ -71,6 +71,8 @@ pub enum Legacy {
     LossyReaders,
     /// A baseline is its last model, also where the run keeps its best.
     UnselectedBaselines,
+    /// Forecasts and detectors do not adapt by default.
+    FrozenLogModels,
 }
 
 impl Legacy {
@@ -99,6 +101,7 @@ impl Legacy {
             | Self::ImitatedLoaders
             | Self::LossyReaders
             | Self::UnselectedBaselines
+            | Self::FrozenLogModels
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

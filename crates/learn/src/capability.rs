@@ -160,7 +160,9 @@ pub struct Excerpt {
     pub site: String,
     pub column: String,
     pub names: &'static [&'static str],
-    pub rows: Vec<Vec<f64>>,
+    pub has_dates: bool,
+    /// The named values, and the readings of an alarm.
+    pub rows: Vec<(Vec<f64>, String)>,
 }
 
 /// Evaluation beyond loss and accuracy.

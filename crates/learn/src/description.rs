@@ -10,7 +10,9 @@ use serde_json::Value;
 
 /// The only key of the metadata: several would be written in a random order.
 pub(crate) const KEY: &str = "hcddl";
-pub(crate) const FORMAT: u64 = 2;
+pub(crate) const FORMAT: u64 = 3;
+/// Format 3 adds only the adaptation of logs, so other models stay readable for 0.3.0.
+const FORMAT_WITHOUT_ADAPTATION: u64 = 2;
 
 /// Everything that a prediction needs besides the weights.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,7 +43,9 @@ impl Description {
                 model.options.entry(key).or_insert_with(|| property["default"].clone());
             }
         }
-        Some(Self { format: FORMAT, model, signature: Signature::of(data, dataset)? })
+        let adapts = data.table_schema().is_some_and(|schema| schema.adapts());
+        let format = if adapts { FORMAT } else { FORMAT_WITHOUT_ADAPTATION };
+        Some(Self { format, model, signature: Signature::of(data, dataset)? })
     }
 }
 

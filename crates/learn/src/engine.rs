@@ -4,6 +4,7 @@
 
 mod batches;
 mod capabilities;
+mod excerpts;
 mod freeze;
 #[cfg(test)]
 mod group_tests;
@@ -315,6 +316,8 @@ impl Engine {
     fn eval_part(&self) -> usize {
         match self.data.average {
             _ if self.network.pretrained().is_some() => pretrained::EVAL_PART_SAMPLES,
+            // Each window depends on those before it.
+            _ if self.data.table_schema().is_some_and(|schema| schema.adapts()) => i32::MAX as usize,
             Average::Rows => EVAL_PART_SAMPLES,
             Average::Batches => EVAL_PART_SAMPLES.div_ceil(self.batch) * self.batch,
         }

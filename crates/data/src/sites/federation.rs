@@ -202,7 +202,7 @@ impl Federation {
             ));
         }
         if let SiteSchema::Table(agreed) = &mut schema {
-            let len = agreed.schema.windowing().map_or(0, |how| how.unscaled().std.len());
+            let len = agreed.schema.windowing().map_or(0, |how| how.moments_len());
             // The stand-in of an absent site must not pass for its own scale, which later runs would keep.
             let has_scale = |name: &str| {
                 agreed.schema.windowing().is_some_and(|how| how.scales.iter().any(|own| own.site == name))
@@ -258,7 +258,7 @@ impl Federation {
                 .filter(|how| how.scales.len() > 1 && !site.window_moments.is_empty())
         {
             // The scales of the other names exist, and so they stay.
-            let own = site.moments(how.unscaled().std.len());
+            let own = site.moments(how.moments_len());
             let mut moments: Vec<_> =
                 how.scales.iter().map(|scale| (scale.site.clone(), own.clone())).collect();
             moments[shard].0.clone_from(&name);

@@ -1,18 +1,44 @@
 //! Scores of forecasts and of anomalies.
 
 use super::Engine;
-use crate::batch::Targets;
-use crate::capability::Excerpt;
-use crate::data::table::log::{LogTask, SECOND};
+use crate::batch::{Batch, Targets};
+use crate::data::table::TableSchema;
+use crate::data::table::log::{Drift, LogTask, Steered, Steering};
 use crate::data::{Forecast, Samples, Windows};
 use crate::tally::{Statistics, Tally, anomaly_score};
+use std::collections::BTreeMap;
 
-/// What a figure can show.
-const DEVICES_SHOWN: usize = 4;
-const POINTS_SHOWN: usize = 600;
+/// What a model makes of one window, in units of its outputs.
+pub(super) struct Answer<'a> {
+    pub index: usize,
+    pub outputs: &'a [Steered],
+    targets: &'a [f32],
+}
 
-fn score(outputs: &[f32], targets: &[f32]) -> f64 {
-    anomaly_score(outputs.iter().zip(targets).map(|(output, target)| f64::from(*output) - f64::from(*target)))
+impl Answer<'_> {
+    pub fn errors(&self) -> impl ExactSizeIterator<Item = f64> {
+        self.outputs.iter().zip(self.targets).map(|(output, target)| output.change - f64::from(*target))
+    }
+
+    pub fn score(&self) -> f64 {
+        anomaly_score(self.errors())
+    }
+}
+
+/// Calculates as `predict` does, so that both give the same bits.
+fn steer(
+    steering: &mut Steering,
+    windows: &Windows,
+    (index, target): (usize, usize),
+    [mean, std]: [f64; 2],
+    output: f64,
+) -> Steered {
+    let Forecast { last, truth, unit, .. } = windows.forecast(index, target);
+    let [last, truth] = [last, truth].map(|value| (f64::from(value) * std + mean) / (f64::from(unit) * std));
+    let tick = windows.tick(index);
+    let steered = steering.forecast(tick, last, output);
+    steering.observe(tick + windows.windowing().horizon() as i64, truth);
+    steered
 }
 
 impl Engine {
@@ -20,25 +46,50 @@ impl Engine {
         Some(&self.data.train.windows()?.windowing().task).filter(|task| **task != LogTask::Classes)
     }
 
-    fn target_units(&self) -> Vec<[f64; 2]> {
-        self.data.table_schema().map(|schema| schema.target_units()).unwrap_or_default()
+    pub(super) fn target_units(&self) -> Vec<[f64; 2]> {
+        self.data.table_schema().map(TableSchema::target_units).unwrap_or_default()
     }
 
-    /// Visits the index, the outputs and the targets of each window of a part.
-    fn each_window(
+    /// Visits each window of a part. Only test windows adapt: validation judges the network, and sets what `predict` starts from.
+    pub(super) fn each_window(
         &self,
         model: &[f32],
         samples: (&Samples, Option<&[u32]>),
         part: usize,
-        mut visit: impl FnMut(usize, &[f32], &[f32]),
+        mut visit: impl FnMut(Answer<'_>),
     ) -> Tally {
-        let (width, mut positions) = (self.data.shape.output_len(), part * self.eval_part()..);
-        let sums = self.evaluated_on(model, samples, part, |outputs, targets| {
+        let Some(windows) = samples.0.windows() else { return Tally::default() };
+        let adapting = self.data.table_schema().filter(|_| std::ptr::eq(samples.0, &self.data.test));
+        let (width, units) = (self.data.shape.output_len(), self.target_units());
+        let indexes = |start: usize| (start..).map(move |at| samples.1.map_or(at, |own| own[at] as usize));
+        let mut drifts = BTreeMap::new();
+        let correct = |start: usize, batch: &mut Batch| {
+            let Some(schema) = adapting.filter(|_| units.is_empty()) else { return };
+            for (inputs, index) in batch.x.chunks_exact_mut(width).zip(indexes(start)) {
+                let source = windows.source(index);
+                let scale = windows.windowing().scale(source.site as usize);
+                if let Some(drift) = drifts.entry(source).or_insert_with(|| Drift::new(schema, scale)) {
+                    drift.correct(windows.tick(index), windows.readings(index), inputs);
+                }
+            }
+            batch.targets.values_mut().clone_from(&batch.x);
+        };
+        let (mut steerings, mut own) = (BTreeMap::new(), Vec::new());
+        let mut next = indexes(part * self.eval_part());
+        let sums = self.evaluated_on(model, samples, part, correct, |outputs, targets| {
             let Targets::Values(targets) = targets else { return };
-            for ((outputs, targets), at) in
-                outputs.chunks_exact(width).zip(targets.chunks_exact(width)).zip(&mut positions)
+            for ((outputs, targets), index) in
+                outputs.chunks_exact(width).zip(targets.chunks_exact(width)).zip(&mut next)
             {
-                visit(samples.1.map_or(at, |own| own[at] as usize), outputs, targets);
+                own.clear();
+                own.extend(outputs.iter().map(|output| Steered { change: (*output).into(), radius: None }));
+                for (target, unit) in units.iter().enumerate() {
+                    let steering = steerings.entry((windows.source(index), target));
+                    if let Some(steering) = steering.or_insert_with(|| adapting.and_then(Steering::new)) {
+                        own[target] = steer(steering, windows, (index, target), *unit, own[target].change);
+                    }
+                }
+                visit(Answer { index, outputs: &own, targets });
             }
         });
         sums.into()
@@ -53,80 +104,31 @@ impl Engine {
     ) -> Option<Tally> {
         let windows = self.log_task().and(samples.0.windows())?;
         let (units, mut tally) = (self.target_units(), Tally::default());
-        let sums = self.each_window(model, samples, part, |index, outputs, targets| {
+        let sums = self.each_window(model, samples, part, |answer| {
             if units.is_empty() {
-                return tally.add_deviation(score(outputs, targets), windows.is_anomalous(index));
+                return tally.add_deviation(answer.score(), windows.is_anomalous(answer.index));
             }
-            outputs
-                .iter()
-                .zip(targets)
-                .for_each(|(output, target)| tally.add_deviation((output - target).abs().into(), false));
+            for (output, error) in answer.outputs.iter().zip(answer.errors()) {
+                // A steered interval holds or misses whatever the threshold will be.
+                let deviation = match output.radius {
+                    Some(radius) if error.abs() <= radius => 0.0,
+                    Some(_) => f32::INFINITY,
+                    None => error.abs() as f32,
+                };
+                tally.add_deviation(deviation.into(), false);
+            }
             if wanted.residuals {
-                tally.add_error(score(outputs, targets).powi(2), samples.0.block(index));
-                for (target, (output, [_, std])) in outputs.iter().zip(&units).enumerate() {
-                    let Forecast { last, truth, yesterday, unit } = windows.forecast(index, target);
+                tally.add_error(answer.score().powi(2), samples.0.block(answer.index));
+                for (target, (output, [_, std])) in answer.outputs.iter().zip(&units).enumerate() {
+                    let Forecast { last, truth, yesterday, unit } = windows.forecast(answer.index, target);
                     let [last, truth, yesterday, unit] =
                         [last, truth, yesterday, unit].map(|value| f64::from(value) * std);
-                    tally.add_number(target, last + unit * f64::from(*output), truth);
+                    tally.add_number(target, last + unit * output.change, truth);
                     tally.add_references([last, yesterday].map(|guess| (guess - truth).abs()));
                 }
             }
         });
         tally.merge(&sums);
         Some(tally)
-    }
-
-    /// See [`crate::capability::Scoring::excerpts`].
-    pub(super) fn log_excerpts(&self, model: &[f32], threshold: f64) -> Vec<Excerpt> {
-        let Some(windows) = self.log_task().and(self.data.test.windows()) else { return Vec::new() };
-        let all: Vec<u32> = (0..self.data.test.len() as u32).collect();
-        let devices = all.chunk_by(|a, b| windows.source(*a as usize) == windows.source(*b as usize));
-        devices.take(DEVICES_SHOWN).map(|own| self.excerpt(model, threshold, windows, own)).collect()
-    }
-
-    /// The latest forecasts of the first target, or the highest scores throughout.
-    fn excerpt(&self, model: &[f32], threshold: f64, windows: &Windows, own: &[u32]) -> Excerpt {
-        let (how, units, mut rows) = (windows.windowing(), self.target_units(), Vec::new());
-        let own = if units.is_empty() { own } else { &own[own.len().saturating_sub(POINTS_SHOWN)..] };
-        for part in 0..own.len().div_ceil(self.eval_part()) {
-            self.each_window(model, (&self.data.test, Some(own)), part, |index, outputs, targets| {
-                let time =
-                    (windows.tick(index) + how.horizon() as i64) as f64 * how.step_us as f64 / SECOND as f64;
-                let Some([mean, std]) = units.first() else {
-                    return rows.push(vec![
-                        time,
-                        score(outputs, targets),
-                        threshold,
-                        windows.is_anomalous(index).into(),
-                    ]);
-                };
-                let Forecast { last, truth, yesterday, unit } = windows.forecast(index, 0);
-                let [forecast, lower, upper] =
-                    [0.0, -threshold, threshold].map(|shift| last + unit * (outputs[0] + shift as f32));
-                rows.push(
-                    [time]
-                        .into_iter()
-                        .chain(
-                            [truth, forecast, lower, upper, last, yesterday]
-                                .map(|value| f64::from(value) * std + mean),
-                        )
-                        .collect(),
-                );
-            });
-        }
-        let names = self.data.train.owners().map_or(&[][..], |owners| &owners.names);
-        Excerpt {
-            site: names.get(windows.source(own[0] as usize).site as usize).cloned().unwrap_or_default(),
-            column: how.targets().first().map_or("score", |(name, _)| name).to_owned(),
-            names: if units.is_empty() {
-                &["time_s", "score", "threshold", "label"]
-            } else {
-                &["time_s", "truth", "forecast", "lower", "upper", "no_change", "yesterday"]
-            },
-            rows: rows
-                .chunks(rows.len().div_ceil(POINTS_SHOWN))
-                .filter_map(|some| some.iter().max_by(|a, b| a[1].total_cmp(&b[1])).cloned())
-                .collect(),
-        }
     }
 }

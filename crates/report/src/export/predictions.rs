@@ -2,6 +2,9 @@
 
 mod logs;
 
+#[doc(hidden)]
+pub use logs::History;
+
 use hcddl_learn::data::raw::Inputs;
 use hcddl_learn::saved::SavedModel;
 use hcddl_runtime::record::cell::escape;
@@ -28,7 +31,7 @@ impl Predictions {
     /// Names the columns of [`SavedModel::predict`].
     #[doc(hidden)]
     #[must_use]
-    pub fn new(model: &SavedModel, inputs: Inputs, outputs: Vec<Vec<f64>>) -> Self {
+    pub fn new(model: &SavedModel, inputs: Inputs, outputs: Vec<Vec<f64>>, history: &mut History) -> Self {
         let (names, mut text) = (model.signature.output_names(), inputs.keys);
         let (labelled, mut accuracy) = (inputs.labels.iter().flatten().count(), None);
         if model.is_classifier() {
@@ -61,8 +64,12 @@ impl Predictions {
             labelled,
             accuracy,
         };
-        if let Some(log) = model.signature.log().filter(|_| !model.is_classifier()) {
-            all.decode(log, &inputs.places, model.threshold);
+        match model.signature.log().filter(|_| !model.is_classifier()) {
+            Some((schema, how)) if how.targets().is_empty() => {
+                all.decode_anomalies(schema, &inputs.places, model.threshold)
+            }
+            Some((schema, _)) => all.decode_forecasts(schema, &inputs.places, model.threshold, history),
+            None => {}
         }
         for row in (0..inputs.places.len()).filter(|row| inputs.places[*row].1.is_none()) {
             all.text.iter_mut().for_each(|(_, cells)| cells[row].clear());

@@ -6,6 +6,7 @@ use crate::page::Section;
 use crate::read::csv::Csv;
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
+use hcddl_learn::data::table::log::date;
 use hcddl_plan::measure::evaluation::threshold_in;
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_runtime::record::cell::escape;
@@ -24,15 +25,19 @@ const CURVES: [(&str, &str, usize); 4] = [
 pub fn csv(learner: &dyn Learner, model: &[f32], summary: &Summary) -> Option<String> {
     let excerpts = learner.capabilities().scoring?.excerpts(model, threshold_in(&summary.metrics)?);
     let mut csv = csv::Writer::from_writer(Vec::new());
-    csv.write_record(["device", "site", "column"].iter().chain(excerpts.first()?.names)).ok()?;
+    csv.write_record(
+        ["device", "site", "column"].iter().chain(excerpts.first()?.names).chain(&["date", "readings"]),
+    )
+    .ok()?;
     for (device, excerpt) in excerpts.iter().enumerate() {
         let texts =
             [device.to_string(), escape(&excerpt.site).to_string(), escape(&excerpt.column).to_string()];
-        for row in &excerpt.rows {
-            csv.write_record(texts.iter().cloned().chain(
-                row.iter().map(|value| if value.is_finite() { value.to_string() } else { String::new() }),
-            ))
-            .ok()?;
+        for (row, readings) in &excerpt.rows {
+            let numbers =
+                row.iter().map(|value| if value.is_finite() { value.to_string() } else { String::new() });
+            let last =
+                [if excerpt.has_dates { date(row[0]) } else { String::new() }, escape(readings).to_string()];
+            csv.write_record(texts.iter().cloned().chain(numbers).chain(last)).ok()?;
         }
     }
     String::from_utf8(csv.into_inner().ok()?).ok()

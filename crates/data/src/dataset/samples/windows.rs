@@ -1,5 +1,6 @@
 //! Samples that are windows of a log. They share its steps, so their memory does not depend on their length.
 
+mod habits;
 mod support;
 
 use super::{Features, Labels, Samples};
@@ -134,6 +135,13 @@ impl Windows {
         }
     }
 
+    /// The encoded readings of a window, step by step.
+    #[must_use]
+    pub fn readings(&self, index: usize) -> &[f32] {
+        let (placed, end) = self.find(index);
+        &placed.stretch.values[(end + 1 - self.how.window) * self.how.channels..(end + 1) * self.how.channels]
+    }
+
     fn inputs(&self, index: usize, scale: Option<&Scale>, to: &mut [f32]) {
         let ((Placed { source, stretch, .. }, end), how) = (self.find(index), &self.how);
         let steps = &stretch.values[(end + 1 - how.window) * how.channels..(end + 1) * how.channels];
@@ -191,6 +199,7 @@ impl Windows {
                 &mut moments,
             );
         }
+        moments.extend(self.habits(site));
         moments
     }
 

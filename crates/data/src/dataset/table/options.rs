@@ -68,6 +68,8 @@ pub struct TableOptions {
     pub(super) stride: Option<usize>,
     /// Whose rows scale a log's values. Default: `site` for anomalies, and `shared` otherwise.
     pub(super) scaling: Option<Scaling>,
+    /// Whether forecasts, intervals and alarms follow a log's drift, and training leaves out its glitches. Default: true.
+    pub(super) adapt: Option<bool>,
     /// Reads a log's `time` as a counter with this unit, such as `1ms`. Default: dates or Unix times, or else seconds.
     pub(super) time_unit: Option<Duration>,
     /// In a log with a row for each time and sensor, the column that names the sensor. Default: recognised.

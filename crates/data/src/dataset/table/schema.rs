@@ -44,6 +44,10 @@ pub struct TableSchema {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
     pub(super) windowing: Option<Box<Windowing>>,
+    /// Apart from the windowing, which pushed data stores by position.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(skip)]
+    pub(super) adaptation: Option<Box<super::log::Adaptation>>,
 }
 
 /// The type of a column.

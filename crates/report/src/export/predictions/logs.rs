@@ -1,77 +1,89 @@
 //! The columns of forecasts and of anomalies.
 
 use super::Predictions;
-use hcddl_learn::data::table::log::Windowing;
+use hcddl_learn::data::table::log::{Steered, Steering};
 use hcddl_learn::data::table::{Decoding, TableSchema};
 use hcddl_learn::tally::anomaly_score;
+use std::collections::BTreeMap;
 
-/// A column is named if it has this share of the largest contribution.
-const NOTABLE: f64 = 0.33;
-const COLUMNS_NAMED: usize = 3;
+type Places<'a> = &'a [(u64, Option<Decoding>)];
 
-impl Predictions {
-    /// Replaces the model's outputs by what they mean.
-    pub(super) fn decode(
+/// What the forecasts for one input have learned from its rows so far, by device and column.
+#[derive(Default)]
+pub struct History(BTreeMap<(usize, usize), Option<Steering>>);
+
+impl History {
+    /// The forecast and the ends of its interval.
+    fn forecast(
         &mut self,
-        (schema, how): (&TableSchema, &Windowing),
-        places: &[(u64, Option<Decoding>)],
-        threshold: Option<f64>,
-    ) {
-        let outputs = std::mem::take(&mut self.numbers);
-        let value = |row: usize, output: usize, shift: f64| {
-            places[row]
-                .1
-                .as_ref()
-                .map_or(f64::NAN, |own| own[output][0] + own[output][1] * (outputs[output].1[row] + shift))
-        };
-        let rows = 0..places.len();
-        if how.targets().is_empty() {
-            let errors = |row: usize| (0..outputs.len()).map(move |output| value(row, output, 0.0));
-            let scores: Vec<f64> = rows.clone().map(|row| anomaly_score(errors(row))).collect();
-            if let Some(threshold) = threshold {
-                self.text.push((
-                    "prediction".to_owned(),
-                    scores.iter().map(|score| u8::from(*score >= threshold).to_string()).collect(),
-                ));
-                let named = rows.map(|row| {
-                    if scores[row] >= threshold {
-                        contributors(schema, how, errors(row))
-                    } else {
-                        String::new()
+        schema: &TableSchema,
+        row: &Decoding,
+        (target, output): (usize, f64),
+        threshold: f64,
+    ) -> [f64; 3] {
+        let [last, unit] = row.outputs[target];
+        let Steered { change, radius } =
+            match self.0.entry((row.device, target)).or_insert_with(|| Steering::new(schema)) {
+                Some(steering) => {
+                    if row.is_measured {
+                        steering.observe(row.tick, last / unit);
                     }
-                });
-                self.text.push(("columns".to_owned(), named.collect()));
-            }
-            return self.numbers.push(("score".to_owned(), scores));
-        }
-        for (output, (heading, _)) in outputs.iter().enumerate() {
-            for (name, shift) in [("prediction", 0.0)]
-                .into_iter()
-                .chain(threshold.into_iter().flat_map(|radius| [("lower", -radius), ("upper", radius)]))
-            {
-                self.numbers.push((
-                    heading.replacen("prediction", name, 1),
-                    rows.clone().map(|row| value(row, output, shift)).collect(),
-                ));
-            }
-        }
+                    steering.forecast(row.tick, last / unit, output)
+                }
+                None => Steered { change: output, radius: None },
+            };
+        let radius = radius.unwrap_or(threshold);
+        [0.0, -radius, radius].map(|shift| last + unit * (change + shift))
     }
 }
 
-/// The columns with the largest squared errors, the largest first.
-fn contributors(schema: &TableSchema, how: &Windowing, errors: impl Iterator<Item = f64>) -> String {
-    let mut sums: Vec<(&str, f64)> =
-        schema.features.iter().map(|feature| (feature.name.as_str(), 0.0)).collect();
-    for (error, feature) in
-        errors.take(how.scaled_inputs()).zip(schema.channel_features().into_iter().cycle())
-    {
-        sums[feature].1 += error * error;
+impl Predictions {
+    /// Replaces the model's outputs by forecasts.
+    pub(super) fn decode_forecasts(
+        &mut self,
+        schema: &TableSchema,
+        places: Places<'_>,
+        threshold: Option<f64>,
+        history: &mut History,
+    ) {
+        let names = if threshold.is_some() { &["prediction", "lower", "upper"][..] } else { &["prediction"] };
+        for (target, (heading, outputs)) in std::mem::take(&mut self.numbers).into_iter().enumerate() {
+            let rows = Vec::from_iter(places.iter().zip(outputs).map(|((_, row), output)| match row {
+                Some(row) => history.forecast(schema, row, (target, output), threshold.unwrap_or(f64::NAN)),
+                None => [f64::NAN; 3],
+            }));
+            for (at, name) in names.iter().enumerate() {
+                self.numbers.push((
+                    heading.replacen("prediction", name, 1),
+                    rows.iter().map(|row| row[at]).collect(),
+                ));
+            }
+        }
     }
-    sums.sort_by(|a, b| b.1.total_cmp(&a.1));
-    sums.iter()
-        .take(COLUMNS_NAMED)
-        .filter(|(_, sum)| *sum >= NOTABLE * sums[0].1)
-        .map(|(name, _)| *name)
-        .collect::<Vec<_>>()
-        .join("; ")
+
+    /// Replaces the model's outputs by scores and alarms.
+    pub(super) fn decode_anomalies(
+        &mut self,
+        schema: &TableSchema,
+        places: Places<'_>,
+        threshold: Option<f64>,
+    ) {
+        let outputs = std::mem::take(&mut self.numbers);
+        let errors = |row: usize| {
+            let own = places[row].1.as_ref().map_or(&[][..], |own| &own.outputs);
+            own.iter().zip(&outputs).map(move |([offset, factor], (_, column))| offset + factor * column[row])
+        };
+        let scores: Vec<f64> = (0..places.len()).map(|row| anomaly_score(errors(row))).collect();
+        if let Some(threshold) = threshold {
+            let alarms = scores.iter().map(|score| u8::from(*score >= threshold).to_string());
+            self.text.push(("prediction".to_owned(), alarms.collect()));
+            let named = |row: usize| {
+                let features =
+                    if scores[row] >= threshold { schema.contributors(errors(row)) } else { Vec::new() };
+                Vec::from_iter(features.into_iter().map(|at| schema.features[at].name.as_str())).join("; ")
+            };
+            self.text.push(("columns".to_owned(), (0..places.len()).map(named).collect()));
+        }
+        self.numbers.push(("score".to_owned(), scores));
+    }
 }

@@ -48,7 +48,8 @@ impl Samples {
         let readings = self.readings(windows, how.window, 0);
         let channels = (0..how.scaled_inputs())
             .map(|at| at % how.channels)
-            .chain(how.targets().iter().map(|(_, channel)| *channel));
+            .chain(how.targets().iter().map(|(_, channel)| *channel))
+            .chain((0..how.channels).cycle());
         let moments = windows.moments(None).into_iter().enumerate();
         let supported =
             |((at, own), channel): ((usize, Moments), usize)| match readings[channel].support_of_mean() {

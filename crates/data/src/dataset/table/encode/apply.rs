@@ -17,8 +17,16 @@ use std::path::Path;
 
 type Visit<'a> = &'a mut dyn FnMut(Encoded) -> bool;
 
-/// An offset and a factor for each of a model's outputs, where these depend on the row.
-pub type Decoding = Vec<[f64; 2]>;
+/// What the outputs for a row of a log mean.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Decoding {
+    /// An offset and a factor for each output.
+    pub outputs: Vec<[f64; 2]>,
+    pub device: usize,
+    pub tick: i64,
+    /// Whether earlier forecasts can be compared with this row.
+    pub is_measured: bool,
+}
 
 /// The rows of a file as a model's inputs.
 #[derive(Clone, Debug, PartialEq)]
@@ -99,7 +107,7 @@ impl TableSchema {
             rows += 1;
             let torn =
                 || file.about(&format!("torn or damaged lines get no prediction (row {})", record.row));
-            to.finish_row(rows - 1, record, (!record.is_torn).then(Vec::new), &encoder, || {
+            to.finish_row(rows - 1, record, (!record.is_torn).then(Decoding::default), &encoder, || {
                 record.is_torn.then(torn).into_iter().collect()
             })
         })?;
@@ -131,6 +139,7 @@ impl TableSchema {
             .and_then(|share| share.parse().ok())
             .filter(|share| (0.0..=1.0).contains(share));
         match option {
+            "adapt=false" if self.windowing.is_some() => self.adaptation = None,
             "decimal=." => self.reading.format.decimal = Some(Decimal::Point),
             "decimal=," => self.reading.format.decimal = Some(Decimal::Comma),
             "day_first=true" | "day_first=false" => {
@@ -141,8 +150,7 @@ impl TableSchema {
             }
             _ if bad_lines.is_some() => self.reading.format.bad_lines = bad_lines,
             _ => {
-                let allowed =
-                    "`decimal=.`, `decimal=,`, `day_first=true`, `day_first=false`, `bad_lines=SHARE`";
+                let allowed = "`decimal=.`, `decimal=,`, `day_first=true`, `day_first=false`, `bad_lines=SHARE`, and for a log `adapt=false`";
                 return Err(OptionError::new("", format!("unknown option {}", quoted(option)), allowed));
             }
         }

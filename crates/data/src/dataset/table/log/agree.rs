@@ -145,6 +145,7 @@ impl Agreement {
         how.scales.push(how.unscaled());
         known.map_or(Ok(()), |known| how.inherit(known))?;
         self.decisions.push(Decision { subject: "windows".to_owned(), text: how.describe() });
+        self.schema.adaptation = options.adapts().then(Box::default);
         self.schema.windowing = Some(Box::new(how));
         Ok(())
     }

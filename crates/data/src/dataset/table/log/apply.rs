@@ -1,8 +1,10 @@
 //! Gives each row of a new log the window that ends with it.
 
+use super::adapt::Drift;
 use super::clock::{Clock, PERSISTENT, Stamp, TimeFormat};
 use super::duration;
 use super::order::Disorder;
+use super::phase::Phase;
 use super::resample::{Readings, Resampler};
 use super::windowing::{LogTask, Scale, Windowing};
 use crate::dataset::table::cell::Record;
@@ -22,6 +24,8 @@ struct Device<'a> {
     /// The latest rows that were earlier than one before them.
     late: u8,
     latest: Option<Stamp>,
+    drift: Option<Drift>,
+    phase: Phase,
 }
 
 /// The order of day and month in a file, and its late rows.
@@ -103,7 +107,7 @@ impl TableSchema {
         let (features, mut silent, mut has_repeats) = (self.channel_features(), BTreeSet::new(), false);
         let irregular = disorder.sorted(file, &mut clock, |(position, placed, record), clock| {
             let decoding = placed.and_then(|(number, stamp)| {
-                let new = || Device { resampler: Resampler::new(how, is_long), scale: None, late: 0, latest: None };
+                let new = || Device { resampler: Resampler::new(how, is_long), scale: None, late: 0, latest: None, drift: None, phase: Phase::default() };
                 let (device, tick) = (devices.entry(number).or_insert_with(new), how.tick(stamp.time));
                 let is_late =
                     device.resampler.len() > 0 && tick < device.resampler.tick() && stamp.order == stamp.time;
@@ -122,12 +126,22 @@ impl TableSchema {
                     let name = quoted(&self.features[feature].name);
                     notes.push(file.about(&format!("the column {name} has no reading in a whole window (first in row {}); its last one or its mean stands in, and a column to forecast gets no prediction", record.row)));
                 }
-                let steps = device.resampler.window()?;
+                if self.adapts() && how.targets().first().is_some_and(|(_, channel)| readings.are_present[*channel]) {
+                    device.phase.note(how, stamp.time);
+                }
+                let steps = device.phase.align(how, device.resampler.window()?);
                 let last = &steps[steps.len() - how.channels..];
-                let scale =
-                    *device.scale.get_or_insert_with(|| how.choose_scale(file, record, last, &mut notes));
+                let scale = *device.scale.get_or_insert_with(|| {
+                    let scale = how.choose_scale(file, record, last, &mut notes);
+                    device.drift = Drift::new(self, scale);
+                    scale
+                });
                 how.inputs(steps, tick, scale, &mut inputs);
-                Some(how.decoding(&inputs, last, scale, &units))
+                if let Some(drift) = &mut device.drift {
+                    drift.correct(tick, steps, &mut inputs);
+                }
+                let outputs = how.decoding(&inputs, last, scale, &units);
+                Some(Decoding { outputs, device: number, tick, is_measured: device.resampler.is_measured() })
             });
             answered |= decoding.is_some();
             to.features().extend_from_slice(&inputs);
@@ -153,7 +167,7 @@ impl TableSchema {
 
 impl Windowing {
     /// A forecast starts at the last reading, and the output for an anomaly is compared with the input.
-    fn decoding(&self, inputs: &[f32], last: &[f32], scale: &Scale, units: &[[f64; 2]]) -> Decoding {
+    fn decoding(&self, inputs: &[f32], last: &[f32], scale: &Scale, units: &[[f64; 2]]) -> Vec<[f64; 2]> {
         if matches!(self.task, LogTask::Anomalies { .. }) {
             return inputs.iter().map(|input| [-f64::from(*input), 1.0]).collect();
         }

@@ -11,7 +11,7 @@ use crate::dataset::table::cell::vocabulary::{Counter, Lookup};
 use crate::dataset::table::cell::{Record, boolean};
 use crate::dataset::table::encode::load::unknown_label;
 use crate::dataset::table::encode::{Encoder, Quoting};
-use crate::dataset::table::error::{Result, TableError, Tally, quoted};
+use crate::dataset::table::error::{Result, TableError, Tally, listed, quoted};
 use crate::dataset::table::schema::TableSchema;
 use crate::dataset::table::survey::outputs::Outputs;
 use crate::dataset::table::survey::{Part, Split, TableData};
@@ -297,7 +297,25 @@ impl<'a> Loader<'a> {
         let skipped = possible - windows.len() as u64;
         self.account.count(Unit::Samples, skipped, 0);
         self.account.leave_out(Unit::Samples, skipped, Reason::known("skipped by `stride`"), String::new);
+        if split == Split::Train && self.schema.adapts() {
+            self.drop_glitches(&mut windows);
+        }
         windows
+    }
+
+    /// They would set the scales and the threshold.
+    fn drop_glitches(&mut self, windows: &mut Windows) {
+        let before = windows.len();
+        let features = self.schema.channel_features();
+        let names = Vec::from_iter(
+            windows.drop_glitches().into_iter().map(|channel| &self.schema.features[features[channel]].name),
+        );
+        let dropped = (before - windows.len()) as u64;
+        let reason =
+            Reason::unasked("with a glitch, far outside the usual readings", "`adapt: false` trains on them");
+        self.account.count(Unit::Samples, dropped, 0);
+        self.account
+            .leave_out(Unit::Samples, dropped, reason, || format!("the column {}", listed(&names, 3)));
     }
 
     fn samples(&self, windows: Windows, part: &Part) -> Samples {

@@ -3,6 +3,7 @@
 //! `clock` gives each row its time, `order` sorts the rows, and `resample` puts them on a grid of equal steps. Training (`load`) and
 //! prediction (`apply`) share these three, and `windowing` turns a window of the grid into a model's inputs for both.
 
+mod adapt;
 mod agree;
 mod apply;
 mod clock;
@@ -11,11 +12,15 @@ mod moment;
 mod options;
 mod order;
 mod outline;
+mod phase;
 mod resample;
+mod scales;
 mod survey;
 mod timeline;
 mod windowing;
 
+pub(super) use adapt::Adaptation;
+pub use adapt::{Drift, Steered, Steering};
 pub use options::has_windows;
 pub(super) use options::{Length, Scaling};
 pub use outline::{Outline, outline};
@@ -33,4 +38,12 @@ pub fn duration(micros: i64) -> String {
     let units = [("d", DAY), ("h", HOUR), ("min", 60 * SECOND), ("s", SECOND), ("ms", 1000)];
     let (name, unit) = units.into_iter().find(|(_, unit)| micros % unit == 0).unwrap_or(("us", 1));
     format!("{}{name}", micros / unit)
+}
+
+/// Seconds since 1970 as `2025-04-01 12:00:00`.
+#[must_use]
+pub fn date(seconds: f64) -> String {
+    chrono::DateTime::from_timestamp(seconds as i64, 0)
+        .map(|time| time.naive_utc().to_string())
+        .unwrap_or_default()
 }

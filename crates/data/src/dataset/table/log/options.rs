@@ -3,6 +3,7 @@
 use super::duration;
 use crate::dataset::table::options::{Scalar, TableOptions, texts};
 use crate::dataset::table::read::format::parts::{CLASS, RECORDING};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
@@ -84,6 +85,11 @@ impl TableOptions {
         self.scaling.map_or(self.anomalies, |scaling| scaling == Scaling::Site)
     }
 
+    pub(super) fn adapts(&self) -> bool {
+        (self.forecast.is_some() || self.anomalies)
+            && self.adapt.unwrap_or(!self.needs.behaviour.has(Legacy::FrozenLogModels))
+    }
+
     /// The columns that tell the devices and subjects of one file apart.
     pub(super) fn device_columns(&self) -> Vec<String> {
         [&self.owner, &self.group].into_iter().flatten().map(|name| name.text()).collect()
@@ -121,6 +127,7 @@ impl TableOptions {
             ("false_alarm_rate", self.false_alarm_rate.is_some(), (self.anomalies, "`anomalies: true`")),
             ("window", log.0, (has_task, "`label`, `forecast` or `anomalies`")),
             ("class_folders", self.class_folders, (self.window.is_some(), "`window`")),
+            ("adapt", self.adapt.is_some(), (forecast.0 || self.anomalies, "`forecast` or `anomalies`")),
             ("step", self.step.is_some(), log),
             ("max_gap", self.max_gap.is_some(), log),
             ("stride", self.stride.is_some(), log),

@@ -2,19 +2,15 @@
 
 use super::clock::TimeFormat;
 use super::options::STEPS_MAX;
-use crate::dataset::table::error::quoted;
-use crate::dataset::table::schema::{Kind, TableSchema};
+use crate::dataset::table::schema::TableSchema;
 use crate::dataset::table::survey::summary::Moments;
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
-/// The deviations of a forecast's inputs. Other columns get less, since a short log lets any that drifts pass for a cause.
-const TARGET_WEIGHT: f64 = 0.5;
-const OTHER_WEIGHT: f64 = 0.15;
-/// A deviation that turns an input into 0. One whose scale is withheld could be of any size, and make training diverge.
-const IGNORED: f64 = 1e12;
+/// A column is named at an alarm if it has this share of the largest contribution.
+const NOTABLE: f64 = 0.33;
+const COLUMNS_NAMED: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -144,7 +140,8 @@ impl Windowing {
         Scale { site: String::new(), mean: vec![0.0; len], std: vec![1.0; len] }
     }
 
-    pub(crate) fn scale(&self, site: usize) -> &Scale {
+    #[must_use]
+    pub fn scale(&self, site: usize) -> &Scale {
         self.scales.get(site).unwrap_or(&self.scales[0])
     }
 
@@ -241,60 +238,17 @@ impl TableSchema {
             .collect()
     }
 
-    /// Sets the scales from the moments of named sites. Those that an initial model brought stay. Returns warnings.
-    pub(crate) fn set_scales(&mut self, mut sites: Vec<(String, Vec<Moments>)>) -> BTreeSet<String> {
-        let features = self.channel_features();
-        let mut warnings = BTreeSet::new();
-        let are_numbers: Vec<bool> =
-            features.iter().map(|at| self.features[*at].kind == Kind::Numeric).collect();
-        let Some(how) = self.windowing.as_deref_mut() else { return warnings };
-        let unscaled = how.unscaled();
-        let merged = |at: usize| sites.iter().filter_map(|(_, own)| own.get(at).copied()).collect();
-        let all: Vec<Moments> = (0..unscaled.std.len()).map(merged).collect();
-        // A site with too few people for any scale of its own takes that of the others.
-        sites
-            .iter_mut()
-            .filter(|(_, own)| own.iter().all(|part| part.count == 0))
-            .for_each(|(_, own)| own.clone_from(&all));
-        if !how.scales_sites || sites.len() == 1 {
-            sites = vec![(String::new(), all)];
+    /// The features with a detector's largest squared errors, the largest first.
+    #[doc(hidden)]
+    pub fn contributors(&self, errors: impl Iterator<Item = f64>) -> Vec<usize> {
+        let mut sums = vec![0.0; self.features.len()];
+        let errors = errors.take(self.windowing().map_or(0, Windowing::scaled_inputs));
+        for (error, feature) in errors.zip(self.channel_features().into_iter().cycle()) {
+            sums[feature] += error * error;
         }
-        let scale = |(site, moments): (String, Vec<Moments>)| {
-            let mut scale = Scale { site, ..unscaled.clone() };
-            for (at, own) in moments.into_iter().enumerate().take(unscaled.std.len()) {
-                // A change of 0 stays 0, so that an untrained model forecasts no change.
-                let (is_input, is_change) =
-                    (at < how.scaled_inputs(), at >= how.channels && how.layout != Layout::Summary);
-                let (mean, std) = if is_change {
-                    (0.0, (own.std() * own.std() + own.mean * own.mean).sqrt())
-                } else {
-                    (own.mean, own.std())
-                };
-                // A rare state would otherwise dwarf all measurements.
-                let mut std =
-                    if is_input && !are_numbers[at % how.channels] || std < 1e-6 { 1.0 } else { std };
-                if is_input && own.count == 0 {
-                    std = IGNORED;
-                    let column = quoted(&self.features[features[at % how.channels]].name);
-                    let site =
-                        if scale.site.is_empty() { "every site".to_owned() } else { quoted(&scale.site) };
-                    warnings.insert(format!("the model ignores the column {column} at {site}, where it has fewer readings or groups than `min_count`"));
-                }
-                let weight = match how.targets().iter().any(|(_, channel)| *channel == at % how.channels) {
-                    _ if !is_input || how.layout != Layout::Lags => 1.0,
-                    true => TARGET_WEIGHT,
-                    false => OTHER_WEIGHT,
-                };
-                (scale.mean[at], scale.std[at]) = (mean as f32, (std / weight) as f32);
-            }
-            how.scales
-                .iter()
-                .find(|known| known.site == scale.site && **known != unscaled)
-                .cloned()
-                .unwrap_or(scale)
-        };
-        how.scales = sites.into_iter().map(scale).collect();
-        warnings
+        let mut order = Vec::from_iter(0..sums.len());
+        order.sort_by(|a, b| sums[*b].total_cmp(&sums[*a]));
+        order.iter().copied().take(COLUMNS_NAMED).filter(|at| sums[*at] >= NOTABLE * sums[order[0]]).collect()
     }
 
     /// Whether the windows of a schema from elsewhere fit its features.

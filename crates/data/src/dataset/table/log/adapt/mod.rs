@@ -1,0 +1,31 @@
+//! How a trained model keeps up with a log: from earlier rows alone, and in constant memory for each device.
+//!
+//! The weights stay as they are. [`Drift`] corrects a detector's inputs, and [`Steering`] a forecast's outputs. `predict` and the
+//! evaluation of the test rows both go through them.
+
+mod drift;
+mod interval;
+mod season;
+mod steering;
+
+pub use drift::Drift;
+pub use steering::{Steered, Steering};
+
+use crate::dataset::table::schema::TableSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What adapting needs besides the scales. Model files store it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Adaptation {
+    /// By the site of a scale, the most steps that each channel stood still in training; 0 where that says nothing.
+    pub standstills: BTreeMap<String, Vec<u32>>,
+}
+
+impl TableSchema {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn adapts(&self) -> bool {
+        self.adaptation.is_some()
+    }
+}
