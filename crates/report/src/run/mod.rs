@@ -61,9 +61,9 @@ pub fn part(
     prefix: &str,
 ) -> Result<(Part, Vec<Sheet>), UserError> {
     let mut cx = Cx { run, record: run.record(), carbon, prefix, sheets: Vec::new() };
-    let mut sections = vec![results::section(&mut cx)?];
+    let mut sections = Vec::from_iter(series::section(&mut cx)?);
+    sections.push(results::section(&mut cx)?);
     sections.extend(episode::section(&mut cx)?);
-    sections.extend(series::section(&mut cx)?);
     let others: [fn(&mut Cx<'_>) -> Option<Section>; 10] = [
         evaluation::section,
         evaluation::baselines,

@@ -30,9 +30,15 @@ impl RunRecord {
             return "no score".to_owned();
         };
         let noise = scores.get(&format!("{name}_noise_std")).map(|deviation| format!(" ± {deviation:.4}"));
-        let is_plain = *value == 0.0 || (1e-3..1e9).contains(&value.abs());
-        let value = if is_plain { format!("{value:.4}") } else { format!("{value:.3e}") };
-        format!("{} {value}{}", in_line(name), noise.unwrap_or_default())
+        let text = |value: &f64| {
+            let is_plain = *value == 0.0 || (1e-3..1e9).contains(&value.abs());
+            if is_plain { format!("{value:.4}") } else { format!("{value:.3e}") }
+        };
+        let naive = scores
+            .get("mae_no_change")
+            .filter(|_| name == "mae")
+            .map(|naive| format!(" against {} for no change", text(naive)));
+        format!("{} {}{}", in_line(name), text(value), noise.or(naive).unwrap_or_default())
     }
 }
 
