@@ -135,6 +135,7 @@ fn convert(cx: &Context<'_>, options: &ExportOptions) -> anyhow::Result<Vec<(Str
         anyhow::ensure!(model.network.pretrained().is_none(), Usage(refusal.to_owned()));
         let privacy = safetensors::metadata(&std::fs::read(model::path(&options.dir))?, safetensors::PRIVACY);
         let bytes = onnx::file(&model, privacy).map_err(|error| Usage(error.to_string()))?;
+        onnx::omission(&model).inspect(|text| cx.warn(text));
         // best.safetensors must not replace the export of the final model.
         let name = model::path(&options.dir).with_extension("onnx");
         return Ok(vec![(name.file_name().unwrap_or_default().to_string_lossy().into_owned(), bytes)]);

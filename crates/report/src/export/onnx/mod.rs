@@ -22,6 +22,20 @@ pub enum OnnxError {
     TooLarge,
 }
 
+/// What `predict` does beyond the file, which has no memory of earlier windows.
+#[doc(hidden)]
+#[must_use]
+pub fn omission(model: &SavedModel) -> Option<String> {
+    let (_, how) = model.signature.log().filter(|(schema, _)| schema.adapts())?;
+    let what = match how.targets() {
+        [] => "does not follow drift or notice a hung sensor",
+        _ => "does not fall back on simple forecasts, and its interval has one width",
+    };
+    Some(format!(
+        "the ONNX model sees one window, so it {what}; it equals `hcddl predict --data-option adapt=false`, and the run's scores do not apply"
+    ))
+}
+
 /// The bytes of the file. `privacy` is that entry of the model file's metadata.
 ///
 /// # Errors
@@ -58,6 +72,7 @@ pub fn file(model: &SavedModel, privacy: Option<String>) -> Result<Vec<u8>, Onnx
         metadata_props: [names]
             .into_iter()
             .chain(step)
+            .chain(omission(model).map(|value| proto::Entry { key: "left_out".to_owned(), value }))
             .chain(
                 privacy
                     .map(|value| proto::Entry { key: hcddl_learn::safetensors::PRIVACY.to_owned(), value }),
