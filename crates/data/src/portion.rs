@@ -16,7 +16,7 @@ use std::ops::Range;
 /// Format of the file, in its first four bytes. The encoding is positional: a new stored field of [`DataSet`] or [`Samples`]
 /// needs a new format, and a reader for this one.
 const PORTION_VERSION: u32 = 4;
-/// The same, followed by the windows of each split of a log.
+/// The same, followed by the windows of each split of a log, and then by those of a refit.
 const WINDOWS_VERSION: u32 = 5;
 
 /// See the module.
@@ -160,17 +160,20 @@ impl Portion {
     /// [`bytes::BytesError`] never in practice: it is plain data.
     pub fn to_bytes(&self) -> Result<Vec<u8>, bytes::BytesError> {
         let splits = [&self.data.train, &self.data.test].into_iter().chain(&self.data.validation);
-        let windows: Vec<Windows> = splits.filter_map(Samples::windows).map(Windows::compacted).collect();
+        let refit = self.data.train.windows().and_then(|windows| windows.refit.as_deref());
+        let windows: Vec<Windows> =
+            splits.filter_map(Samples::windows).chain(refit).map(Windows::compacted).collect();
         if windows.is_empty() { bytes::to_bytes(self) } else { bytes::to_bytes(&(self, windows)) }
     }
 
     fn with_windows((mut portion, windows): (Self, Vec<Windows>)) -> Self {
         let DataSet { train, test, validation, .. } = &mut portion.data;
-        [train, test]
+        let mut windows = windows.into_iter().map(Box::new);
+        [&mut *train, test]
             .into_iter()
             .chain(validation)
-            .zip(windows)
-            .for_each(|(samples, own)| samples.windows = Some(Box::new(own)));
+            .for_each(|samples| samples.windows = windows.next());
+        train.windows.iter_mut().for_each(|own| own.refit = windows.next());
         portion
     }
 

@@ -151,6 +151,13 @@ impl DataSource {
         self.data.train.gather(isa, positions.map(|position| indexes[position] as usize), to);
     }
 
+    /// The same with the windows that a refitted model trains on instead.
+    #[doc(hidden)]
+    pub fn gather_refit(&self, positions: impl Iterator<Item = usize>, to: &mut Batch) {
+        let indexes = Vec::from_iter(positions.map(|position| self.train_indexes()[position] as usize));
+        self.data.train.windows().inspect(|windows| windows.gather_refit(&indexes, to));
+    }
+
     /// Positions in the order of an epoch. The last `cached` orders are reused, so `batch` and `stream` must be the same in
     /// all calls for one epoch.
     #[must_use]

@@ -16,6 +16,7 @@ mod notes;
 mod outputs;
 mod pretrained;
 mod private;
+mod refit;
 mod scoring;
 mod sliced;
 
@@ -32,6 +33,7 @@ use super::model::{Network, Output, Workspace, mlp};
 use super::poison::Poisoned;
 use super::pretrained::Pretrained;
 use super::privacy::Alone;
+use super::safetensors::with_scored_copy;
 use super::slices::Slices;
 use super::split::Holdings;
 use super::tables::LearnError;
@@ -82,6 +84,8 @@ fn statistics_in_gradients() -> OptionError {
 #[derive(Debug)]
 pub struct Engine {
     network: Network,
+    /// Of the network in a model; see `refit`.
+    copies: usize,
     description: Option<Description>,
     /// Its layers if all are fully connected, else none.
     dense: Vec<Linear>,
@@ -204,7 +208,9 @@ impl Engine {
             .as_deref()
             .and_then(crate::safetensors::header)
             .is_some_and(|header| header["__metadata__"][crate::safetensors::DESCRIPTION].is_null());
-        let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &network.tensors())?;
+        let copies = refit::copies(plan, &data)?;
+        let tensors = if copies > 1 { with_scored_copy(&network.tensors()) } else { network.tensors() };
+        let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &tensors)?;
         start.warnings.extend(untrained.into_iter().filter(|_| plan.init_from.is_none()));
         start.warnings.extend(
             network
@@ -241,6 +247,7 @@ impl Engine {
                 .collect::<Option<_>>()
                 .unwrap_or_default(),
             network,
+            copies,
             data,
             augment,
             start,
@@ -339,11 +346,15 @@ impl Engine {
 
 impl Learner for Engine {
     fn params_len(&self) -> usize {
-        self.network.params_len()
+        self.copies * self.network.params_len()
     }
 
     fn init(&self, seed: u64) -> Vec<f32> {
-        self.start.complete(&self.tensors(), || self.network.init(seed))
+        self.start.complete(&self.tensors(), || {
+            let mut values = self.network.init(seed);
+            values.extend_from_within(..(self.copies - 1) * values.len());
+            values
+        })
     }
 
     fn train(&self, node: NodeId, job: &Train) -> Result<Trained, String> {
@@ -445,7 +456,12 @@ impl Learner for Engine {
     }
 
     fn cost(&self) -> Cost {
-        self.network.cost(self.batch, self.data.train.mean_steps())
+        let one = self.network.cost(self.batch, self.data.train.mean_steps());
+        Cost {
+            forward_flops: self.copies as f64 * one.forward_flops,
+            params: self.copies * one.params,
+            ..one
+        }
     }
 
     fn operations(&self, batch: usize) -> Operations {
@@ -457,6 +473,7 @@ impl Learner for Engine {
         all.working_set = self.peak_working_set(batch).unwrap_or(all.working_set);
         let row_len = self.data.shape.row_len();
         all.step.insert(0, Operation::new(Kind::Copy, [row_len, batch * steps.max(1)], 1));
+        all.step.extend_from_within(..(self.copies - 1) * all.step.len());
         all.step.push(optimizer::operation(self.rule.optimizer.as_ref(), params));
         // The parameters to start from, the tensor that is returned, and a look at each of its values.
         all.job = [Kind::Copy, Kind::Add, Kind::Sum].map(|kind| Operation::new(kind, [params], 1)).to_vec();
@@ -464,7 +481,7 @@ impl Learner for Engine {
     }
 
     fn tensors(&self) -> Vec<(String, Vec<usize>)> {
-        self.network.tensors()
+        if self.copies > 1 { with_scored_copy(&self.network.tensors()) } else { self.network.tensors() }
     }
 
     fn look(&self) -> super::Look {

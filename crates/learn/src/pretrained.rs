@@ -3,7 +3,7 @@
 use crate::description::Description;
 use crate::initial::{Alignment, Record};
 use crate::plan::LearningPlan;
-use crate::safetensors::{PEFT_PREFIX, Tensors};
+use crate::safetensors::{PEFT_PREFIX, SCORED_PREFIX, Tensors};
 use crate::tables::LearnError;
 use half::{bf16, f16};
 use hcddl_domain::OptionError;
@@ -69,6 +69,7 @@ impl Pretrained {
             match file
                 .tensor(name)
                 .or_else(|_| file.tensor(in_module(name)))
+                .or_else(|_| file.tensor(name.trim_start_matches(SCORED_PREFIX)))
                 .or_else(|_| file.tensor(&format!("{PEFT_PREFIX}{name}")))
             {
                 Ok(found) if found.shape() == shape => {

@@ -37,6 +37,15 @@ fn serialize(tensors: &Tensors, values: &[f32], description: Option<String>) -> 
     safetensors::serialize(views, metadata).map_err(|e| e.to_string())
 }
 
+/// In front of the tensors of the copy that never trains on held-out rows, where a model is refitted.
+pub(crate) const SCORED_PREFIX: &str = "scored.";
+
+/// The tensors of a refitted model: the scored copy, then the one that predicts.
+pub(crate) fn with_scored_copy(tensors: &Tensors) -> Vec<(String, Vec<usize>)> {
+    let scored = tensors.iter().map(|(name, shape)| (format!("{SCORED_PREFIX}{name}"), shape.clone()));
+    scored.chain(tensors.iter().cloned()).collect()
+}
+
 /// The values in a file's bytes, in the flat order of `tensors`.
 ///
 /// # Errors

@@ -9,8 +9,8 @@ use crate::batch::Batch;
 use crate::data::Samples;
 use crate::data::raw::{Preprocessing, Signature};
 use crate::description::{Description, invalid};
-use crate::model::{Network, Workspace, mlp, pretrained};
-use crate::safetensors::{SITE, THRESHOLD, metadata};
+use crate::model::{Network, Workspace, mlp, pretrained, refits};
+use crate::safetensors::{SITE, THRESHOLD, metadata, with_scored_copy};
 use hcddl_domain::{Tables, math};
 
 /// A trained model.
@@ -50,7 +50,9 @@ impl SavedModel {
         if network.is_only_costed() || network.params_len() > bytes.len() {
             return Err(invalid("its weights do not fit its architecture"));
         }
-        let weights = crate::safetensors::from_bytes(bytes, &network.tensors()).map_err(invalid)?;
+        let tensors = if refits(&choice) { with_scored_copy(&network.tensors()) } else { network.tensors() };
+        let mut weights = crate::safetensors::from_bytes(bytes, &tensors).map_err(invalid)?;
+        weights.drain(..if refits(&choice) { network.params_len() } else { 0 });
         // Attention masks may be infinite.
         if weights.iter().any(|weight| weight.is_nan()) {
             return Err(ModelError::Diverged);

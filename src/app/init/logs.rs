@@ -88,7 +88,7 @@ impl Recipe {
         let (model, [rounds, steps, batch], rate, decay) = match how.task {
             LogTask::Forecast { .. } => (
                 format!(
-                    "{{name: forecaster, hidden: 32, l1: {:.5}}}",
+                    "{{name: forecaster, hidden: 32, l1: {:.5}, refit: true}}",
                     0.1 / (data.train.len() as f64).sqrt()
                 ),
                 [100, 20, 128],

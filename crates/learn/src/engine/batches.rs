@@ -51,6 +51,15 @@ impl Engine {
 
     /// Makes batch `cursor` of a shard's endless sequence.
     pub(super) fn load(&self, isa: Isa, index: u32, shard: &DataSource, cursor: u64, to: &mut Batch) {
+        shard.gather(isa, self.positions(index, shard, cursor), to);
+    }
+
+    pub(super) fn positions(
+        &self,
+        index: u32,
+        shard: &DataSource,
+        cursor: u64,
+    ) -> impl ExactSizeIterator<Item = usize> + Clone {
         let (epoch, size) =
             (cursor / self.epoch_batches(index, shard.local_size()), self.batches[index as usize]);
         let range = self.places(index, shard.local_size(), cursor);
@@ -59,8 +68,7 @@ impl Engine {
             let runs = self.runs.load(Ordering::Relaxed);
             shard.epoch_order(epoch, size, runs, stream)
         });
-        let at = |i: usize| order.as_ref().map_or(i, |order| order[i] as usize);
-        shard.gather(isa, range.map(at), to);
+        range.map(move |i| order.as_ref().map_or(i, |order| order[i] as usize))
     }
 
     /// Which places in the order of an epoch batch `cursor` has, of a shard with so many samples.

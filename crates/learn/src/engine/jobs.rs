@@ -60,6 +60,14 @@ impl Engine {
             }
             let units = self.prepare(isa, (index, shard), (cursor, job.version), source, batch, image);
             let key = source.fresh(Stream::new(self.data_seed, "batch", u64::from(index), cursor)).word();
+            let (at, refitted) = at.split_at(at.len() / self.copies);
+            let (out, of_refitted) = out.split_at_mut(at.len());
+            if !refitted.is_empty() {
+                members.resize_with(members.len().max(1), Batch::default);
+                shard.gather_refit(self.positions(index, shard, cursor), &mut members[0]);
+                network.threads = 1;
+                self.network.gradient(network, refitted, &members[0], key, of_refitted);
+            }
             let mut gradient = |batch: &Batch, key: u64, out: &mut [f32]| {
                 sharing.step(batch.rows(), |threads| {
                     network.threads = threads;

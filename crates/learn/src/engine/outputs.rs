@@ -44,7 +44,7 @@ impl Engine {
                 let picked = range.map(|i| own.map_or(i, |own| own[i] as usize));
                 samples.gather(network.isa, picked, batch);
                 prepare(start, batch);
-                let loss = self.network.evaluate(network, model, batch);
+                let loss = self.network.evaluate(network, self.scored_copy(model), batch);
                 let rows = match &batch.targets {
                     Targets::Classes(classes) => classes.len(),
                     Targets::Values(values) => values.len() / self.data.shape.output_len(),
@@ -78,7 +78,7 @@ impl Engine {
                 let picked = (start..(start + EVAL_BATCH_SAMPLES).min(end))
                     .map(|i| own.map_or(i, |own| own[i] as usize));
                 samples.gather(network.isa, picked, batch);
-                self.network.evaluate(network, model, batch);
+                self.network.evaluate(network, self.scored_copy(model), batch);
                 let Targets::Classes(targets) = &batch.targets else { return };
                 let rows = self.network.outputs(network, targets.len()).chunks_exact(classes).zip(targets);
                 predicted.extend(rows.filter(|(_, target)| **target != IGNORE).map(|(row, _)| largest(row)));
@@ -101,7 +101,7 @@ impl Engine {
                 let count = samples.len() / row;
                 let targets = Targets::Values(vec![0.0; count * width]);
                 *batch = Batch { x: samples[..count * row].to_vec(), targets, samples: count, steps: 1 };
-                self.network.evaluate(network, model, batch);
+                self.network.evaluate(network, self.scored_copy(model), batch);
                 all.extend_from_slice(self.network.outputs(network, count));
             }
         });
@@ -126,7 +126,7 @@ impl Engine {
                     .x
                     .chunks_exact_mut(image.len())
                     .for_each(|picture| poison::mark(trigger, image, picture));
-                self.network.evaluate(network, model, batch);
+                self.network.evaluate(network, self.scored_copy(model), batch);
                 let Targets::Classes(targets) = &batch.targets else { return };
                 let rows = self.network.outputs(network, targets.len()).chunks_exact(classes).zip(targets);
                 let others = rows.filter(|(_, target)| **target != trigger.target);

@@ -156,7 +156,7 @@ impl Scoring for Engine {
     fn evaluation(&self, is_batched: bool) -> Operations {
         let batch = if is_batched { EVAL_BATCH_SAMPLES.min(self.eval_part()) } else { 1 };
         let mut all = self.network.operations(batch, self.data.train.mean_steps().round() as usize);
-        let share = (self.cost().forward_flops / all.flops().max(1.0))
+        let share = (self.cost().forward_flops / self.copies as f64 / all.flops().max(1.0))
             .clamp(1.0 / (3 * batch) as f64, 1.0 / batch as f64);
         for operation in &mut all.step {
             operation.times *= share;

@@ -196,6 +196,7 @@ impl LearningPlan {
             }
         }
         needs.has_embeddings = mlp::embedding(&model).is_some();
+        needs.refits = crate::model::refits(&model);
         needs.is_dense = crate::data::table::log::has_windows(&data)
             && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
         if data.name == "table" || data.name == "documents" && needs.behaviour != Behaviour::default() {

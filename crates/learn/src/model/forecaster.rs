@@ -4,7 +4,7 @@
 
 use super::{BuildModel, Init, Input, NetworkBuilder, Output};
 use crate::layer::{AbsoluteError, Activation, Lasso, Linear};
-use hcddl_domain::{OptionError, Row, options};
+use hcddl_domain::{Choice, OptionError, Row, options};
 use serde::Deserialize;
 
 #[derive(Deserialize, schemars::JsonSchema)]
@@ -14,12 +14,20 @@ struct Options {
     hidden: usize,
     /// L1 penalty on the weights, which keeps a short log from being learned by heart.
     l1: f32,
+    /// Trains a second copy on all rows of the log, the newest too. `predict` uses that, and the scores are those of the first.
+    refit: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { hidden: 32, l1: 0.0 }
+        Self { hidden: 32, l1: 0.0, refit: false }
     }
+}
+
+/// Whether a model is a `forecaster` with `refit`.
+#[must_use]
+pub fn refits(model: &Choice) -> bool {
+    model.name == "forecaster" && model.options::<Options>().is_ok_and(|options| options.refit)
 }
 
 pub fn row() -> Row<BuildModel> {
@@ -30,7 +38,7 @@ pub fn row() -> Row<BuildModel> {
         positional: &["hidden"],
         options: options::<Options>,
         build: |choice, _, shape| {
-            let Options { hidden, l1 } = choice.options()?;
+            let Options { hidden, l1, refit: _ } = choice.options()?;
             OptionError::check((0.0..=1.0).contains(&l1), "l1", l1, "0 to 1")?;
             OptionError::check((1..=65_536).contains(&hidden), "hidden", hidden, "1 to 65536")?;
             let Output::Numbers(targets) = shape.output else {

@@ -32,6 +32,8 @@ mod softmax;
 
 pub use builder::NetworkBuilder;
 pub use fitted::Cell;
+#[doc(hidden)]
+pub use forecaster::refits;
 pub use hcddl_data::shape::{DataShape, Input, Output};
 pub use init::Init;
 pub use network::{Network, Workspace};

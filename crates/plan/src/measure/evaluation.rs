@@ -309,6 +309,7 @@ impl<'a> Scorer<'a> {
             classes,
             confusion_matrix,
             quantile: self.quantile(),
+            is_refitted: hcddl_learn::model::refits(&self.plan.learning.model),
             positive: (count == 2)
                 .then(|| self.learner.names().classes.pop().unwrap_or_else(|| "1".to_owned())),
             intervals: self.intervals(tally),

@@ -1,6 +1,7 @@
 //! Samples that are windows of a log. They share its steps, so their memory does not depend on their length.
 
 mod habits;
+mod refit;
 mod support;
 
 use super::{Features, Labels, Samples};
@@ -53,6 +54,9 @@ pub struct Windows {
     yesterday: Vec<Vec<f32>>,
     /// Each class has its own cut in time.
     is_by_class: bool,
+    /// For each training window, the one that a refitted model trains on instead. Pushed data stores them apart.
+    #[serde(skip)]
+    pub(crate) refit: Option<Box<Self>>,
 }
 
 /// One target of one window, in the units of its channel.
@@ -68,7 +72,7 @@ pub struct Forecast {
 impl Windows {
     pub(crate) fn new(how: &Windowing, is_by_class: bool) -> Self {
         let (stretches, ends, labels, yesterday) = Default::default();
-        Self { how: how.clone(), stretches, ends, labels, yesterday, is_by_class }
+        Self { how: how.clone(), stretches, ends, labels, yesterday, is_by_class, refit: None }
     }
 
     fn steps(&self) -> usize {
@@ -259,12 +263,14 @@ impl Windows {
             ends: picked(&self.ends, indexes),
             labels: picked(&self.labels, indexes),
             yesterday: self.yesterday.iter().map(|own| picked(own, indexes)).collect(),
+            refit: self.refit.as_ref().map(|refit| Box::new(refit.select(indexes))),
             ..Self::new(&self.how, self.is_by_class)
         }
     }
 
     pub(crate) fn set_site(&mut self, site: u32) {
         self.stretches.iter_mut().for_each(|placed| placed.source.site = site);
+        self.refit.iter_mut().for_each(|refit| refit.set_site(site));
     }
 
     pub(crate) fn append(&mut self, other: Self) {
@@ -274,6 +280,7 @@ impl Windows {
         );
         self.ends.extend(other.ends.into_iter().map(|end| offset as u32 + end));
         self.labels.extend(other.labels);
+        self.refit.iter_mut().zip(other.refit).for_each(|(own, more)| own.append(*more));
         self.yesterday.iter_mut().zip(other.yesterday).for_each(|(own, more)| own.extend(more));
     }
 

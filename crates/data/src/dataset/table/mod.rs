@@ -171,7 +171,7 @@ impl DataSet {
 
     fn share_windowing(&mut self) {
         if let Some(how) = self.table_schema().and_then(TableSchema::windowing).cloned() {
-            self.windows_mut().for_each(|windows| windows.how.clone_from(&how));
+            self.windows_mut().for_each(|windows| windows.set_windowing(&how));
         }
     }
 

@@ -25,6 +25,9 @@ pub struct EvaluationSummary {
     /// Whether this is the best version by the validation set, which the run kept instead of the last.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_best: bool,
+    /// Whether the saved model also trained on the held-out rows, so that the scores are those of a copy that did not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_refitted: bool,
     /// Whether `evaluation.patience` ended the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stopped_early: bool,
@@ -134,6 +137,10 @@ impl EvaluationSummary {
                 "the scores and the saved model are those of version {}, the best on the validation samples",
                 self.version.0
             ));
+        }
+        if self.is_refitted {
+            let text = "the saved model also trained on the newest rows (`model.refit`); the scores are those of a copy that did not";
+            caveats.push(text.to_owned());
         }
         if self.are_own_models {
             let text = "the saved model has no score, because each peer evaluated only its own; `hcddl predict` scores it on a site's test rows";

@@ -29,6 +29,13 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     let is_personal = |tier| {
         cx.registry.method_of_tier(tier).is_ok_and(|method| method.is_some_and(|method| method.personal()))
     };
+    let is_torn = hcddl_learn::model::refits(&plan.learning.model) && plan.tiers.iter().any(is_personal);
+    cx.check(
+        !is_torn,
+        "model.refit",
+        true,
+        "false under a personalised policy, which would treat the two copies differently",
+    )?;
     if plan.peers.is_some() || plan.tiers.iter().any(is_personal) {
         plan.evaluation.extension.saves_own_models = written.own_models;
     } else {

@@ -112,7 +112,7 @@ impl TableData {
         if is_by_class {
             notes.push(file.about("the classes change too rarely for one cut in time, so the end of each is held out; the score may not hold for a new recording"));
         }
-        let [train, mut test] = [Split::Train, Split::Test]
+        let [mut train, mut test] = [Split::Train, Split::Test]
             .map(|split| loader.windows(split, options.stride.unwrap_or(1), is_by_class));
         let too_few = |split: Split, name: &str, count: usize| {
             let (span, longest) = (how.window + how.horizon(), loader.longest[split as usize]);
@@ -141,6 +141,18 @@ impl TableData {
                 return Err(error);
             }
             notes.push(error.to_string());
+        }
+        if options.needs.refits {
+            let mut all = train.clone();
+            // The user's own test file is never trained on.
+            if options.test.is_none() {
+                let mut newest = test.clone();
+                if schema.adapts() {
+                    newest.drop_glitches();
+                }
+                all.append(newest);
+            }
+            train.set_refit(&all);
         }
         test.look_back_a_day(&train);
         let [train, test] = [train, test].map(|windows| loader.samples(windows, &self.parts[0]));

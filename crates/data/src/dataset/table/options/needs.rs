@@ -20,6 +20,9 @@ pub struct ModelNeeds {
     /// The model reads the window of a log as one row.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_dense: bool,
+    /// A copy of the model trains on all rows of a log.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub refits: bool,
     /// The rows that a run began with, for each site.
     #[serde(default, skip_serializing_if = "is_default")]
     pub snapshots: Vec<Snapshot>,
