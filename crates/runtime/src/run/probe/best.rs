@@ -41,9 +41,13 @@ impl Probe<'_> {
             BestBy::ValAccuracy => best.val_accuracy,
         };
         let (state, selection) = (&mut self.state, self.plan.extension().selection);
-        // Random weights are no result, even where training does not beat their loss.
-        let is_result =
-            |version: u64| version > 0 || !selection.keeps_best || self.plan.learning.init_from.is_some();
+        // Random weights are no result, even where training does not beat their loss. An untrained forecaster is "no change",
+        // which one that adapts has among its candidates anyway.
+        let learning = &self.plan.learning;
+        let has_start = learning.init_from.is_some()
+            || learning.model.name == "forecaster"
+                && learning.data.options.get("adapt").is_some_and(|adapts| adapts == false);
+        let is_result = |version: u64| version > 0 || !selection.keeps_best || has_start;
         // A loss without some sites cannot be compared with one on all.
         let missing = |summary: &Option<EvaluationSummary>| {
             summary.as_ref().filter(|_| selection.keeps_best).map_or(0, |it| it.missing.len())
