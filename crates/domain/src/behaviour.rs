@@ -73,6 +73,8 @@ pub enum Legacy {
     UnselectedBaselines,
     /// Forecasts and detectors do not adapt by default.
     FrozenLogModels,
+    /// A category gets an embedding however few rows it has.
+    RareEmbeddings,
 }
 
 impl Legacy {
@@ -102,6 +104,7 @@ impl Legacy {
             | Self::LossyReaders
             | Self::UnselectedBaselines
             | Self::FrozenLogModels
+            | Self::RareEmbeddings
             | Self::StudiesCountCommits => Revision::FOURTH,
         }
     }

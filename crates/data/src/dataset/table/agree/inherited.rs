@@ -25,7 +25,12 @@ impl ModelNeeds {
             let written = settings
                 .and_then(|settings| Some(settings.categories.as_ref()?.iter().map(Scalar::text).collect()));
             let found = written.unwrap_or_else(|| {
-                column.categories(encoding.embedded || settings.is_some(), &mut Vec::new())
+                let limit = if settings.is_some() {
+                    usize::MAX
+                } else {
+                    column.categories_max(self, encoding.embedded)
+                };
+                column.categories(limit, &mut Vec::new())
             });
             feature.categories = extended(&known.categories, found);
         }

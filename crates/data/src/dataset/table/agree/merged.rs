@@ -2,6 +2,7 @@
 
 use crate::dataset::table::cell::vocabulary::{Level, Lookup, is_digits, levels};
 use crate::dataset::table::error::{Result, TableError, listed, quoted};
+use crate::dataset::table::options::needs::ModelNeeds;
 use crate::dataset::table::options::{ColumnSettings, Scalar, TableOptions};
 use crate::dataset::table::schema::encoding::Encoding;
 use crate::dataset::table::schema::{Feature, Kind};
@@ -11,6 +12,8 @@ use hcddl_domain::behaviour::Legacy;
 
 /// The most frequent categories that get an input, unless the scenario names the column.
 const CATEGORIES_MAX: usize = 100;
+/// An embedding would learn fewer rows by heart.
+const EMBEDDED_ROWS_MIN: u64 = 5;
 const CLIP: f64 = 3.0;
 const YEAR_DAYS: f64 = 365.2425;
 
@@ -212,9 +215,14 @@ impl<'a> Merged<'a> {
         }
         let categories: Vec<String> = match chosen.categories {
             Some(categories) => categories.iter().map(Scalar::text).collect(),
-            None if kind == Kind::Categorical => {
-                self.categories(settings.is_some() || options.needs.has_embeddings, warnings)
-            }
+            None if kind == Kind::Categorical => self.categories(
+                if settings.is_some() {
+                    usize::MAX
+                } else {
+                    self.categories_max(&options.needs, options.needs.has_embeddings)
+                },
+                warnings,
+            ),
             None => Vec::new(),
         };
         let (mean, has_value) = (chosen.mean.unwrap_or(feature.mean), kind != Kind::Categorical);
@@ -231,8 +239,13 @@ impl<'a> Merged<'a> {
         (feature, encoding)
     }
 
-    pub fn categories(&self, keeps_all: bool, warnings: &mut Vec<String>) -> Vec<String> {
-        let limit = if keeps_all { usize::MAX } else { CATEGORIES_MAX };
+    pub fn categories_max(&self, needs: &ModelNeeds, is_embedded: bool) -> usize {
+        let rows_min = if needs.behaviour.has(Legacy::RareEmbeddings) { 0 } else { EMBEDDED_ROWS_MIN };
+        let embedded = self.levels().iter().filter(|level| is_embedded && level.rows >= rows_min).count();
+        embedded.max(CATEGORIES_MAX)
+    }
+
+    pub fn categories(&self, limit: usize, warnings: &mut Vec<String>) -> Vec<String> {
         let (levels, name) = (self.levels(), quoted(self.name));
         if let Some(level) = levels.iter().find(|level| level.spellings.len() > 1) {
             let spellings = listed(&level.spellings, 4);
