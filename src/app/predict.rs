@@ -22,7 +22,7 @@ pub struct PredictOptions {
     /// For a pretrained language model, which continues each line or record of the input.
     pub generate: GenerateOptions,
     /// How a table differs in notation from the training file, such as `decimal=,` or `day_first=false`.
-    /// `site=NAME` names the site whose scaling applies to a log.
+    /// `site=NAME` names the site whose scaling or level applies.
     pub data_options: Vec<String>,
     /// Answers each line of a table as it arrives.
     pub follow: bool,

@@ -17,7 +17,7 @@ pub struct PredictArgs {
     /// Answer each line of CSV or JSON as it arrives, with or without a header
     #[arg(long, conflicts_with = "out")]
     follow: bool,
-    /// The site whose scaling applies to a log [default: the host's own, or recognised]
+    /// The site whose scaling or level applies [default: the host's own, or recognised]
     #[arg(long, value_name = "NAME")]
     site: Option<String>,
     /// CSV file for the predictions and probabilities [default: standard output]

@@ -171,6 +171,7 @@ impl<'a> SiteReader<'a> {
             let counts = folders::class_counts(&directory)?;
             return Ok(Site::Images(directory, counts));
         };
+        options.site = Some(super::name_of(folder));
         options.needs.snapshots.extend(snapshot.cloned());
         options.test = options.test.map(|test| folder.join(test));
         if options.train.as_os_str().is_empty() {

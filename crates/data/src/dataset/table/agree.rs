@@ -70,6 +70,11 @@ pub fn agree(sites: &[(&str, &Summary)], options: &TableOptions) -> Result<Agree
         });
         agreement.schema.reading.columns =
             layouts.next().filter(|first| layouts.all(|other| other == *first)).unwrap_or_default();
+        agreement.schema.reading.columns.retain(|name| Some(name) != options.site_column.as_ref());
+    }
+    if agreement.schema.site_feature().is_some_and(|feature| feature.categories.len() < sites.len()) {
+        let text = "some sites have no level of their own under `dataset.site_column`: their folders have the same name, or too few rows";
+        agreement.warnings.push(text.to_owned());
     }
     agreement.schema.validate(if options.schema.is_some() { "schema" } else { "" })?;
     Ok(agreement)

@@ -29,6 +29,7 @@ pub mod log;
 mod options;
 pub(super) mod read;
 mod schema;
+mod site_column;
 mod survey;
 
 pub use agree::explain::Decision;

@@ -36,6 +36,8 @@ pub struct TableOptions {
     pub(super) target: Option<Scalars>,
     /// The column that identifies each row's owner, for `partition: natural`. It is also an input if `columns` lists it.
     pub(super) owner: Option<Scalar>,
+    /// With `sites`, adds an input of this name that holds the name of each site's folder, so that a site can have its own level.
+    pub(super) site_column: Option<String>,
     /// The column that names the person or thing that a row is about. Whole groups are held out for testing and validation,
     /// and DP-SGD protects each group as one unit.
     pub(super) group: Option<Scalar>,
@@ -129,6 +131,9 @@ pub struct TableOptions {
     /// The folder of a site, if its tables were chosen by their names.
     #[serde(skip)]
     pub(crate) searched: Option<PathBuf>,
+    /// The value of `site_column`.
+    #[serde(skip)]
+    pub(crate) site: Option<String>,
     #[serde(skip)]
     pub(crate) needs: ModelNeeds,
 }
@@ -287,6 +292,14 @@ impl TableOptions {
         own.options.retain(|key, _| !common.contains(key));
         let isolates_rows = Protection::take(&mut own).is_some_and(Protection::isolates_units);
         let needs = ModelNeeds::take(&mut own);
+        if let Some(column) = own.options.get("site_column").and_then(|name| name.as_str()).map(str::to_owned)
+            && !own.options.contains_key("schema")
+            && let Some(columns) =
+                own.options.entry("columns").or_insert(serde_json::json!({})).as_object_mut()
+        {
+            // Folders may have numbers for names.
+            columns.entry(column).or_insert("categorical".into());
+        }
         let mut options = Self { isolates_rows, needs, ..own.options()? };
         if let (None, None, Some(schema)) = (&options.label, &options.target, &options.schema) {
             options.label = schema.label.clone().map(Scalar::Text);
@@ -434,6 +447,7 @@ impl TableOptions {
                 is_lossy: self.is_lossy(),
                 has_class_folders: self.class_folders,
             },
+            site_column: self.site_column.clone(),
             is_exact: !has_inexact_cells,
             is_complete: !self.is_lossy(),
             merged_tags: texts(self.skip.as_ref().filter(|_| self.is_log() && !self.is_lossy())),
@@ -466,6 +480,11 @@ pub(crate) struct Reading {
     /// The skipped columns of a log, which tell no series apart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub merged_tags: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site_column: Option<String>,
+    /// Its value, where `predict` was told the site.
+    #[serde(skip)]
+    pub site: Option<String>,
     /// By column, where the training files show and share them.
     pub decimals: BTreeMap<String, Decimal>,
     pub zones: BTreeMap<String, Zone>,

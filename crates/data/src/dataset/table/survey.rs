@@ -83,12 +83,13 @@ impl TableOptions {
     pub(super) fn open(&self, split: Split, header: Option<bool>, wanted: &[String]) -> Result<TableFile> {
         let format =
             Format { header: header.or(self.header), is_log: self.is_log(), ..self.reading().format };
-        TableFile::of_files(
+        let file = TableFile::of_files(
             self.path(split),
             &self.files(split)?,
             &format,
             &wanted.iter().map(String::as_str).collect::<Vec<_>>(),
-        )
+        )?;
+        self.with_site_column(file, &format)
     }
 }
 

@@ -43,18 +43,21 @@ fn survey(file: &TableFile, format: TimeFormat) -> Result<(TimeFormat, Disorder)
 }
 
 impl TableSchema {
-    /// Keeps only the scaling of one site.
+    /// Applies the scaling or the level of one site.
     ///
     /// # Errors
     /// The model has none for it.
     #[doc(hidden)]
     pub fn set_site(&mut self, site: &str) -> Result<(), OptionError> {
-        let how = self.windowing.as_deref_mut().filter(|how| how.scales.len() > 1);
-        let how = how
-            .ok_or_else(|| OptionError::new("", "this model scales all sites alike, so it needs none", ""))?;
-        let names: Vec<&String> = how.scales.iter().map(|scale| &scale.site).collect();
-        let unknown = || OptionError::new("", format!("unknown site {}", quoted(site)), listed(&names, 40));
-        how.scales = vec![how.scales.iter().find(|scale| scale.site == site).ok_or_else(unknown)?.clone()];
+        let names = self.sites();
+        if names.is_empty() {
+            return Err(OptionError::new("", "this model treats all sites alike, so it needs none", ""));
+        }
+        if names.iter().all(|name| *name != site) {
+            return Err(OptionError::new("", format!("unknown site {}", quoted(site)), listed(&names, 40)));
+        }
+        self.windowing.iter_mut().for_each(|how| how.scales.retain(|scale| scale.site == site));
+        self.reading.site = Some(site.to_owned());
         Ok(())
     }
 
@@ -68,7 +71,7 @@ impl TableSchema {
         let has = |name: &String| file.columns.find(name).is_some();
         let Some(how) = self.windowing().filter(|_| !self.features.iter().all(|feature| has(&feature.name)))
         else {
-            return Ok((file, false));
+            return Ok((self.with_site_column(file, format)?, false));
         };
         let kept: Vec<String> =
             how.time.columns.iter().chain(&how.time.devices).chain(self.labels()).cloned().collect();

@@ -161,6 +161,7 @@ impl TableOptions {
         let unfit = [
             ("schema", self.schema.is_some()),
             ("target", self.target.is_some()),
+            ("site_column", self.site_column.is_some()),
             ("bins", self.bins.is_some()),
             ("words", self.words.is_some()),
             ("standardise", self.standardise.is_some()),

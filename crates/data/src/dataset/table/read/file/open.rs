@@ -7,6 +7,7 @@ use crate::dataset::table::cell::notation::{self, Evidence, Notation};
 use crate::dataset::table::cell::vocabulary::Lookup;
 use crate::dataset::table::error::{Result, TableError, quoted};
 use crate::dataset::table::options::Format;
+use crate::dataset::table::read::format::constant::WithConstant;
 use crate::dataset::table::read::format::long::{Long, Widening};
 use crate::dataset::table::read::format::parts::Parts;
 use crate::dataset::table::read::format::{self, Source};
@@ -64,6 +65,28 @@ impl TableFile {
         let (paths, opened) = (self.paths.clone(), self.opened.clone());
         let wide = Self::over(&path, Box::new(Long::new(self, asked, true)?), format)?;
         Ok(Self { extents, paths, opened, part_names, ..wide.ok_or_else(|| no_rows(&path))? })
+    }
+
+    /// The same rows with a further column, unless the file has one of that name.
+    pub fn with_constant(self, name: &str, value: &str, format: &Format) -> Self {
+        if self.columns.find(name).is_some() {
+            return self;
+        }
+        let path = self.path.clone();
+        Self {
+            notations: [&self.notations[..], &[Notation::default()]].concat(),
+            head_rows: self.head_rows,
+            measured: self.measured.clone(),
+            extents: self.extents.clone(),
+            paths: self.paths.clone(),
+            opened: self.opened.clone(),
+            part_names: self.part_names.clone(),
+            ..Self::unread(
+                &path,
+                Box::new(WithConstant { file: self, name: name.to_owned(), value: value.to_owned() }),
+                format,
+            )
+        }
     }
 
     /// Of a source that is made of other tables.

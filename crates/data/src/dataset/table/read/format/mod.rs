@@ -1,5 +1,6 @@
 //! File formats. Each one streams its rows as [`Record`]s, and is recognised by content.
 
+pub(crate) mod constant;
 mod delimited;
 mod json;
 pub(crate) mod long;
