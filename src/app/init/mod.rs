@@ -6,6 +6,7 @@ mod logs;
 mod pretrained;
 mod private;
 mod recipe;
+mod selection;
 mod split;
 mod template;
 
@@ -214,8 +215,14 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         cx.note("windows", &how.describe());
         Recipe::for_log(clients, &data, how)
     } else {
-        Recipe::for_table(clients, &data, is_log)
+        let resolve = |mut recipe: Recipe| {
+            recipe.dataset.splice(..0, found.clone());
+            Some(load(&recipe).ok()?.plan)
+        };
+        selection::Table { data: &data, clients, is_log, has_site_folders: layout.sites().is_some() }
+            .recipe(cx, &resolve)
     };
+    cx.check_cancelled()?;
     found.append(&mut recipe.dataset);
     Ok(template::scenario(
         &layout,

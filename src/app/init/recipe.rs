@@ -19,6 +19,29 @@ pub(super) struct Recipe {
     pub evaluation: Vec<(&'static str, String)>,
 }
 
+/// How closely a table's model can follow its rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Capacity {
+    /// Linear in the standardised columns.
+    Linear,
+    /// Linear in few bins of each column, and shrunk.
+    Additive,
+    Regularised,
+    /// A log has fewer independent rows than it seems to, and its later values drift.
+    ForDrift,
+    Full,
+}
+
+impl Capacity {
+    pub fn usual(rows: usize, is_log: bool) -> Self {
+        match (rows < SMALL, is_log) {
+            (true, _) => Self::Regularised,
+            (false, true) => Self::ForDrift,
+            (false, false) => Self::Full,
+        }
+    }
+}
+
 /// A value with a comment.
 pub(super) fn noted(value: impl std::fmt::Display, comment: &str) -> String {
     format!("{value}\n{comment}")
@@ -62,21 +85,23 @@ impl Recipe {
     }
 
     /// `data` was read under the draft.
-    pub fn for_table(clients: usize, data: &DataSet, is_log: bool) -> Self {
+    pub fn for_table(clients: usize, data: &DataSet, capacity: Capacity) -> Self {
         let (rows, schema) = (data.train.len(), data.table_schema().cloned().unwrap_or_default());
         let is_small = rows < SMALL;
         let (rounds, steps, batch) =
             (if is_small { 30 } else { 60 }, (rows / 400).clamp(5, 20), if rows < 5000 { 64 } else { 128 });
         // Bins multiply the inputs, and with them time and memory.
         let affordable = (1000 / schema.features.len()).min(100_000_000 / (rows * schema.features.len()));
-        // A log has fewer independent rows than it seems to, and its later values drift.
-        let (bins, rate, decay, dropout) = match (is_small, is_log) {
-            (true, _) => (2, 0.003, 1.0, 0.4),
-            (false, true) => (8, 0.01, 1.0, 0.15),
-            (false, false) => (16, 0.01, 0.1, 0.15),
+        let (bins, rate, decay, layers) = match capacity {
+            Capacity::Linear => (None, 0.05, 0.01, "[]"),
+            Capacity::Additive => (Some(2), 0.03, 0.5, "[]"),
+            Capacity::Regularised => (Some(2), 0.003, 1.0, "[128, 128], dropout: 0.4"),
+            Capacity::ForDrift => (Some(8), 0.01, 1.0, "[128, 128], dropout: 0.15"),
+            Capacity::Full => (Some(16), 0.01, 0.1, "[128, 128], dropout: 0.15"),
         };
-        let bins = affordable.clamp(1, bins);
-        let mut dataset = vec![("bins", noted(bins, "quantile bins for each numeric column"))];
+        let bins = bins
+            .map(|bins| ("bins", noted(affordable.clamp(1, bins), "quantile bins for each numeric column")));
+        let mut dataset = Vec::from_iter(bins);
         if schema.features.iter().any(|feature| schema.encoding(feature).words > 0) {
             dataset.push((
                 "words",
@@ -84,10 +109,10 @@ impl Recipe {
             ));
         }
         let embedding = if schema.embedded().next().is_some() { EMBEDDING } else { "" };
-        let mut recipe = Self {
+        Self {
             clients,
             dataset,
-            model: format!("{{name: mlp, hidden: [128, 128], dropout: {dropout}{embedding}}}"),
+            model: format!("{{name: mlp, hidden: {layers}{embedding}}}"),
             training: vec![
                 ("rounds", rounds.to_string()),
                 ("local", format!("{{steps: {steps}}}")),
@@ -107,15 +132,19 @@ impl Recipe {
                 ),
             ],
             evaluation: vec![("every", noted(if is_small { 5 } else { 2 }, "rounds between evaluations"))],
-        };
-        if !is_small {
-            recipe.dataset.push(("validation", "0.15".to_owned()));
-            recipe
-                .evaluation
+        }
+    }
+
+    /// Adds what a table's validation rows decide, if it can spare any.
+    pub fn validated(mut self, data: &DataSet) -> Self {
+        let has_validation = data.train.len() >= SMALL;
+        if has_validation {
+            self.dataset.push(("validation", "0.15".to_owned()));
+            self.evaluation
                 .push(("keep", noted("best", "saves and reports the best round on the validation rows")));
         }
-        recipe.help_rare_classes(data, !is_small);
-        recipe
+        self.help_rare_classes(data, has_validation);
+        self
     }
 
     pub fn help_rare_classes(&mut self, data: &DataSet, has_validation: bool) {

@@ -75,6 +75,25 @@ impl Samples {
         Some((0..indexes.len() as u32).partition(|at| is_held[*at as usize]))
     }
 
+    /// Held and kept samples for cross-validation. Groups stay whole, and samples in time are validated only after their past.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn folds(&self, count: usize) -> Vec<[Vec<u32>; 2]> {
+        let mut among = self.indexes();
+        hcddl_domain::Stream::new(0, "folds", 0, 0).shuffle(&mut among);
+        let fold = |fold: usize| {
+            let split = self.hold_out(&among, 1.0 / count as f64, fold as u64, "folds");
+            let (held, kept) =
+                split.unwrap_or_else(|| (0..among.len() as u32).partition(|at| *at as usize % count == fold));
+            let both = [picked(&among, &held), picked(&among, &kept)];
+            if !self.times.is_empty() {
+                among.clone_from(&both[1]);
+            }
+            both
+        };
+        (0..count).map(fold).filter(|both| both.iter().all(|part| !part.is_empty())).collect()
+    }
+
     /// Gives test samples that depend on each other the same block.
     pub(crate) fn assign_blocks(&mut self) {
         let mut times = self.times.clone();
