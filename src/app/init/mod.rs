@@ -223,6 +223,9 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
             .recipe(cx, &resolve)
     };
     cx.check_cancelled()?;
+    if layout.sites().or(owners).is_some() {
+        recipe.add_baselines(options);
+    }
     found.append(&mut recipe.dataset);
     Ok(template::scenario(
         &layout,

@@ -147,6 +147,14 @@ impl Recipe {
         self
     }
 
+    /// A detector without labels has no score to compare.
+    pub fn add_baselines(&mut self, options: &super::InitOptions) {
+        if !options.anomalies || options.label.is_some() {
+            self.evaluation
+                .push(("baselines", noted(true, "each site also trains alone, to show what it gains")));
+        }
+    }
+
     pub fn help_rare_classes(&mut self, data: &DataSet, has_validation: bool) {
         let (names, labels) = (&data.names.classes, data.train.classes().unwrap_or_default());
         let mut counts = vec![0usize; names.len()];
