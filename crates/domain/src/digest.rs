@@ -42,6 +42,38 @@ pub fn of_bytes(bytes: &[u8]) -> Digest {
     Digest(XxHash3_128::oneshot(bytes))
 }
 
+/// A writer that gives the length and the [`of_bytes`] of all that passed through it.
+#[doc(hidden)]
+pub struct Digesting<'a> {
+    to: &'a mut dyn std::io::Write,
+    hasher: XxHash3_128,
+    len: u64,
+}
+
+impl<'a> Digesting<'a> {
+    pub fn new(to: &'a mut dyn std::io::Write) -> Self {
+        Self { to, hasher: XxHash3_128::new(), len: 0 }
+    }
+
+    #[must_use]
+    pub fn finish(self) -> (u64, Digest) {
+        (self.len, Digest(self.hasher.finish_128()))
+    }
+}
+
+impl std::io::Write for Digesting<'_> {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        let written = self.to.write(bytes)?;
+        self.hasher.write(&bytes[..written]);
+        self.len += written as u64;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        self.to.flush()
+    }
+}
+
 /// The XXH3-64 of bytes that come in pieces, against faults of transport.
 // Not inlined: this crate is compiled as one part, without which the hash is four times slower.
 #[derive(Default)]

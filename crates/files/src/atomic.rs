@@ -60,6 +60,12 @@ impl Write for Replacement {
     }
 }
 
+impl io::Seek for Replacement {
+    fn seek(&mut self, to: io::SeekFrom) -> io::Result<u64> {
+        self.file.seek(to)
+    }
+}
+
 /// Writes a whole file, durably.
 ///
 /// # Errors

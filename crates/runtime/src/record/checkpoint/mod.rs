@@ -12,14 +12,14 @@ mod message_pack;
 #[cfg(test)]
 mod tests;
 
-use hcddl_domain::digest::of_bytes;
+use hcddl_domain::digest::{Digest, Digesting, of_bytes};
 use hcddl_files::atomic::Replacement;
 use layout::{FORMAT_26, LayoutError};
 use rmp_serde::config::BytesMode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs;
-use std::io::Write;
+use std::io::{BufWriter, Seek, Write};
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
@@ -159,16 +159,22 @@ impl Content {
     /// # Errors
     /// [`CheckpointError::Io`] when the disk is full or the directory is gone; the old checkpoint is kept.
     pub fn write<T: Serialize>(self, dir: &Path, value: &T) -> Result<(), CheckpointError> {
-        let mut payload = Vec::new();
-        append_named(&mut payload, &Versions::current(self))?;
-        append_named(&mut payload, value)?;
         let path = dir.join(FILE);
-        let written = Replacement::create(&path).and_then(|mut file| {
-            file.write_all(&head(CHECKPOINT_VERSION, &payload))?;
-            file.write_all(&payload)?;
-            file.keep()
-        });
-        written.map_err(|error| CheckpointError::Io { doing: "write", path, error })
+        let failed = |error| CheckpointError::Io { doing: "write", path: path.clone(), error };
+        let mut file = Replacement::create(&path).map_err(failed)?;
+        // The state is several times the model, so it goes straight to the file, and its head follows.
+        file.write_all(&[0; HEAD]).map_err(failed)?;
+        let mut payload = BufWriter::with_capacity(1 << 16, Digesting::new(&mut file));
+        match append_named(&mut payload, &Versions::current(self))
+            .and_then(|()| append_named(&mut payload, value))
+        {
+            Err(rmp_serde::encode::Error::InvalidValueWrite(error)) => return Err(failed(error.into())),
+            encoded => encoded?,
+        }
+        let (length, digest) = payload.into_inner().map_err(|error| failed(error.into_error()))?.finish();
+        file.rewind().map_err(failed)?;
+        file.write_all(&head(CHECKPOINT_VERSION, length, digest)).map_err(failed)?;
+        file.keep().map_err(failed)
     }
 
     /// Reads the checkpoint of a directory, written by this release or an earlier one.
@@ -213,8 +219,7 @@ impl Content {
     }
 }
 
-fn head(format: u32, payload: &[u8]) -> Vec<u8> {
-    let (length, digest) = (payload.len() as u64, of_bytes(payload).0);
+fn head(format: u32, length: u64, Digest(digest): Digest) -> Vec<u8> {
     [&MAGIC[..], &format.to_le_bytes(), &length.to_le_bytes(), &digest.to_le_bytes()].concat()
 }
 
@@ -231,7 +236,7 @@ fn verify<'a>(path: &Path, bytes: &'a [u8]) -> Result<(u32, &'a [u8]), Checkpoin
     if (payload.len() as u64) < length {
         return Err(truncated());
     }
-    if stored != head(found, payload) {
+    if stored != head(found, payload.len() as u64, of_bytes(payload)) {
         return Err(damaged("is damaged: its digest does not match".to_owned()));
     }
     if matches!(found, 3 | 26) {
@@ -249,7 +254,7 @@ fn verify<'a>(path: &Path, bytes: &'a [u8]) -> Result<(u32, &'a [u8]), Checkpoin
 }
 
 pub(super) fn append_named<T: Serialize>(
-    bytes: &mut Vec<u8>,
+    bytes: &mut impl Write,
     value: &T,
 ) -> Result<(), rmp_serde::encode::Error> {
     // Compressed and masked updates are `Vec<u8>`; as arrays of numbers they would be half as large again.

@@ -49,7 +49,7 @@ fn file(format: u32, versions: &Versions) -> Vec<u8> {
     let mut payload = Vec::new();
     append_named(&mut payload, versions).unwrap();
     append_named(&mut payload, &value(1)).unwrap();
-    [head(format, &payload), payload].concat()
+    [head(format, payload.len() as u64, of_bytes(&payload)), payload].concat()
 }
 
 #[test]
