@@ -71,7 +71,11 @@ impl Params {
     pub fn into_values(self) -> Option<Vec<f32>> {
         self.values.map(|shared| match Arc::try_unwrap(shared) {
             Ok(values) => values.into_vec(),
-            Err(shared) => shared.as_slice().to_vec(),
+            Err(shared) => {
+                let mut copy = spare::empty(self.len);
+                copy.extend_from_slice(shared.as_slice());
+                copy
+            }
         })
     }
 

@@ -13,7 +13,7 @@ const MOST: usize = 1 << 25;
 
 /// How long vectors are that were asked for last.
 static WANTED: AtomicUsize = AtomicUsize::new(usize::MAX);
-/// Some of that length.
+/// At most one of that length: more would raise the peak of a node that sends as much as it receives.
 static KEPT: Mutex<Vec<Vec<f32>>> = Mutex::new(Vec::new());
 
 fn kept() -> MutexGuard<'static, Vec<Vec<f32>>> {
@@ -33,6 +33,14 @@ pub(super) fn vector(len: usize) -> Vec<f32> {
         }
     }
     vec![0.0; len]
+}
+
+/// An empty vector with room for so many values. What is kept would otherwise lie idle at a node's peak.
+pub(super) fn empty(len: usize) -> Vec<f32> {
+    let spare = (len == WANTED.load(Ordering::Relaxed)).then(|| kept().pop()).flatten();
+    let mut vector = spare.unwrap_or_else(|| Vec::with_capacity(len));
+    vector.clear();
+    vector
 }
 
 /// Values of a vector, whose memory may be used again.
@@ -77,7 +85,7 @@ impl Drop for Values {
         if self.0.len() == WANTED.load(Ordering::Relaxed) {
             let mut kept = kept();
             let wanted = WANTED.load(Ordering::Relaxed);
-            if self.0.len() == wanted && (kept.len() + 1) * wanted <= MOST {
+            if self.0.len() == wanted && kept.is_empty() {
                 kept.push(std::mem::take(&mut self.0));
             }
         }
@@ -108,7 +116,7 @@ mod tests {
         let again = vector(len);
         assert_eq!((again.as_ptr(), again.len()), (place, len));
         (0..3).for_each(|_| drop(Values::new(vec![0.0; len])));
-        assert_eq!(kept().len(), 2, "not more than the most");
+        assert_eq!(kept().len(), 1);
         // Another length, and what is there is freed.
         assert_eq!(vector(LEAST).len(), LEAST);
         assert_eq!(kept().len(), 0);

@@ -131,6 +131,12 @@ impl<'a> Factory<'a> {
         Self { secret, ..self }
     }
 
+    /// Frees the initial model, once a process has built its only node.
+    #[doc(hidden)]
+    pub fn forget_initial_model(&mut self) {
+        self.init = Params::absent(self.init.len());
+    }
+
     /// From now on.
     pub fn deliver_over_streams(&mut self) {
         self.delivery = Delivery::OverStreams;

@@ -20,7 +20,7 @@ use hcddl_learn::safetensors;
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::outcome::{CommitRow, Observer, Progress};
 use hcddl_plan::measure::privacy;
-use hcddl_plan::plan::Plan;
+use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
 use hcddl_protocol::node::work::Trained;
 use hcddl_protocol::node::{Commit, Reason};
@@ -93,7 +93,12 @@ impl<'a> Books<'a> {
             trace_pace: Pace::new(TRACE_EVERY),
             logged: (Time::ZERO, 0),
             round_trips: BTreeMap::new(),
-            model: init,
+            // A worker commits nothing.
+            model: if plan.nodes[place.me.index()].role == Role::Worker {
+                Params::absent(init.len())
+            } else {
+                init
+            },
             version: Version(0),
         })
     }

@@ -143,6 +143,7 @@ impl<'a, W: World> Stage<'a, W> {
         super::privacy::restore(&place, &mut core)?;
         books.evaluate_first(&mut core.account);
         core.place(me, begin, life, &BTreeSet::new()).await?;
+        core.factory.forget_initial_model();
         books.progress.state = NodeState::Running;
         let pace = settings.paced.then(|| Compute::new(plan, learner.as_ref(), &core.tools.codecs));
         let mut stage = Self {

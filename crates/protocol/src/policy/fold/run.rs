@@ -148,6 +148,10 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
     measured.write(&mut aggregate, statistics, |_, mean| mean);
     let kept = keep_aggregate.then(|| Params::new(aggregate.clone()));
     let towards = local.as_ref().map(|_| aggregate.clone());
+    // The new model can take their memory.
+    if local.is_none() {
+        inputs.clear();
+    }
     let mut model = match apply {
         Some(apply) => {
             if kind != UpdateKind::Gradient {
@@ -168,6 +172,7 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
     opt.slots = state.into_iter().map(Params::new).collect();
     let mut served = Vec::new();
     if let (Some(local), Some(aggregate)) = (local, towards) {
+        let side = SideInputs { rule: &*rule, inputs: &inputs, weights: &weights, places: &places, max_norm };
         (model, served) = serve(local, &side, &aggregate, model, statistics);
     }
     Folded { model, opt, served, aggregate: kept, weights, strange }
