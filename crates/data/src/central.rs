@@ -308,7 +308,7 @@ fn validation(share: f64, data: &mut DataSet, seed: u64, is_optional: bool) -> R
         return Err(OptionError::new(key, message, "another fraction or data seed, or more data"));
     }
     data.validation = Some(data.train.select(&held));
-    data.train = data.train.select(&kept);
+    data.train.retain(&kept);
     Ok(())
 }
 

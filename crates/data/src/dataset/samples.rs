@@ -2,9 +2,9 @@
 
 mod fingerprint;
 mod resized;
+mod select;
 pub(crate) mod windows;
 
-use super::holdout::picked;
 use super::{Places, Scale};
 use crate::batch::{Batch, IGNORE};
 use hcddl_kernels::cache::prefetch;
@@ -380,68 +380,6 @@ impl Samples {
         }
     }
 
-    /// The samples of these indexes, in order, as a set of their own.
-    ///
-    /// # Panics
-    /// If an index is out of range.
-    #[must_use]
-    pub fn select(&self, indexes: &[u32]) -> Self {
-        let stored = if self.windows.is_some() { &[] } else { indexes };
-        let rows = |row_len: usize| {
-            let rows = stored.iter().flat_map(|i| self.rows(*i as usize));
-            rows.flat_map(move |row| row * row_len..(row + 1) * row_len)
-        };
-        let features = match &self.features {
-            Features::Bytes { pixels, scale } => Features::Bytes {
-                pixels: rows(self.row_len).map(|i| pixels[i]).collect(),
-                scale: scale.clone(),
-            },
-            Features::Floats(values) => Features::Floats(rows(self.row_len).map(|i| values[i]).collect()),
-            Features::Tokens(tokens) => Features::Tokens(rows(self.row_len).map(|i| tokens[i]).collect()),
-        };
-        let targets = match &self.targets {
-            Labels::Classes(classes) => {
-                Labels::Classes(indexes.iter().map(|i| classes[*i as usize]).collect())
-            }
-            Labels::Tags(tags) => Labels::Tags(rows(1).map(|i| tags[i]).collect()),
-            Labels::Values { values, len } => {
-                Labels::Values { values: rows(*len).map(|i| values[i]).collect(), len: *len }
-            }
-        };
-        let starts = self.starts.is_some().then(|| {
-            let ends = indexes.iter().scan(0, |end, i| {
-                *end += self.steps(*i as usize) as u32;
-                Some(*end)
-            });
-            std::iter::once(0).chain(ends).collect()
-        });
-        let owners = self.owners.as_ref().map(|owners| Owners {
-            of: indexes.iter().map(|i| owners.of[*i as usize]).collect(),
-            names: owners.names.clone(),
-        });
-        let places = Some(match &self.places {
-            Some(Places { read, of }) => {
-                Places { read: *read, of: indexes.iter().map(|i| of[*i as usize]).collect() }
-            }
-            None => Places { read: self.len(), of: indexes.to_vec() },
-        });
-        Self {
-            features,
-            targets,
-            row_len: self.row_len,
-            starts,
-            owners,
-            places,
-            origin: self.origin.clone(),
-            account: self.account.clone(),
-            resize: self.resize,
-            units: self.units.as_ref().map(|units| units.select(indexes)),
-            times: picked(&self.times, indexes),
-            blocks: picked(&self.blocks, indexes),
-            windows: self.windows().map(|windows| Box::new(windows.select(indexes))),
-        }
-    }
-
     /// Makes all values of a row 0 but these, and what should come out as well unless it is `labelled`.
     pub(crate) fn blind(&mut self, known: &std::ops::Range<usize>, labelled: bool) {
         self.resize_now();
@@ -469,7 +407,7 @@ impl Samples {
         if let Some(limit) = limit.filter(|limit| *limit < self.len()) {
             // As if there were no others: lists of samples are about these.
             let places = self.places.is_some();
-            *self = self.select(&(0..limit as u32).collect::<Vec<_>>());
+            self.retain(&(0..limit as u32).collect::<Vec<_>>());
             self.places.take_if(|_| !places);
         }
     }

@@ -128,6 +128,13 @@ fn concatenate(empty: &DataSet, parts: Vec<Samples>) -> Samples {
     let (mut starts, mut blocks) = (vec![0], Vec::new());
     let mut units: Option<Units> = None;
     let has_blocks = parts.iter().any(|part| !part.blocks.is_empty());
+    let values = parts.iter().filter(|part| part.windows.is_none()).map(Samples::len).sum::<usize>()
+        * empty.shape.row_len();
+    match &mut features {
+        Features::Floats(all) => all.reserve_exact(values),
+        Features::Bytes { pixels, .. } => pixels.reserve_exact(values),
+        Features::Tokens(_) => {}
+    }
     let mut windows: Option<Box<Windows>> = None;
     for mut part in parts {
         // Sites may store their images at different sizes.
