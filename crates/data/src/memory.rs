@@ -1,10 +1,13 @@
 //! Refuses allocations that cannot succeed. Linux grants them and kills the process later, so trying is not enough.
 
 use hcddl_domain::OptionError;
+use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 use std::path::Path;
 
 /// Smaller requests are not worth reading the limits for.
 const UNCHECKED_BYTES: u64 = 16 << 20;
+/// A damaged file rarely has so many values after a wrong length.
+const TRUSTED_LEN: usize = 1 << 18;
 
 /// Checks that this process can hold `bytes` more for `what`, such as "the model".
 ///
@@ -41,8 +44,34 @@ pub(crate) fn grow(values: &mut Vec<f32>, len: usize, what: &str) -> Result<(), 
     }
 }
 
-fn reserve(values: &mut Vec<f32>, len: u64, what: &str) -> Result<(), OptionError> {
-    let bytes = len.saturating_mul(4);
+/// Reads a long list into one allocation. Serde distrusts its length, and would grow the vector by copying.
+pub(crate) fn exact<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+    struct Exact<T>(Vec<T>);
+
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for Exact<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a list of numbers")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Vec<T>, A::Error> {
+            while let Some(value) = list.next_element()? {
+                self.0.push(value);
+                if self.0.len() == TRUSTED_LEN {
+                    reserve(&mut self.0, list.size_hint().unwrap_or(0) as u64, "the samples")
+                        .map_err(A::Error::custom)?;
+                }
+            }
+            Ok(self.0)
+        }
+    }
+
+    from.deserialize_seq(Exact(Vec::new()))
+}
+
+fn reserve<T>(values: &mut Vec<T>, len: u64, what: &str) -> Result<(), OptionError> {
+    let bytes = len.saturating_mul(size_of::<T>() as u64);
     ensure(bytes, what)?;
     values.try_reserve_exact(len as usize).map_err(|_| {
         OptionError::new("", format!("cannot allocate {} of memory for {what}", size(bytes)), "")

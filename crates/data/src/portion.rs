@@ -11,6 +11,7 @@ use super::shape::DataShape;
 use super::source::Partitioned;
 use hcddl_files::bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::io::{BufRead, BufReader, Read};
 use std::ops::Range;
 
 /// Format of the file, in its first four bytes. The encoding is positional: a new stored field of [`DataSet`] or [`Samples`]
@@ -182,12 +183,24 @@ impl Portion {
     /// # Errors
     /// A message that says what is wrong with the bytes.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
-        let limit = bytes.len() as u64;
-        let read = match bytes.first_chunk().copied().map(u32::from_le_bytes) {
-            Some(1) => bytes::from_bytes(bytes, limit).map(Format1::migrate),
-            Some(3) => bytes::from_bytes(bytes, limit).map(Format3::migrate),
-            Some(PORTION_VERSION) | None => bytes::from_bytes(bytes, limit),
-            Some(WINDOWS_VERSION) => bytes::from_bytes(bytes, limit).map(Self::with_windows),
+        Self::read(&mut &*bytes, bytes.len() as u64)
+    }
+
+    /// The same without holding the file's `limit` bytes beside its samples.
+    #[doc(hidden)]
+    pub fn read(file: &mut dyn Read, limit: u64) -> Result<Self, String> {
+        let mut bytes = BufReader::with_capacity(1 << 16, file);
+        let read = match bytes
+            .fill_buf()
+            .map_err(|error| format!("cannot be read: {error}"))?
+            .first_chunk()
+            .copied()
+            .map(u32::from_le_bytes)
+        {
+            Some(1) => bytes::from_reader(bytes, limit).map(Format1::migrate),
+            Some(3) => bytes::from_reader(bytes, limit).map(Format3::migrate),
+            Some(PORTION_VERSION) | None => bytes::from_reader(bytes, limit),
+            Some(WINDOWS_VERSION) => bytes::from_reader(bytes, limit).map(Self::with_windows),
             Some(format) => {
                 return Err(format!(
                     "has format {format}, and hcddl {} reads formats 1, 3, 4 and {WINDOWS_VERSION}: it is from a newer release or \

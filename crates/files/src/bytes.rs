@@ -29,6 +29,18 @@ pub fn from_bytes<T: DeserializeOwned>(bytes: &[u8], bytes_max: u64) -> Result<T
     options(bytes_max).deserialize(bytes).map_err(|error| BytesError(format!("cannot decode: {error}")))
 }
 
+/// As [`from_bytes`], for exactly `len` bytes that need not be in memory.
+#[doc(hidden)]
+pub fn from_reader<T: DeserializeOwned>(mut reader: impl std::io::Read, len: u64) -> Result<T, BytesError> {
+    let value = options(len)
+        .deserialize_from(&mut reader)
+        .map_err(|error| BytesError(format!("cannot decode: {error}")))?;
+    match reader.read(&mut [0]) {
+        Ok(0) => Ok(value),
+        _ => Err(BytesError("cannot decode: bytes follow the end".to_owned())),
+    }
+}
+
 /// Encodes small integers in one byte.
 ///
 /// # Errors

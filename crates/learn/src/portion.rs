@@ -40,6 +40,12 @@ impl Portion {
         self.0.to_bytes()
     }
 
+    /// As [`Portion::from_bytes`], for a file of `len` bytes.
+    #[doc(hidden)]
+    pub fn read(file: &mut dyn std::io::Read, len: u64) -> Result<Self, String> {
+        Stored::read(file, len).map(Self)
+    }
+
     /// Reads its file.
     ///
     /// # Errors

@@ -49,12 +49,13 @@ pub enum Features {
     /// Pixels as they came, made f32 batch by batch.
     Bytes {
         /// The pixels.
+        #[serde(deserialize_with = "crate::memory::exact")]
         pixels: Vec<u8>,
         /// How they become f32.
         scale: Scale,
     },
     /// Numbers.
-    Floats(Vec<f32>),
+    Floats(#[serde(deserialize_with = "crate::memory::exact")] Vec<f32>),
     /// Token numbers; 0 is the padding of sequences that are shorter than the longest of their batch.
     Tokens(Vec<u32>),
 }

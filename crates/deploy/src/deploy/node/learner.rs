@@ -58,8 +58,8 @@ fn portion(
     let node = &plan.nodes[place.me.index()];
     let Some(dir) = &deployment.settings.data_on_device else {
         let path = place.run.join("data").join(format!("{}.bin", node.name));
-        let bytes = std::fs::read(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
-        return Portion::from_bytes(&bytes)
+        let file = std::fs::File::open(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
+        return Portion::read(&mut &file, file.metadata()?.len())
             .map_err(|problem| anyhow::anyhow!("`{}` {problem}", path.display()));
     };
     same_data(&place.run, &deployment.nodes[place.me.index()].host, dir, plan, registry)?;
