@@ -92,7 +92,11 @@ fn room(read: &dyn Fn(&Path) -> Option<String>) -> (u64, &'static str) {
             .lines()
             .find_map(|line| line.strip_prefix(key)?.split_whitespace().next()?.parse().ok())
     };
-    let swap = field("/proc/meminfo", "SwapTotal:").unwrap_or(0) * 1024;
+    // zram swaps into the same memory, and weights hardly compress.
+    let swaps = read(Path::new("/proc/swaps")).unwrap_or_default();
+    let on_disk = swaps.lines().filter(|line| !line.starts_with("/dev/zram"));
+    let swap =
+        1024 * on_disk.filter_map(|line| line.split_whitespace().nth(2)?.parse::<u64>().ok()).sum::<u64>();
     let limits = [
         (field("/proc/meminfo", "MemTotal:").map(|total| total * 1024 + swap), "this machine"),
         (cgroup_limit(read).map(|limit| limit.saturating_add(swap)), "the cgroup's limit"),
@@ -120,6 +124,18 @@ fn cgroup_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn zram_is_no_further_memory() {
+        let read = |path: &Path| match path.to_str()? {
+            "/proc/meminfo" => Some("MemTotal: 100 kB\nSwapTotal: 70 kB\n".to_owned()),
+            "/proc/swaps" => {
+                Some("Filename Type Size\n/dev/zram0 partition 50\n/var/swap file 20\n".to_owned())
+            }
+            _ => None,
+        };
+        assert_eq!(room(&read), (120 * 1024, "this machine"));
+    }
 
     #[test]
     fn the_limit_of_a_parent_cgroup_counts() {
