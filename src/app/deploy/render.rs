@@ -161,8 +161,8 @@ fn bundle(dir: &Path, parcel: &Parcel, host: &str) -> anyhow::Result<()> {
     for (path, bytes) in parcel.files_of(host) {
         write(&dir.join(path), bytes)?;
     }
-    for (path, _, bytes) in parcel.shared_of(host) {
-        write(&dir.join(path), bytes)?;
+    for (path, _, file) in parcel.shared_of(host) {
+        write(&dir.join(path), &std::fs::read(file)?)?;
     }
     for (node, own) in parcel.deployment.nodes.iter().zip(&parcel.nodes).filter(|(node, _)| node.host == host)
     {

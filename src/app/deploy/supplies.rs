@@ -31,8 +31,9 @@ pub fn parcel(
     let mut parcel = Parcel { deployment, common, nodes, attached, node_program };
     add_pretrained_model(session, &mut parcel)?;
     if let Some(path) = &plan.learning.init_from {
-        let bytes = std::fs::read(path).with_context(|| format!("cannot read `{}`", path.display()))?;
-        parcel.share(bundle::INITIAL_MODEL, bytes, |_| true);
+        parcel
+            .share(bundle::INITIAL_MODEL, path, |_| true)
+            .with_context(|| format!("cannot read `{}`", path.display()))?;
     }
     Ok(parcel)
 }
@@ -41,9 +42,10 @@ fn add_pretrained_model(session: &Session<'_>, parcel: &mut Parcel) -> anyhow::R
     let plan = &session.plan;
     let files = deployed_files(&plan.learning.model, !plan.pushes_samples());
     for Deployed { path, is_for_all } in files.map_err(|error| session.option_error("model", error))? {
-        let bytes = std::fs::read(&path).with_context(|| format!("cannot read `{}`", path.display()))?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        parcel.share(&name, bytes, |node| is_for_all || bundle::runs_model(plan, NodeId(node as u32)));
+        parcel
+            .share(&name, &path, |node| is_for_all || bundle::runs_model(plan, NodeId(node as u32)))
+            .with_context(|| format!("cannot read `{}`", path.display()))?;
     }
     Ok(())
 }

@@ -50,10 +50,16 @@ pub(super) async fn push_shared(
     parcel: &Parcel,
 ) -> Result<usize, RemoteError> {
     let mut pushed = 0;
-    for (_, hash, bytes) in parcel.shared_of(&host.host.name) {
+    for (_, hash, file) in parcel.shared_of(&host.host.name) {
+        let bytes = &mapped(remote, file)?;
         pushed += usize::from(remote.push(&format!("{}/data/{hash}", host.base), bytes, hash).await?);
     }
     Ok(pushed)
+}
+
+fn mapped(remote: &Remote, file: &std::path::Path) -> Result<memmap2::Mmap, RemoteError> {
+    let unread = |error| remote.failed("send a model", format!("cannot read `{}`: {error}", file.display()));
+    super::parcel::map_shared(file).map_err(unread)
 }
 
 /// Offers a run to a restricted device, which may refuse it before any samples travel.
@@ -69,7 +75,8 @@ pub(super) async fn offer(
         remote.must("store samples", &Request::Store.encode(), bytes).await?;
     }
     let shared = parcel.shared_of(&host.host.name);
-    for (_, _, bytes) in &shared {
+    for (_, _, file) in &shared {
+        let bytes = &mapped(remote, file)?;
         remote.must("store the pretrained model", &Request::Store.encode(), bytes).await?;
     }
     let admit = Action::Admit { host: host.host.name.clone() }.command(remote, host, &parcel.deployment.run);

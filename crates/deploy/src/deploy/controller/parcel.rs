@@ -4,8 +4,10 @@ use crate::deploy::agent::AgentStatus;
 use crate::deploy::deployment::Deployment;
 use crate::deploy::remote::{Archive, sha256};
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::io::{self, Read};
-use std::path::PathBuf;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// A file by its path in the directory of a run. On the hosts all are readable by their owner alone.
@@ -46,7 +48,7 @@ pub struct Parcel {
 /// The name of the file that comes last, by which a host knows that all arrived.
 pub const LAST: &str = crate::deploy::agent::status::FILE;
 
-/// A shared file is listed as `shared/HASH/NAME`: once with its bytes among the common files, and empty among those of each
+/// A shared file is listed as `shared/HASH/NAME`: once with its local path among the common files, and empty among those of each
 /// node that needs it. A field of its own would break users' struct literals.
 const SHARED: &str = "shared/";
 
@@ -54,15 +56,22 @@ fn hash_and_name(path: &str) -> Option<(&str, &str)> {
     path.strip_prefix(SHARED)?.split_once('/')
 }
 
+/// The bytes of a shared file. A base model may be larger than the controller's free memory, so it is mapped.
+pub(super) fn map_shared(file: &Path) -> io::Result<memmap2::Mmap> {
+    // SAFETY: the bytes are only hashed and copied, and each host checks the hash.
+    unsafe { memmap2::Mmap::map(&std::fs::File::open(file)?) }
+}
+
 impl Parcel {
     /// Adds a file that some nodes find at `data/NAME`. Each of their hosts stores it once, by its hash, for all runs.
     #[doc(hidden)]
-    pub fn share(&mut self, name: &str, bytes: Vec<u8>, is_needed: impl Fn(usize) -> bool) {
-        let path = format!("{SHARED}{}/{name}", sha256(&bytes));
+    pub fn share(&mut self, name: &str, file: &Path, is_needed: impl Fn(usize) -> bool) -> io::Result<()> {
+        let path = format!("{SHARED}{}/{name}", sha256(&map_shared(file)?));
         for (_, node) in self.nodes.iter_mut().enumerate().filter(|(index, _)| is_needed(*index)) {
             node.files.push((path.clone(), Vec::new()));
         }
-        self.common.push((path, bytes));
+        self.common.push((path, file.as_os_str().as_bytes().to_vec()));
+        Ok(())
     }
 
     fn nodes_on(&self, host: &str) -> Vec<&NodeParcel> {
@@ -78,15 +87,15 @@ impl Parcel {
         self.common.iter().chain(own).filter(|(path, _)| hash_and_name(path).is_none()).collect()
     }
 
-    /// The path in the run's directory, the hash and the bytes of each shared file of a host.
+    /// The path in the run's directory, the hash and the local path of each shared file of a host.
     #[doc(hidden)]
     #[must_use]
-    pub fn shared_of(&self, host: &str) -> Vec<(String, &str, &[u8])> {
+    pub fn shared_of(&self, host: &str) -> Vec<(String, &str, &Path)> {
         let nodes = self.nodes_on(host);
         let is_needed = |path: &str| nodes.iter().flat_map(|node| &node.files).any(|(own, _)| own == path);
         let files = self.common.iter().filter_map(|(path, bytes)| {
             let (hash, name) = hash_and_name(path).filter(|_| is_needed(path))?;
-            Some((format!("data/{name}"), hash, bytes.as_slice()))
+            Some((format!("data/{name}"), hash, Path::new(OsStr::from_bytes(bytes))))
         });
         files.collect()
     }
