@@ -6,8 +6,8 @@
 use crate::compute::locked;
 use crate::graph::Values;
 use crate::ops::{
-    Activate, AddScaled, Attention, BatchNorm, CrossEntropy, Gather, Heads, MatMul, MaxPool, Mean, Multiply,
-    RowNorm, Sequence, SwiGlu, Unfold, Windows,
+    Activate, AddScaled, Attention, BatchNorm, Convolve, CrossEntropy, Gather, Heads, MatMul, MaxPool, Mean,
+    Multiply, RowNorm, Sequence, SwiGlu, Unfold, Windows,
 };
 use crate::scope::{Scope, Weight};
 use candle_core::{D, Result, Tensor};
@@ -131,6 +131,12 @@ impl<'a> Scope<'a> {
                 return linear.forward(x);
             }
             let windows = windows(x, size, stride)?;
+            if let Some(filters) =
+                linear.weight.frozen.clone().filter(|_| linear.adapter.is_none() && !x.track_op())
+            {
+                let op = Convolve { windows, filters, outputs };
+                return linear.scope.apply(op, [Some(x), None, None], &windows.shape(outputs));
+            }
             linear
                 .scope
                 .apply(Unfold(windows), [Some(x), None, None], &windows.shape(inputs * size * size))?

@@ -14,7 +14,7 @@ pub(crate) use elementwise::{Activate, AddScaled, Multiply, SwiGlu};
 pub(crate) use linear::MatMul;
 pub(crate) use norm::{BatchNorm, RowNorm};
 pub(crate) use rows::{Gather, Mean, Sequence};
-pub(crate) use window::{MaxPool, Unfold, Windows};
+pub(crate) use window::{Convolve, MaxPool, Unfold, Windows};
 
 use crate::Compute;
 use crate::base::Stored;

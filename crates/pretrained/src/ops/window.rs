@@ -2,7 +2,10 @@
 
 use super::{Gradients, Inputs, Op};
 use crate::Compute;
-use hcddl_kernels::channels_last::{max_pool, max_pool_backward, unfold, unfold_backward};
+use crate::base::Stored;
+use hcddl_kernels::channels_last::{Lines, max_pool, max_pool_backward, unfold, unfold_backward};
+use hcddl_kernels::matmul::matmul;
+use hcddl_kernels::matrix::Matrix;
 use hcddl_kernels::{Window, team};
 
 #[derive(Clone, Copy)]
@@ -49,6 +52,51 @@ impl Op for Unfold {
 
     fn reads(&self, _: [bool; 3]) -> [bool; 3] {
         [false; 3]
+    }
+}
+
+/// [`Unfold`] and the multiplication by frozen filters, where no gradient is wanted. Rows are unfolded as they are needed, and so
+/// stay in the cache.
+pub(crate) struct Convolve {
+    pub windows: Windows,
+    pub filters: Stored,
+    pub outputs: usize,
+}
+
+impl Op for Convolve {
+    fn forward(&self, compute: Compute, [x, ..]: Inputs, y: &mut [f32]) {
+        /// Whole tiles, within one block of the multiplication.
+        const ROWS: usize = 252;
+        let Self { windows, outputs, .. } = *self;
+        let depth = windows.channels * windows.window.size.pow(2);
+        let places = y.len() / outputs / windows.images;
+        let share = compute.share(y.len(), outputs);
+        team::each(y.chunks_mut(share).enumerate(), |(part, y)| {
+            let mut lines = Lines::new(windows.window, windows.channels);
+            let mut rows = vec![0.0; ROWS.min(y.len() / outputs) * depth];
+            let first = part * share / outputs;
+            for (y, start) in y.chunks_mut(ROWS * outputs).zip((first..).step_by(ROWS)) {
+                let count = y.len() / outputs;
+                for (row, number) in rows.chunks_exact_mut(depth).zip(start..start + count) {
+                    if number == first || number % places == 0 {
+                        lines.load(compute.isa, windows.image(x, number / places));
+                    }
+                    lines.unfold(number % places, row);
+                }
+                matmul(
+                    compute.isa,
+                    1,
+                    [count, outputs, depth],
+                    Matrix::new(&rows, depth),
+                    self.filters.matrix(depth).transpose(),
+                    y,
+                );
+            }
+        });
+    }
+
+    fn backward(&self, _: Compute, _: Inputs, _: &[f32], _: Gradients) {
+        unreachable!("neither the filters nor the images have a gradient")
     }
 }
 
