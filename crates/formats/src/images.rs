@@ -2,7 +2,7 @@
 
 use hcddl_data::dataset::readers::{self, wrong};
 use hcddl_domain::OptionError;
-use image::imageops::FilterType;
+use image::imageops::{self, FilterType};
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageDecoder, ImageReader, ImageResult};
 use std::path::Path;
@@ -61,18 +61,22 @@ impl readers::Image for Image {
             let margin = |outer: u32, inner: u32| {
                 (f64::from(outer.saturating_sub(inner)) / 2.0).round_ties_even() as u32
             };
-            image.crop_imm(margin(image.width(), width), margin(image.height(), height), width, height)
+            let (left, top) = (margin(image.width(), width), margin(image.height(), height));
+            match image.as_rgb8() {
+                Some(photo) => imageops::crop_imm(photo, left, top, width, height).to_image().into(),
+                None => image.crop_imm(left, top, width, height),
+            }
         };
         // A thin strip would otherwise be scaled to gigabytes.
         self.image =
             centre(&self.image, size.map(|side| (4.0 * f64::from(side) / fraction / ratio).ceil() as u32));
         let [width, height] = self.size().map(|side| (f64::from(side) * ratio + 1e-6) as u32);
-        self.image = centre(&self.image.resize_exact(width, height, FilterType::CatmullRom), size);
+        self.image = centre(&resized(&self.image, [width, height], FilterType::CatmullRom), size);
     }
 
     fn append(mut self: Box<Self>, size: [u32; 2], grey: bool, to: &mut Vec<u8>) {
         if self.size() != size {
-            self.image = self.image.resize_exact(size[0], size[1], FilterType::Triangle);
+            self.image = resized(&self.image, size, FilterType::Triangle);
         }
         if grey {
             to.extend(self.image.into_luma8().into_raw());
@@ -80,6 +84,14 @@ impl readers::Image for Image {
             let pixels = self.image.into_rgb8().into_raw();
             (0..3).for_each(|channel| to.extend(pixels.iter().skip(channel).step_by(3)));
         }
+    }
+}
+
+/// The generic functions are compiled with this crate's optimisation, which the many formats of `image` do not get.
+fn resized(image: &DynamicImage, [width, height]: [u32; 2], filter: FilterType) -> DynamicImage {
+    match image.as_rgb8() {
+        Some(photo) => imageops::resize(photo, width, height, filter).into(),
+        None => image.resize_exact(width, height, filter),
     }
 }
 
