@@ -100,6 +100,8 @@ pub(super) fn multiply(part: &Part, isa: Isa, format: BlockFormat) {
             #[cfg(target_arch = "x86_64")]
             Isa::Avx512 if is_x86_feature_detected!("avx512vnni") => x86::vnni(part, format, scratch),
             #[cfg(target_arch = "x86_64")]
+            Isa::Avx512 if is_x86_feature_detected!("avx512bw") => x86::avx512(part, format, scratch),
+            #[cfg(target_arch = "x86_64")]
             Isa::Avx2 | Isa::Avx512 => x86::avx2(part, format, scratch),
             #[cfg(target_arch = "aarch64")]
             Isa::Neon if std::arch::is_aarch64_feature_detected!("dotprod") => {

@@ -1,4 +1,4 @@
-//! Block dot products with AVX2 and AVX-512 VNNI.
+//! Block dot products with AVX2, AVX-512 BW and AVX-512 VNNI.
 
 use super::{DEPTH, Dots, Left, Part, Right, Scratch, panels};
 use crate::lanes::LANES;
@@ -15,6 +15,11 @@ pub(super) unsafe fn avx2(part: &Part, format: BlockFormat, scratch: &mut Scratc
 #[target_feature(enable = "avx2,fma,avx512f,avx512vnni")]
 pub(super) unsafe fn vnni(part: &Part, format: BlockFormat, scratch: &mut Scratch) {
     unsafe { panels::<Vnni, 8>(part, format, scratch) }
+}
+
+#[target_feature(enable = "avx2,fma,avx512f,avx512bw")]
+pub(super) unsafe fn avx512(part: &Part, format: BlockFormat, scratch: &mut Scratch) {
+    unsafe { panels::<Avx512, 8>(part, format, scratch) }
 }
 
 #[inline(always)]
@@ -113,6 +118,52 @@ impl Dots for Avx2 {
                 }
             }
             transmute(sums)
+        }
+    }
+}
+
+/// Multiplies the columns' magnitudes by rows that have taken their signs. Rows stay within ±127, so no pair saturates.
+struct Avx512;
+
+/// In assembly for the same reason as [`add_pairs`].
+#[inline]
+#[target_feature(enable = "avx512f,avx512bw")]
+fn add_quads(sum: &mut __m512i, left: i32, magnitudes: __m512i, signs: __mmask64) {
+    // SAFETY: it touches only registers.
+    unsafe {
+        std::arch::asm!(
+            "vpsubb {x} {{{signs}}}, {zero}, {x}",
+            "vpmaddubsw {x}, {magnitudes}, {x}",
+            "vpmaddwd {x}, {x}, {ones}",
+            "vpaddd {sum}, {sum}, {x}",
+            x = inout(zmm_reg) _mm512_set1_epi32(left) => _, sum = inout(zmm_reg) *sum,
+            signs = in(kreg) signs, magnitudes = in(zmm_reg) magnitudes,
+            zero = in(zmm_reg) _mm512_setzero_si512(), ones = in(zmm_reg) _mm512_set1_epi16(1),
+            options(nostack, preserves_flags, nomem),
+        );
+    }
+}
+
+impl Dots for Avx512 {
+    type Floats = __m512;
+    const PER_WORD: usize = 4;
+
+    #[inline(always)]
+    unsafe fn dots<const R: usize>(rows: &[[Left; DEPTH]; R], at: usize, columns: &Right) -> [__m512; R] {
+        unsafe {
+            let mut sums = [_mm512_setzero_si512(); R];
+            for word in 0..BLOCK / 4 {
+                let right = columns.words[word].as_ptr().cast::<__m512i>().read();
+                let (magnitudes, signs) = (_mm512_abs_epi8(right), _mm512_movepi8_mask(right));
+                for r in 0..R {
+                    add_quads(&mut sums[r], rows[r][at].words[word], magnitudes, signs);
+                }
+            }
+            let mut floats = [_mm512_setzero_ps(); R];
+            for r in 0..R {
+                floats[r] = _mm512_cvtepi32_ps(sums[r]);
+            }
+            floats
         }
     }
 }
