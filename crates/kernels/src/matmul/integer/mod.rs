@@ -9,6 +9,8 @@
 #[cfg(target_arch = "aarch64")]
 mod arm;
 mod pack;
+#[cfg(target_arch = "x86_64")]
+mod row;
 #[cfg(test)]
 mod tests;
 #[cfg(target_arch = "x86_64")]
@@ -97,6 +99,8 @@ pub(super) fn multiply(part: &Part, isa: Isa, format: BlockFormat) {
     // SAFETY: `matmul` checked the result's bounds, and `Isa::available` and the guards offer only what the processor has.
     SCRATCH.with_borrow_mut(|scratch| unsafe {
         match isa {
+            #[cfg(target_arch = "x86_64")]
+            Isa::Avx2 | Isa::Avx512 if row::applies(part, format) => row::multiply(part, scratch),
             #[cfg(target_arch = "x86_64")]
             Isa::Avx512 if is_x86_feature_detected!("avx512vnni") => x86::vnni(part, format, scratch),
             #[cfg(target_arch = "x86_64")]

@@ -77,3 +77,25 @@ fn rounding_does_not_hide_a_value_that_is_not_finite() {
         assert!(c.iter().enumerate().all(|(at, c)| c.is_finite() == (at >= BLOCK)), "{isa:?}: {c:?}");
     }
 }
+
+#[test]
+fn a_single_row_has_the_bits_that_it_has_among_others() {
+    let (n, k) = (256, 1056);
+    let (stored, a) =
+        (blocks(BlockFormat::Q8, n * k), Vec::from_iter((0..2 * k).map(|i| math::sin(i as f32))));
+    let first_row = |isa, threads, m| {
+        let mut c = vec![0.5; m * n];
+        matmul(
+            isa,
+            threads,
+            [m, n, k],
+            Matrix::new(&a, k),
+            Matrix::quantised(&stored, BlockFormat::Q8, k).transpose(),
+            &mut c,
+        );
+        bits(&c[..n])
+    };
+    for (isa, threads) in Isa::available().iter().flat_map(|isa| [(*isa, 1), (*isa, 2)]) {
+        assert!(first_row(isa, threads, 1) == first_row(Isa::Portable, 1, 2), "{isa:?}, {threads}");
+    }
+}
