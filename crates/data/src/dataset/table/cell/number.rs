@@ -28,6 +28,25 @@ pub(crate) fn bounded(value: f64) -> Option<f64> {
     (value.abs() <= MAGNITUDE_MAX).then_some(value)
 }
 
+/// Up to 15 digits and a power of ten are exact in an f64, so their quotient is rounded correctly (W. Clinger, 1990).
+#[inline]
+fn short(text: &str) -> Option<f64> {
+    let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    if digits.len() > 15 || !digits.first()?.is_ascii_digit() {
+        return None;
+    }
+    // The divisor stays 0 until the point.
+    let (mut whole, mut divisor) = (0_i64, 0_i64);
+    for byte in digits {
+        match byte {
+            b'0'..=b'9' => (whole, divisor) = (10 * whole + i64::from(byte - b'0'), 10 * divisor),
+            b'.' if divisor == 0 => divisor = 1,
+            _ => return None,
+        }
+    }
+    Some((whole as f64 / divisor.max(1) as f64).copysign(if digits.len() < text.len() { -1.0 } else { 1.0 }))
+}
+
 /// Reads a number. `decimal` only decides texts that are valid with either mark, such as `1,234`.
 #[inline]
 pub(crate) fn parse(text: &str, decimal: Decimal) -> Option<f64> {
@@ -35,9 +54,10 @@ pub(crate) fn parse(text: &str, decimal: Decimal) -> Option<f64> {
         return None;
     }
     match decimal {
-        Decimal::Point => {
-            text.parse().ok().or_else(|| formatted(text, decimal)).or_else(|| formatted(text, Decimal::Comma))
-        }
+        Decimal::Point => short(text)
+            .or_else(|| text.parse().ok())
+            .or_else(|| formatted(text, decimal))
+            .or_else(|| formatted(text, Decimal::Comma)),
         Decimal::Comma => formatted(text, decimal).or_else(|| formatted(text, Decimal::Point)),
     }
     .and_then(bounded)
@@ -85,4 +105,14 @@ fn is_grouped(whole: &str, group: char) -> bool {
             .next()
             .is_some_and(|first| digits(first) && (1..=3).contains(&first.len()) && !first.starts_with('0'))
             && parts.all(|part| digits(part) && part.len() == 3)
+}
+
+#[cfg(test)]
+mod tests {
+    proptest::proptest! {
+        #[test]
+        fn short_numbers_have_the_bits_of_the_standard_parser(text in "-?[0-9]{1,7}[.]?[0-9]{0,7}") {
+            assert_eq!(super::short(&text).map(f64::to_bits), text.parse().ok().map(f64::to_bits));
+        }
+    }
 }

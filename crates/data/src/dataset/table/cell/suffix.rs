@@ -14,6 +14,10 @@ impl Suffix {
     #[inline]
     pub fn strip<'a>(&mut self, cell: Cell<'a>) -> Cell<'a> {
         let Cell::Text(text) = cell else { return cell };
+        // No unit ends in a digit without a letter before it.
+        if matches!(text.as_bytes(), [.., b'.' | b'0'..=b'9', b'0'..=b'9']) {
+            return cell;
+        }
         let Some(at @ 1..) = text.bytes().position(|byte| !matches!(byte, b'+'..=b'.' | b'0'..=b'9')) else {
             return cell;
         };

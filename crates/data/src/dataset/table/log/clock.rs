@@ -200,7 +200,7 @@ impl<'a> Clock<'a> {
         self.note_ambiguity(record);
         let (mut name, mut buffer) = (String::new(), String::new());
         self.device_columns.iter().for_each(|at| name.extend([record.cell(*at).key(&mut buffer), "\0"]));
-        let device = self.devices.add(&name);
+        let device = if name.is_empty() && self.devices.len() > 0 { 0 } else { self.devices.add(&name) };
         let history = self.histories.entry((device, record.sensor)).or_default();
         let stamp = if self.format.counter.is_some() {
             history.counted(time)
