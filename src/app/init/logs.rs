@@ -6,12 +6,13 @@ use super::template::scalar;
 use super::{InitOptions, split};
 use crate::app::session::Session;
 use crate::app::{Context, Usage};
-use hcddl_learn::data::DataSet;
 use hcddl_learn::data::readers::{listed, quoted};
 use hcddl_learn::data::table::expand;
-use hcddl_learn::data::table::log::{LogTask, Windowing, duration, outline};
+use hcddl_learn::data::table::log::{Outline, duration, outline};
 use hcddl_learn::sites::subfolders;
 use std::path::{Path, PathBuf};
+
+type Entries = Vec<(&'static str, String)>;
 
 /// Convolutions see the shape of the whole window, and the shortcut sees its last row.
 const CLASSIFIER: &str = "
@@ -47,11 +48,11 @@ pub(super) fn recognise(
     layout: &Layout,
     draft: &Session<'_>,
     options: &InitOptions,
-) -> Result<Vec<(&'static str, String)>, Usage> {
+) -> Result<(Entries, Outline), Usage> {
     let tables = split::tables(layout, draft);
     // Loading the draft reports why there are none.
     if tables.is_empty() {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     let found = outline(&tables).map_err(|error| {
         Usage(format!("{error}; init takes the dataset's options as --data-option KEY=VALUE"))
@@ -64,13 +65,13 @@ pub(super) fn recognise(
             format!("[{}]", found.time.iter().map(|name| scalar(name)).collect::<Vec<_>>().join(", ")),
         ));
     }
-    for (key, column, what) in [("owner", found.owner, "devices"), ("group", found.group, "subjects")] {
+    for (key, column, what) in [("owner", &found.owner, "devices"), ("group", &found.group, "subjects")] {
         if let Some(column) = column {
             cx.note(
                 "windows",
-                &format!("{} seems to name {what}, so no window spans two of them", quoted(&column)),
+                &format!("{} seems to name {what}, so no window spans two of them", quoted(column)),
             );
-            entries.push((key, scalar(&column)));
+            entries.push((key, scalar(column)));
         }
     }
     entries.push(("step", noted(duration(found.step_us), "each step has the latest reading of each column")));
@@ -78,26 +79,46 @@ pub(super) fn recognise(
     entries.extend(
         (found.stride > 1).then(|| ("stride", noted(found.stride, "one in so many windows is used"))),
     );
-    Ok(entries)
+    Ok((entries, found))
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Task {
+    Forecast,
+    Anomalies,
+    Classes,
+}
+
+impl Task {
+    pub fn of(options: &InitOptions) -> Self {
+        if !options.forecast.is_empty() || options.has_data_option("forecast") {
+            Self::Forecast
+        } else if options.anomalies || options.data_options.iter().any(|option| option == "anomalies=true") {
+            Self::Anomalies
+        } else {
+            Self::Classes
+        }
+    }
 }
 
 impl Recipe {
-    /// `data` was read under the draft.
-    pub fn for_log(clients: usize, data: &DataSet, how: &Windowing) -> Self {
+    /// For so many training `windows` of `window` steps.
+    pub fn for_log(clients: usize, options: &InitOptions, [windows, window]: [usize; 2]) -> Self {
+        let task = Task::of(options);
         // Sites pull apart in many local steps, and forecasts need precise weights.
-        let (model, [rounds, steps, batch], rate, decay) = match how.task {
-            LogTask::Forecast { .. } => (
+        let (model, [rounds, steps, batch], rate, decay) = match task {
+            Task::Forecast => (
                 format!(
                     "{{name: forecaster, hidden: 32, l1: {:.5}, refit: true}}",
-                    0.1 / (data.train.len() as f64).sqrt()
+                    0.1 / (windows as f64).sqrt()
                 ),
                 [100, 20, 128],
                 0.005,
                 0.1,
             ),
-            LogTask::Anomalies { .. } => ("mahalanobis".to_owned(), [60, 5, 128], 0.02, 0.0),
-            LogTask::Classes => (
-                CLASSIFIER.replace("STRIDE", &(how.window / 64).clamp(1, 4).to_string()),
+            Task::Anomalies => ("mahalanobis".to_owned(), [60, 5, 128], 0.02, 0.0),
+            Task::Classes => (
+                CLASSIFIER.replace("STRIDE", &(window / 64).clamp(1, 4).to_string()),
                 [40, 10, 64],
                 0.005,
                 0.1,
@@ -127,23 +148,21 @@ impl Recipe {
             ],
             evaluation: vec![(
                 "every",
-                noted(if how.horizon() > 0 { 2 } else { 10 }, "rounds between evaluations"),
+                noted(if task == Task::Forecast { 2 } else { 10 }, "rounds between evaluations"),
             )],
         };
-        match how.task {
-            LogTask::Forecast { coverage, .. } => {
-                recipe
-                    .dataset
-                    .push(("coverage", noted(coverage, "the share of true values within the interval")));
+        match task {
+            Task::Forecast => {
+                recipe.dataset.push(("coverage", noted(0.9, "the share of true values within the interval")));
                 recipe
                     .evaluation
                     .push(("keep", noted("best", "saves and reports the best round on the validation rows")));
             }
-            LogTask::Anomalies { false_alarm_rate, .. } => recipe.dataset.push((
+            Task::Anomalies => recipe.dataset.push((
                 "false_alarm_rate",
-                noted(false_alarm_rate, "the share of validation windows that raise an alarm"),
+                noted(0.01, "the share of validation windows that raise an alarm"),
             )),
-            LogTask::Classes => recipe.help_rare_classes(data, false),
+            Task::Classes => {}
         }
         recipe
     }

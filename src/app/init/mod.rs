@@ -180,10 +180,35 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     if options.epsilon.is_some() {
         draft = Recipe::private_draft(draft.clients);
     }
-    let mut found = if layout.has_images() {
+    let finish = |mut recipe: Recipe, found: Vec<_>, owners: Option<usize>| {
+        if layout.sites().or(owners).is_some() {
+            recipe.add_baselines(options);
+        }
+        recipe.dataset.splice(..0, found);
+        Ok(template::scenario(&layout, options, file.parent(), &recipe, owners.is_some())?)
+    };
+    let found = if layout.has_images() {
         window(&layout)
     } else if options.is_log() {
-        logs::recognise(cx, &layout, &load(&draft)?, options)?
+        let (found, outline) = logs::recognise(cx, &layout, &load(&draft)?, options)?;
+        // Classes and groups must be counted.
+        let is_plain = logs::Task::of(options) != logs::Task::Classes
+            && options.group.is_none()
+            && options.data_options.is_empty();
+        if let Some(windows) = outline.windows.filter(|_| is_plain) {
+            outline.warnings.iter().for_each(|warning| cx.warn(warning));
+            cx.note(
+                "windows",
+                "the log is long, so only its times were read; `hcddl check` reads its values",
+            );
+            let owners = outline.owner.as_ref().or(options.site.as_ref()).map(|_| outline.devices);
+            return finish(
+                Recipe::for_log(layout.sites().or(owners).unwrap_or(4), options, [windows, outline.window]),
+                found,
+                owners,
+            );
+        }
+        found
     } else {
         split::recognise(cx, &layout, &load(&draft)?, options)
     };
@@ -206,14 +231,16 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         return Ok(text(file.parent())?);
     }
     let clients = layout.sites().or(owners).unwrap_or((data.train.len() / 32).clamp(2, 4));
-    let mut recipe = if options.model.is_some() {
+    let recipe = if options.model.is_some() {
         Recipe::for_photos(clients, data.train.len(), options)
     } else if layout.has_images() {
         cx.note("model", &format!("a small CNN learns from scratch; on photos a pretrained encoder is usually far better: add --model {}", pretrained::IMAGE_ENCODER));
         Recipe::for_images(clients, &data)
     } else if let Some(how) = data.train.windows().map(|windows| windows.windowing()) {
         cx.note("windows", &how.describe());
-        Recipe::for_log(clients, &data, how)
+        let mut recipe = Recipe::for_log(clients, options, [data.train.len(), how.window]);
+        recipe.help_rare_classes(&data, false);
+        recipe
     } else {
         let resolve = |mut recipe: Recipe| {
             recipe.dataset.splice(..0, found.clone());
@@ -223,17 +250,7 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
             .recipe(cx, &resolve)
     };
     cx.check_cancelled()?;
-    if layout.sites().or(owners).is_some() {
-        recipe.add_baselines(options);
-    }
-    found.append(&mut recipe.dataset);
-    Ok(template::scenario(
-        &layout,
-        options,
-        file.parent(),
-        &Recipe { dataset: found, ..recipe },
-        owners.is_some(),
-    )?)
+    finish(recipe, found, owners)
 }
 
 /// The option that keeps the detail of 16-bit images.

@@ -33,6 +33,8 @@ const PART_NAMES: [&str; 6] = ["year", "month", "day", "hour", "minute", "second
 const HORIZON_STEPS_MAX: i64 = 100;
 /// More windows would only make each evaluation slower.
 const WINDOWS_MAX: i64 = 150_000;
+/// Loading fewer rows takes a few seconds.
+const LONG_ROWS: i64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub struct Outline {
@@ -43,6 +45,10 @@ pub struct Outline {
     pub step_us: i64,
     pub window: usize,
     pub stride: usize,
+    /// About so many windows train, if the logs are too long to load just for counting them, and have every named column.
+    pub windows: Option<usize>,
+    pub devices: usize,
+    pub warnings: Vec<String>,
 }
 
 /// The columns of the time, of which the user may have named only one.
@@ -152,9 +158,20 @@ impl Outline {
 pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
     let (options, mut found) = (&sites[0], Outline::recognise(&sites[0])?);
     let (mut step, mut time, mut stretches, mut devices) = (1, 0_i64, 0, 0);
+    let mut warnings = Vec::new();
+    let mut has_columns = true;
     for own in sites.iter().map(|own| found.apply(own)) {
         let part = Part::of_file(widen(own.open(Split::Train, None, &own.wanted())?, &own)?.0, &own)?;
         let timeline = Timeline::read(&part, &own)?;
+        let named = [
+            texts(own.forecast.as_ref()),
+            texts(own.skip.as_ref()),
+            own.label.iter().map(Scalar::text).collect(),
+        ]
+        .concat();
+        has_columns &=
+            named.iter().chain(own.columns.keys()).all(|name| part.file.columns.find(name).is_some());
+        warnings.extend_from_slice(&timeline.warnings);
         let (usual, max_gap) = timeline.spacing(&part, &own)?;
         let covered = timeline.coverage(own.max_gap.map_or(max_gap, micros));
         (step, time, stretches, devices) = (
@@ -164,6 +181,7 @@ pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
             devices + timeline.devices.len(),
         );
     }
+    let is_long = time / step >= LONG_ROWS && has_columns;
     if let Some(Length::Time(horizon)) = options.horizon.filter(|_| !found.time.is_empty()) {
         let horizon = micros(horizon);
         let fits = |coarser: &i64| {
@@ -188,5 +206,7 @@ pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
     } else {
         (least..).find(|stride| [2, 3, 5].iter().all(|factor| stride % factor != 0)).unwrap_or(1) as usize
     };
-    Ok(found)
+    // A third is held out for testing and validation.
+    let windows = is_long.then_some(steps as usize / found.stride * 2 / 3);
+    Ok(Outline { windows, devices, warnings, ..found })
 }
