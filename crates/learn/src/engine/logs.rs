@@ -1,9 +1,9 @@
 //! Scores of forecasts and of anomalies.
 
 use super::Engine;
-use crate::batch::{Batch, Targets};
+use crate::batch::Targets;
 use crate::data::table::TableSchema;
-use crate::data::table::log::{Drift, LogTask, Steered, Steering};
+use crate::data::table::log::{Drift, LogTask, Standstill, Steered, Steering};
 use crate::data::{Forecast, Samples, Windows};
 use crate::tally::{Statistics, Tally, anomaly_score};
 use std::collections::BTreeMap;
@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 pub(super) struct Answer<'a> {
     pub index: usize,
     pub outputs: &'a [Steered],
-    targets: &'a [f32],
+    errors: &'a [f64],
 }
 
 impl Answer<'_> {
     pub fn errors(&self) -> impl ExactSizeIterator<Item = f64> {
-        self.outputs.iter().zip(self.targets).map(|(output, target)| output.change - f64::from(*target))
+        self.errors.iter().copied()
     }
 
     pub fn score(&self) -> f64 {
@@ -61,35 +61,38 @@ impl Engine {
         let Some(windows) = samples.0.windows() else { return Tally::default() };
         let adapting = self.data.table_schema().filter(|_| std::ptr::eq(samples.0, &self.data.test));
         let (width, units) = (self.data.shape.output_len(), self.target_units());
-        let indexes = |start: usize| (start..).map(move |at| samples.1.map_or(at, |own| own[at] as usize));
-        let mut drifts = BTreeMap::new();
-        let correct = |start: usize, batch: &mut Batch| {
-            let Some(schema) = adapting.filter(|_| units.is_empty()) else { return };
-            for (inputs, index) in batch.x.chunks_exact_mut(width).zip(indexes(start)) {
-                let source = windows.source(index);
-                let scale = windows.windowing().scale(source.site as usize);
-                if let Some(drift) = drifts.entry(source).or_insert_with(|| Drift::new(schema, scale)) {
-                    drift.correct(windows.tick(index), windows.readings(index), inputs);
-                }
-            }
-            batch.targets.values_mut().clone_from(&batch.x);
-        };
-        let (mut steerings, mut own) = (BTreeMap::new(), Vec::new());
-        let mut next = indexes(part * self.eval_part());
-        let sums = self.evaluated_on(model, samples, part, correct, |outputs, targets| {
+        let mut next = (part * self.eval_part()..).map(|at| samples.1.map_or(at, |own| own[at] as usize));
+        let (mut steerings, mut drifts) = (BTreeMap::new(), BTreeMap::new());
+        let (mut own, mut errors) = (Vec::new(), Vec::new());
+        let sums = self.evaluated_on(model, samples, part, |outputs, targets| {
             let Targets::Values(targets) = targets else { return };
             for ((outputs, targets), index) in
                 outputs.chunks_exact(width).zip(targets.chunks_exact(width)).zip(&mut next)
             {
+                let source = windows.source(index);
                 own.clear();
                 own.extend(outputs.iter().map(|output| Steered { change: (*output).into(), radius: None }));
                 for (target, unit) in units.iter().enumerate() {
-                    let steering = steerings.entry((windows.source(index), target));
+                    let steering = steerings.entry((source, target));
                     if let Some(steering) = steering.or_insert_with(|| adapting.and_then(Steering::new)) {
                         own[target] = steer(steering, windows, (index, target), *unit, own[target].change);
                     }
                 }
-                visit(Answer { index, outputs: &own, targets });
+                errors.clear();
+                errors.extend(
+                    own.iter().zip(targets).map(|(output, target)| output.change - f64::from(*target)),
+                );
+                let new = || {
+                    Some((
+                        Drift::new(adapting?)?,
+                        Standstill::new(adapting?, windows.windowing().scale(source.site as usize)),
+                    ))
+                };
+                if let Some((drift, standstill)) = drifts.entry(source).or_insert_with(new) {
+                    let tick = windows.tick(index);
+                    drift.correct(tick, &standstill.hung(tick, windows.readings(index)), &mut errors);
+                }
+                visit(Answer { index, outputs: &own, errors: &errors });
             }
         });
         sums.into()

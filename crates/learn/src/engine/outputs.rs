@@ -17,16 +17,15 @@ impl Engine {
         part: usize,
         inspect: impl FnMut(&[f32], &Targets),
     ) -> EvalPart {
-        self.evaluated_on(model, self.split(split), part, |_, _| {}, inspect)
+        self.evaluated_on(model, self.split(split), part, inspect)
     }
 
-    /// The same on some samples of a set, or on all. `prepare` may change the batch that starts at a position.
+    /// The same on some samples of a set, or on all.
     pub(super) fn evaluated_on(
         &self,
         model: &[f32],
         (samples, own): (&Samples, Option<&[u32]>),
         part: usize,
-        mut prepare: impl FnMut(usize, &mut Batch),
         mut inspect: impl FnMut(&[f32], &Targets),
     ) -> EvalPart {
         let len = own.map_or(samples.len(), <[u32]>::len);
@@ -43,7 +42,6 @@ impl Engine {
                 let range = start..(start + size).min(end);
                 let picked = range.map(|i| own.map_or(i, |own| own[i] as usize));
                 samples.gather(network.isa, picked, batch);
-                prepare(start, batch);
                 let loss = self.network.evaluate(network, self.scored_copy(model), batch);
                 let rows = match &batch.targets {
                     Targets::Classes(classes) => classes.len(),

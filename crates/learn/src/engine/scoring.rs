@@ -36,21 +36,15 @@ impl Engine {
         let block =
             |at: usize| samples.0.block(samples.1.map_or(Some(at), |own| Some(*own.get(at)? as usize))?);
         let mut blocks = (part * self.eval_part()..).map(block);
-        let sums = self.evaluated_on(
-            model,
-            samples,
-            part,
-            |_, _| {},
-            |outputs, targets| {
-                self.count_batch(&mut tally, wanted, outputs, targets);
-                if wanted != Statistics::default() {
-                    self.errors(outputs, targets)
-                        .into_iter()
-                        .zip(&mut blocks)
-                        .for_each(|(error, block)| tally.add_error(error, block));
-                }
-            },
-        );
+        let sums = self.evaluated_on(model, samples, part, |outputs, targets| {
+            self.count_batch(&mut tally, wanted, outputs, targets);
+            if wanted != Statistics::default() {
+                self.errors(outputs, targets)
+                    .into_iter()
+                    .zip(&mut blocks)
+                    .for_each(|(error, block)| tally.add_error(error, block));
+            }
+        });
         tally.merge(&sums.into());
         tally
     }

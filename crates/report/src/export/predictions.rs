@@ -66,7 +66,7 @@ impl Predictions {
         };
         match model.signature.log().filter(|_| !model.is_classifier()) {
             Some((schema, how)) if how.targets().is_empty() => {
-                all.decode_anomalies(schema, &inputs.places, model.threshold)
+                all.decode_anomalies(schema, &inputs.places, model.threshold, history)
             }
             Some((schema, _)) => all.decode_forecasts(schema, &inputs.places, model.threshold, history),
             None => {}

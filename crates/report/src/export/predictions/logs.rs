@@ -1,18 +1,37 @@
 //! The columns of forecasts and of anomalies.
 
 use super::Predictions;
-use hcddl_learn::data::table::log::{Steered, Steering};
+use hcddl_learn::data::table::log::{Drift, Steered, Steering};
 use hcddl_learn::data::table::{Decoding, TableSchema};
 use hcddl_learn::tally::anomaly_score;
 use std::collections::BTreeMap;
 
 type Places<'a> = &'a [(u64, Option<Decoding>)];
 
-/// What the forecasts for one input have learned from its rows so far, by device and column.
+/// What the predictions for one input have learned from its rows so far.
 #[derive(Default)]
-pub struct History(BTreeMap<(usize, usize), Option<Steering>>);
+pub struct History {
+    /// By device and column.
+    steerings: BTreeMap<(usize, usize), Option<Steering>>,
+    drifts: BTreeMap<usize, Option<Drift>>,
+}
 
 impl History {
+    fn errors(
+        &mut self,
+        schema: &TableSchema,
+        row: &Decoding,
+        outputs: impl Iterator<Item = f64>,
+    ) -> Vec<f64> {
+        let mut errors = Vec::from_iter(
+            row.outputs.iter().zip(outputs).map(|([offset, factor], output)| offset + factor * output),
+        );
+        if let Some(drift) = self.drifts.entry(row.device).or_insert_with(|| Drift::new(schema)) {
+            drift.correct(row.tick, &row.hung, &mut errors);
+        }
+        errors
+    }
+
     /// The forecast and the ends of its interval.
     fn forecast(
         &mut self,
@@ -23,7 +42,7 @@ impl History {
     ) -> [f64; 3] {
         let [last, unit] = row.outputs[target];
         let Steered { change, radius } =
-            match self.0.entry((row.device, target)).or_insert_with(|| Steering::new(schema)) {
+            match self.steerings.entry((row.device, target)).or_insert_with(|| Steering::new(schema)) {
                 Some(steering) => {
                     if row.is_measured {
                         steering.observe(row.tick, last / unit);
@@ -67,12 +86,14 @@ impl Predictions {
         schema: &TableSchema,
         places: Places<'_>,
         threshold: Option<f64>,
+        history: &mut History,
     ) {
         let outputs = std::mem::take(&mut self.numbers);
-        let errors = |row: usize| {
-            let own = places[row].1.as_ref().map_or(&[][..], |own| &own.outputs);
-            own.iter().zip(&outputs).map(move |([offset, factor], (_, column))| offset + factor * column[row])
-        };
+        let rows = Vec::from_iter(places.iter().enumerate().map(|(at, (_, row))| match row {
+            Some(row) => history.errors(schema, row, outputs.iter().map(|(_, column)| column[at])),
+            None => Vec::new(),
+        }));
+        let errors = |row: usize| rows[row].iter().copied();
         let scores: Vec<f64> = (0..places.len()).map(|row| anomaly_score(errors(row))).collect();
         if let Some(threshold) = threshold {
             let alarms = scores.iter().map(|score| u8::from(*score >= threshold).to_string());

@@ -22,6 +22,8 @@ type Visit<'a> = &'a mut dyn FnMut(Encoded) -> bool;
 pub struct Decoding {
     /// An offset and a factor for each output.
     pub outputs: Vec<[f64; 2]>,
+    /// The channels whose sensors hang.
+    pub hung: Vec<usize>,
     pub device: usize,
     pub tick: i64,
     /// Whether earlier forecasts can be compared with this row.

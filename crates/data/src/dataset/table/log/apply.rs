@@ -1,6 +1,6 @@
 //! Gives each row of a new log the window that ends with it.
 
-use super::adapt::Drift;
+use super::adapt::Standstill;
 use super::clock::{Clock, PERSISTENT, Stamp, TimeFormat};
 use super::duration;
 use super::order::Disorder;
@@ -24,7 +24,7 @@ struct Device<'a> {
     /// The latest rows that were earlier than one before them.
     late: u8,
     latest: Option<Stamp>,
-    drift: Option<Drift>,
+    standstill: Standstill,
     phase: Phase,
 }
 
@@ -110,7 +110,7 @@ impl TableSchema {
         let (features, mut silent, mut has_repeats) = (self.channel_features(), BTreeSet::new(), false);
         let irregular = disorder.sorted(file, &mut clock, |(position, placed, record), clock| {
             let decoding = placed.and_then(|(number, stamp)| {
-                let new = || Device { resampler: Resampler::new(how, is_long), scale: None, late: 0, latest: None, drift: None, phase: Phase::default() };
+                let new = || Device { resampler: Resampler::new(how, is_long), scale: None, late: 0, latest: None, standstill: Standstill::default(), phase: Phase::default() };
                 let (device, tick) = (devices.entry(number).or_insert_with(new), how.tick(stamp.time));
                 let is_late =
                     device.resampler.len() > 0 && tick < device.resampler.tick() && stamp.order == stamp.time;
@@ -136,15 +136,13 @@ impl TableSchema {
                 let last = &steps[steps.len() - how.channels..];
                 let scale = *device.scale.get_or_insert_with(|| {
                     let scale = how.choose_scale(file, record, last, &mut notes);
-                    device.drift = Drift::new(self, scale);
+                    device.standstill = Standstill::new(self, scale);
                     scale
                 });
                 how.inputs(steps, tick, scale, &mut inputs);
-                if let Some(drift) = &mut device.drift {
-                    drift.correct(tick, steps, &mut inputs);
-                }
+                let hung = device.standstill.hung(tick, steps);
                 let outputs = how.decoding(&inputs, last, scale, &units);
-                Some(Decoding { outputs, device: number, tick, is_measured: device.resampler.is_measured() })
+                Some(Decoding { outputs, hung, device: number, tick, is_measured: device.resampler.is_measured() })
             });
             answered |= decoding.is_some();
             to.features().extend_from_slice(&inputs);

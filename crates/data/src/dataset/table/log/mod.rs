@@ -20,7 +20,7 @@ mod timeline;
 mod windowing;
 
 pub(super) use adapt::Adaptation;
-pub use adapt::{Drift, Steered, Steering};
+pub use adapt::{Drift, Standstill, Steered, Steering};
 pub use options::has_windows;
 pub(super) use options::{Length, Scaling};
 pub use outline::{Outline, outline};

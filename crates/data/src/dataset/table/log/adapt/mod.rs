@@ -1,19 +1,24 @@
 //! How a trained model keeps up with a log: from earlier rows alone, and in constant memory for each device.
 //!
-//! The weights stay as they are. [`Drift`] corrects a detector's inputs, and [`Steering`] a forecast's outputs. `predict` and the
+//! The weights stay as they are. [`Drift`] corrects a detector's errors, and [`Steering`] a forecast's outputs. `predict` and the
 //! evaluation of the test rows both go through them.
 
 mod drift;
 mod interval;
 mod season;
+mod standstill;
 mod steering;
 
 pub use drift::Drift;
+pub use standstill::Standstill;
 pub use steering::{Steered, Steering};
 
 use crate::dataset::table::schema::TableSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// A window stands for the steps since the one before, but not for a whole gap.
+const ELAPSED_MAX: i64 = 64;
 
 /// What adapting needs besides the scales. Model files store it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
