@@ -22,6 +22,7 @@ mod neighbours;
 mod owner;
 mod privacy;
 mod process;
+mod quick;
 #[doc(hidden)]
 pub mod rehearsal;
 mod routes;

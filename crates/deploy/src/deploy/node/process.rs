@@ -4,6 +4,7 @@ use super::Place;
 use super::checkpoint::{self, Saved};
 use super::metrics::Exporter;
 use super::owner::Owner;
+use super::quick::{self, QuickJobs};
 use super::stage::{Stage, StageParts};
 use super::world::{Asked, Done, Happening, World};
 use crate::deploy::deployment::{Deployment, NodeProgress};
@@ -29,6 +30,7 @@ pub(super) struct Process {
     threads: rayon::ThreadPool,
     /// A site's evaluations never queue in front of its training.
     evaluations: rayon::ThreadPool,
+    quick: Arc<QuickJobs>,
     results: UnboundedSender<Done>,
     done: UnboundedReceiver<Done>,
     log: OrderLog,
@@ -71,6 +73,7 @@ impl Process {
             received,
             threads: rayon::ThreadPoolBuilder::new().num_threads(usize::from(threads)).build()?,
             evaluations: rayon::ThreadPoolBuilder::new().num_threads(1).build()?,
+            quick: Arc::default(),
             results,
             done,
             log: OrderLog::open(&place.own.join(node_file::ORDER), place.me)?,
@@ -168,7 +171,10 @@ impl World for Process {
         if work.training().is_some() {
             self.training = (Instant::now(), Arc::clone(&steps));
         }
-        threads.spawn_fifo(move || {
+        let kind = quick::kind(&work, tools.learner.as_ref());
+        let quick = Arc::clone(&self.quick);
+        let run = move || {
+            let began = Instant::now();
             let outcome = tools.execute_while(node, work, &|| {
                 steps.begin_one();
                 !stop.load(Ordering::Relaxed)
@@ -178,9 +184,13 @@ impl World for Process {
                 std::thread::sleep(Duration::from_nanos(work.take().sleep.0));
             }
             steps.end();
+            if let Some(kind) = kind.filter(|_| !stop.load(Ordering::Relaxed)) {
+                quick.note(kind, began.elapsed());
+            }
             // Nobody listens any more when the run is over.
             let _ = results.send(Done { job, key, outcome });
-        });
+        };
+        if kind.is_some_and(|kind| self.quick.contains(kind)) { run() } else { threads.spawn_fifo(run) }
     }
 
     fn step(&self) -> Option<(u64, u64)> {
