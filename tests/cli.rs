@@ -432,14 +432,18 @@ fn more_workers_than_samples_are_charged_for_their_share_and_not_for_all() {
     assert!(data.ends_with("2000 shards of 1 to 1 samples"), "{data}");
 }
 
-/// The model has 38,440 bytes. A server has three of its own and an update of each child of a round; SCAFFOLD adds a control
-/// variate to the model and to each update.
+/// The model has 4.3 MB. SCAFFOLD adds a control variate to each update, and Adam two moments, which a checkpoint holds too.
 #[test]
 fn check_tells_the_memory_of_a_server_by_its_policy() {
-    for (policy, vectors) in [("fedavg", 103), ("{name: fedavg, clients: 10}", 13), ("scaffold", 204)] {
-        let scenario = format!("topology: flat(100)\nmodel: mlp\ntiers: {{global: {{policy: {policy}}}}}");
-        let (said, expected) =
-            (checked(&scenario, "memory, deployed"), hcddl_report::terminal::bytes(vectors * 38_440));
-        assert!(said.contains(&format!(" {expected} for a server")), "{policy}: {said}");
-    }
+    let vectors = |tier: &str| {
+        let scenario = format!(
+            "topology: flat(40)\nmodel: {{name: mlp, hidden: [1000, 1000]}}\ntiers: {{global: {{{tier}}}}}"
+        );
+        let said = checked(&scenario, "memory, deployed");
+        said.split(" MB for a server").next().unwrap().rsplit(' ').next().unwrap().parse::<f64>().unwrap()
+            / 4.304
+    };
+    assert_eq!((vectors("policy: sync, optimizer: adam") - vectors("policy: sync")).round(), 4.0);
+    assert!(vectors("policy: fedavg") - vectors("policy: {name: fedavg, clients: 10}") > 29.5);
+    assert!(vectors("policy: scaffold") > 80.0);
 }

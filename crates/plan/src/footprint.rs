@@ -1,12 +1,13 @@
-//! The memory that a plan will need, estimated before it runs: a gradient step's buffers and the vectors as long as the model that a
-//! node holds at once. The program itself and the data set come on top, and so do the moments of a server's optimiser and
-//! what secure aggregation keeps. A split network is counted as a whole one.
+//! The memory that a plan will need, estimated before it runs: the program, the samples, a gradient step's buffers, and the vectors
+//! as long as the model that a node holds at once. A split network is counted as a whole one. `bench/memory.py` checks it.
 
 use crate::measure::outcome::RunnerKind;
 use crate::plan::{Plan, Role};
 use crate::registry::Registry;
+use hcddl_domain::work::UpdateKind;
 use hcddl_domain::{NodeId, OptionError};
 use hcddl_learn::Learner;
+use hcddl_learn::data::documents;
 use hcddl_protocol::policy::local::Vectors;
 
 /// What a simulated node costs without tensors, with its connections and events (`cargo bench --bench table -- 131,072`), and what its
@@ -15,6 +16,12 @@ const NODE_BYTES: u64 = 2800;
 const ACTOR_BYTES: u64 = 16_000;
 /// Vectors of every node: the model that it has, the one that comes, and what it makes of them.
 const OWN_VECTORS: usize = 3;
+/// The release program with its threads, and the unused ends of huge pages.
+const PROGRAM_BYTES: u64 = 50_000_000;
+/// A sample's label, and its places in the shard and in an epoch.
+const SAMPLE_BYTES: f64 = 20.0;
+/// The memory for parsing each byte of tokenizer.json.
+const TOKENIZER_FACTOR: u64 = 17;
 
 /// Estimates in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,8 +31,10 @@ pub struct Footprint {
     pub trainer: u64,
     /// The largest deployed server; 0 among peers.
     pub server: u64,
-    /// A simulation by plain calls on one thread.
+    /// A simulation by plain calls on one thread, once its data is loaded.
     pub simulation: u64,
+    /// The same with the program and the data.
+    pub process: u64,
     /// What each further thread adds to that.
     pub thread: u64,
     /// What actors add to that, where a run has them by default.
@@ -44,6 +53,8 @@ pub struct Needs<'a> {
     /// One copy of these weights serves all nodes and threads of a process.
     frozen: u64,
     base: u64,
+    sample_bytes: f64,
+    tokenizer: u64,
 }
 
 impl<'a> Needs<'a> {
@@ -60,10 +71,35 @@ impl<'a> Needs<'a> {
                 let kept = kept + remembered + usize::from(tier.compress_up.is_some());
                 let children = node.children.len();
                 let at_once = if built.rounds { built.policy.updates(children) } else { children };
-                let own = OWN_VECTORS + served + at_once * (1 + up);
-                held[index] = own as u32;
+                let moments = match tier
+                    .optimizer
+                    .as_ref()
+                    .map(|choice| registry.optimizers.resolve(choice))
+                    .transpose()?
+                {
+                    Some((row, choice)) => (row.build)(&choice, registry)?.slots(),
+                    None => 0,
+                };
+                // A method aggregates its own vectors too, and copies the model and its state.
+                let method = if served > 0 { 1 + served + up } else { 0 };
+                // An update in integers, its mask, and their encoding.
+                let masking = if tier.secure.is_some() { 3 } else { 0 };
+                // Models are aggregated as their differences from the server's.
+                let differences = if tier.update == UpdateKind::Model && built.rounds { at_once } else { 0 };
+                let own =
+                    OWN_VECTORS + served + moments + method + masking + differences + at_once * (1 + up);
+                // A checkpoint holds the old state while the next commit makes a new one.
+                let writes =
+                    plan.deploy.settings.checkpoint_every > 0 && plan.keeps_checkpoints(NodeId(index as u32));
+                held[index] = (own + if writes { 1 + served + moments } else { 0 }) as u32;
+                // A gradient needs no copy of the model to step on, and is sent as it is.
+                let spared =
+                    if tier.update == UpdateKind::Gradient && tier.compress_up.is_none() { 2 } else { 0 };
                 // Children follow their parents, so a local server's entry is replaced.
-                node.children.iter().for_each(|child| held[child.index()] += (kept + up + down) as u32);
+                node.children.iter().for_each(|child| {
+                    held[child.index()] =
+                        (OWN_VECTORS + 2 * kept + up + down + masking - remembered - spared) as u32
+                });
                 shared += own + children * kept;
             } else if node.role == Role::Peer {
                 held[index] += (remembered + node.neighbours.len()) as u32;
@@ -72,7 +108,53 @@ impl<'a> Needs<'a> {
         }
         let frozen = learner.capabilities().frozen.map_or(0, |frozen| 4 * frozen.params_len() as u64);
         let base = learner.capabilities().pretrained.map_or(0, |base| base.bytes());
-        Ok(Self { plan, learner, held, shared, frozen, base })
+        let sample_bytes = learner.capabilities().data.map_or(0.0, |data| data.sample_bytes() + SAMPLE_BYTES);
+        Ok(Self {
+            plan,
+            learner,
+            held,
+            shared,
+            frozen,
+            base,
+            sample_bytes,
+            tokenizer: tokenizer_bytes(plan).unwrap_or(0),
+        })
+    }
+
+    /// The test and validation samples of a site, or of all.
+    fn evaluated(&self, site: Option<NodeId>) -> usize {
+        self.learner.capabilities().scoring.map_or(0, |scoring| scoring.evaluated_len(site))
+    }
+
+    /// The samples of a deployed node.
+    pub fn data(&self, node: NodeId) -> u64 {
+        let evaluated = match self.plan.learning.sites {
+            Some(_) => self.evaluated(Some(node)),
+            None if self.plan.nodes[node.index()].parent.is_none() => self.evaluated(None),
+            None => 0,
+        };
+        ((self.learner.shard_len(node) + evaluated) as f64 * self.sample_bytes) as u64
+    }
+
+    /// What a deployed node needs to tokenise its own text. It is free again before training.
+    pub fn tokenizer(&self, node: NodeId) -> u64 {
+        if self.plan.nodes[node.index()].role.trains() && !self.plan.pushes_samples() {
+            self.tokenizer
+        } else {
+            0
+        }
+    }
+
+    /// Refuses a deployed node whose model cannot fit in this process beside its data.
+    pub fn ensure(&self, id: NodeId) -> Result<(), OptionError> {
+        // These nodes hold only a part of the model.
+        if self.plan.learning.split.is_some() {
+            return Ok(());
+        }
+        let node = &self.plan.nodes[id.index()];
+        let step = if node.role.trains() { self.step(self.batch(id)) } else { 0 };
+        let what = format!("the node `{}` with {} parameters", node.name, self.learner.params_len());
+        ensure(self.resident(id).saturating_add(step), &what, self.learner)
     }
 
     fn vectors(&self, count: usize) -> u64 {
@@ -112,17 +194,33 @@ impl Footprint {
     pub fn of(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
         let needs = Needs::of(plan, learner, registry)?;
         let ids = || (0..plan.nodes.len() as u32).map(NodeId);
+        let step = needs.step(ids().map(|id| needs.batch(id)).max().unwrap_or(1));
         let largest = |trains: bool| {
             let of_kind = ids().filter(|id| plan.nodes[id.index()].role.trains() == trains);
-            of_kind.max_by_key(|id| needs.held[id.index()]).map_or(0, |id| needs.resident(id))
+            let largest = of_kind.rev().max_by_key(|id| (needs.held[id.index()], learner.shard_len(*id)));
+            largest.map_or(0, |id| {
+                let model = needs.resident(id).saturating_add(if trains { step } else { 0 });
+                model.max(needs.tokenizer(id)).saturating_add(PROGRAM_BYTES + needs.data(id))
+            })
         };
-        let step = needs.step(ids().map(|id| needs.batch(id)).max().unwrap_or(1));
         let (tensors, thread) = if plan.timing_only { (0, 0) } else { (needs.vectors(needs.shared), step) };
         let nodes = plan.nodes.len() as u64;
+        let simulation = tensors.saturating_add(nodes * NODE_BYTES + thread + needs.frozen + needs.base);
+        // Validation samples leave a hole among the training samples, and are about half of those evaluated.
+        let held_out = needs.evaluated(None) * (2 + usize::from(learner.has_validation())) / 2;
+        let samples = if plan.timing_only {
+            0
+        } else {
+            ids().map(|id| learner.shard_len(id)).sum::<usize>() + held_out
+        };
+        // Quantiles keep every number until the table is loaded.
+        let quantiles = if plan.learning.data.options.contains_key("bins") { 1.2 } else { 1.0 };
+        let data = (quantiles * samples as f64 * needs.sample_bytes) as u64;
         Ok(Self {
-            trainer: largest(true) + step,
+            trainer: largest(true),
             server: largest(false),
-            simulation: tensors.saturating_add(nodes * NODE_BYTES + thread + needs.frozen + needs.base),
+            simulation,
+            process: simulation.max(needs.tokenizer).saturating_add(PROGRAM_BYTES + data),
             thread,
             actors: if RunnerKind::Auto.has_actors(plan.nodes.len()) { nodes * ACTOR_BYTES } else { 0 },
         })
@@ -155,19 +253,7 @@ fn ensure(bytes: u64, what: &str, learner: &dyn Learner) -> Result<(), OptionErr
     })
 }
 
-/// Refuses a deployed node that cannot fit in this process. The plan's largest node may be elsewhere, so this counts only what
-/// the node certainly needs.
-///
-/// # Errors
-/// As [`ensure_simulation`].
-pub fn ensure_node(plan: &Plan, learner: &dyn Learner, id: NodeId) -> Result<(), OptionError> {
-    // These nodes hold only a part of the model.
-    if plan.learning.split.is_some() {
-        return Ok(());
-    }
-    let (node, params) = (&plan.nodes[id.index()], learner.params_len() as u64);
-    let batch = node.shard.map(|_| learner.batch_of(id).min(learner.shard_len(id)).max(1));
-    let step = batch.map_or(0, |batch| learner.operations(batch).working_set as u64);
-    let what = format!("the node `{}` with {params} parameters", node.name);
-    ensure(step.saturating_add(4 * params * OWN_VECTORS as u64), &what, learner)
+fn tokenizer_bytes(plan: &Plan) -> Option<u64> {
+    let data = (plan.learning.data.name == documents::NAME).then(|| plan.learning.dataset())?.ok()?;
+    Some(TOKENIZER_FACTOR * data.options.get(documents::TEXT_MODEL)?["tokenizer"].as_str()?.len() as u64)
 }

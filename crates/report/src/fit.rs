@@ -39,7 +39,7 @@ impl Usage<'_> {
             (self.needs.batch(node).min(batch_max), self.plan.nodes[node.index()].role.trains());
         let step =
             if trains { *self.steps.entry(batch).or_insert_with(|| self.needs.step(batch)) } else { 0 };
-        let whole = self.needs.resident(node).saturating_add(step);
+        let whole = self.needs.resident(node).saturating_add(step).max(self.needs.tokenizer(node));
         match self.plan.learning.split.as_ref().filter(|_| trains).and_then(|_| self.learner.halves()) {
             Some(halves) => {
                 (whole as f64 * (1.0 - halves.costs[1].params as f64 / self.learner.params_len() as f64))
@@ -47,15 +47,6 @@ impl Usage<'_> {
             }
             None => whole,
         }
-    }
-
-    fn data(&self, node: NodeId, sample_bytes: f64) -> u64 {
-        let is_central = self.plan.learning.sites.is_none() && self.plan.nodes[node.index()].parent.is_none();
-        let test = is_central
-            .then(|| self.learner.capabilities().scoring)
-            .flatten()
-            .map_or(0, |scoring| scoring.evaluated_len(None));
-        ((self.learner.shard_len(node) + test) as f64 * sample_bytes) as u64
     }
 
     /// How the models of a host's nodes would fit into `room`.
@@ -84,13 +75,11 @@ impl Usage<'_> {
 pub fn memory(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Option<String> {
     let mut usage =
         Usage { plan, learner, needs: Needs::of(plan, learner, registry).ok()?, steps: BTreeMap::new() };
-    let sample_bytes = learner.capabilities().data.map_or(0.0, |data| data.sample_bytes());
     let mut needed = vec![SYSTEM_BYTES; plan.hosts.len()];
     for node in nodes(plan) {
         let of_host = &mut needed[plan.nodes[node.index()].host.index()];
-        *of_host = of_host
-            .saturating_add(usage.model(node, usize::MAX))
-            .saturating_add(usage.data(node, sample_bytes));
+        *of_host =
+            of_host.saturating_add(usage.model(node, usize::MAX)).saturating_add(usage.needs.data(node));
     }
     let hosts = (0..)
         .map(HostId)
@@ -99,7 +88,7 @@ pub fn memory(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Option
     let exceeded: Vec<_> = hosts.filter(|(_, need, ram)| need > ram).collect();
     let &(host, need, ram) = exceeded.iter().rev().max_by_key(|(_, need, ram)| need - ram)?;
     let own: Vec<NodeId> = nodes(plan).filter(|node| plan.nodes[node.index()].host == host).collect();
-    let data: u64 = own.iter().map(|node| usage.data(*node, sample_bytes)).sum();
+    let data: u64 = own.iter().map(|node| usage.needs.data(*node)).sum();
     let smaller = usage.smaller(&own, ram.saturating_sub(SYSTEM_BYTES + data));
     let larger = RAM
         .iter()

@@ -28,7 +28,7 @@ impl Memory {
     /// # Errors
     /// A policy of the plan is not in this registry.
     pub fn of(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Result<Self, OptionError> {
-        let Footprint { trainer, server, simulation, thread, actors, .. } =
+        let Footprint { trainer, server, process: simulation, thread, actors, .. } =
             Footprint::of(plan, learner, registry)?;
         Ok(Self { trainer, server, simulation, thread, actors })
     }
@@ -53,7 +53,7 @@ impl Memory {
             String::new()
         };
         [
-            ("memory, deployed".to_owned(), format!("about {deployed}, excluding program and data")),
+            ("memory, deployed".to_owned(), format!("about {deployed}, with program and data")),
             ("memory, simulated".to_owned(), format!("about {with}{without}{threads}")),
         ]
     }

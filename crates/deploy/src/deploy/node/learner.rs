@@ -43,7 +43,7 @@ pub(super) fn learner(
         threads => usize::from(threads),
     };
     engine.offer_threads(threads);
-    hcddl_plan::footprint::ensure_node(plan, &engine, place.me)?;
+    hcddl_plan::footprint::Needs::of(plan, &engine, registry)?.ensure(place.me)?;
     Ok(Arc::new(engine))
 }
 
