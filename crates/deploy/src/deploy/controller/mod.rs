@@ -39,6 +39,7 @@ pub use hold::{Hold, HoldError, Holder};
 pub use launch::{Launched, clean, launch, order, start, status, stop, sweep, upgrade};
 #[doc(hidden)]
 pub use location::{Location, locate, locate_offline, locate_one};
+pub(crate) use parcel::map_shared;
 pub use parcel::{NodeParcel, Parcel, RunFile, random_hex};
 pub use probe::Probe;
 pub use record::{FILE as RECORD, HostRecord, Record};

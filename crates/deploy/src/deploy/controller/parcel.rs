@@ -57,7 +57,7 @@ fn hash_and_name(path: &str) -> Option<(&str, &str)> {
 }
 
 /// The bytes of a shared file. A base model may be larger than the controller's free memory, so it is mapped.
-pub(super) fn map_shared(file: &Path) -> io::Result<memmap2::Mmap> {
+pub(crate) fn map_shared(file: &Path) -> io::Result<memmap2::Mmap> {
     // SAFETY: the bytes are only hashed and copied, and each host checks the hash.
     unsafe { memmap2::Mmap::map(&std::fs::File::open(file)?) }
 }

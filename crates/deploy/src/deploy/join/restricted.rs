@@ -7,11 +7,14 @@ use super::device::Terms;
 use super::frame::{Frame, hear};
 use crate::deploy::agent::status;
 use crate::deploy::controller::action::Action;
+use crate::deploy::controller::map_shared;
 use crate::deploy::controller::{HostRecord, fetch, probe};
 use crate::deploy::inventory::Host;
 use crate::deploy::remote::{Remote, RemoteError, pack_script, quote, sha256};
+use hcddl_files::atomic::move_file;
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::time::Duration;
 use tokio::io::AsyncRead;
@@ -109,9 +112,7 @@ pub(super) async fn handle(
             None
         }
         Request::Store => {
-            let bytes = read_input(connection).await?;
-            let hash = sha256(&bytes);
-            here.push(&format!("{}/data/{hash}", host.base), &bytes, &hash).await?;
+            store(connection, &Path::new(&host.base).join("data")).await?;
             None
         }
     })
@@ -127,15 +128,33 @@ fn checked(name: &str) -> Result<&str, Refusal> {
     }
 }
 
+/// Keeps the input under its hash. It may be a base model that is larger than the device's memory.
+async fn store(connection: &mut (impl AsyncRead + Unpin), folder: &Path) -> Result<(), Refusal> {
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    copy_input(connection, &mut file).await?;
+    let keep = move || move_file(file.path(), &file.path().with_file_name(sha256(&map_shared(file.path())?)));
+    Ok(tokio::task::spawn_blocking(keep).await.map_err(io::Error::other)??)
+}
+
 async fn read_input(connection: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, Refusal> {
     let mut input = Vec::new();
+    copy_input(connection, &mut input).await.map(|()| input)
+}
+
+async fn copy_input(
+    connection: &mut (impl AsyncRead + Unpin),
+    to: &mut impl io::Write,
+) -> Result<(), Refusal> {
+    let mut len = 0;
     loop {
         match hear(connection).await? {
-            Frame::Input(bytes) if bytes.is_empty() => return Ok(input),
-            Frame::Input(bytes) if input.len() + bytes.len() > INPUT_BYTES_MAX => {
-                return Err(Refusal::TooLarge);
+            Frame::Input(bytes) if bytes.is_empty() => return Ok(()),
+            Frame::Input(bytes) if len + bytes.len() > INPUT_BYTES_MAX => return Err(Refusal::TooLarge),
+            Frame::Input(bytes) => {
+                len += bytes.len();
+                to.write_all(&bytes)?;
             }
-            Frame::Input(bytes) => input.extend(bytes),
             _ => {}
         }
     }
