@@ -146,6 +146,7 @@ impl Recipe {
                     ),
                 ),
             ],
+            server: Vec::new(),
             evaluation: vec![(
                 "every",
                 noted(if task == Task::Forecast { 2 } else { 10 }, "rounds between evaluations"),

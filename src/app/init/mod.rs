@@ -246,8 +246,17 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
             recipe.dataset.splice(..0, found.clone());
             Some(load(&recipe).ok()?.plan)
         };
-        selection::Table { data: &data, clients, is_log, has_site_folders: layout.sites().is_some() }
-            .recipe(cx, &resolve)
+        let inputs = data.table_schema().map_or(&[][..], |schema| &schema.features);
+        let reads_site = options.has_data_option("site_column")
+            || inputs.iter().any(|input| Some(&input.name) == options.site.as_ref());
+        selection::Table {
+            reads_site,
+            data: &data,
+            clients,
+            is_log,
+            has_site_folders: layout.sites().is_some(),
+        }
+        .recipe(cx, &resolve)
     };
     cx.check_cancelled()?;
     finish(recipe, found, owners)

@@ -154,6 +154,7 @@ impl Recipe {
             dataset: Vec::new(),
             model: format!("\n  name: pretrained\n  from: {base}\n  train: {trained}"),
             training: training(rounds, steps, 32, rate),
+            server: Vec::new(),
             evaluation: vec![("every", noted(5, "rounds between evaluations"))],
         }
     }
@@ -179,6 +180,7 @@ impl Recipe {
                 vec![("clip_norm", "1".to_owned())],
             ]
             .concat(),
+            server: Vec::new(),
             evaluation: vec![("every", noted(5, "rounds between evaluations"))],
         }
     }

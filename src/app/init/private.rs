@@ -89,6 +89,7 @@ impl Recipe {
                     ),
                 ),
             ],
+            server: Vec::new(),
             evaluation: vec![("every", noted(10, "rounds between evaluations"))],
         };
         if has_sites {

@@ -17,6 +17,8 @@ pub(super) struct Recipe {
     pub model: String,
     pub training: Vec<(&'static str, String)>,
     pub evaluation: Vec<(&'static str, String)>,
+    /// The server's keys, unless it runs FedAvg.
+    pub server: Vec<(&'static str, String)>,
 }
 
 /// How closely a table's model can follow its rows.
@@ -55,6 +57,7 @@ impl Recipe {
             dataset: is_table.then(|| ("words", "1".to_owned())).into_iter().collect(),
             model: format!("{{name: mlp{EMBEDDING}}}"),
             training: vec![("rounds", "1".to_owned())],
+            server: Vec::new(),
             evaluation: vec![("every", "1".to_owned())],
         }
     }
@@ -80,12 +83,14 @@ impl Recipe {
                 ("optimizer", "{name: sgd, learning_rate: 0.05, weight_decay: 0.001}".to_owned()),
                 ("clip_norm", noted(5, "limits the effect of outliers")),
             ],
+            server: Vec::new(),
             evaluation,
         }
     }
 
-    /// `data` was read under the draft.
-    pub fn for_table(clients: usize, data: &DataSet, capacity: Capacity) -> Self {
+    /// `data` was read under the draft. Sites with their own levels need `is_synchronous` steps: in local steps each would shift the
+    /// common bias instead of its level, and averaging would undo that.
+    pub fn for_table(clients: usize, data: &DataSet, capacity: Capacity, is_synchronous: bool) -> Self {
         let (rows, schema) = (data.train.len(), data.table_schema().cloned().unwrap_or_default());
         let is_small = rows < SMALL;
         let (rounds, steps, batch) =
@@ -109,29 +114,42 @@ impl Recipe {
             ));
         }
         let embedding = if schema.embedded().next().is_some() { EMBEDDING } else { "" };
+        let schedule = format!("{{name: cosine, over: {}, to: 0.02}}", rounds * steps);
+        let mut server = Vec::new();
+        if is_synchronous {
+            server = vec![
+                ("policy", noted("sync", "FedAvg would hardly learn the sites' levels")),
+                ("aggregator", "weighted".to_owned()),
+                ("optimizer", format!("{{name: adam, learning_rate: {rate}}}")),
+                ("schedule", schedule.clone()),
+            ];
+        }
+        let (local, optimizer) = match is_synchronous {
+            true => (
+                1,
+                noted(format!("{{name: adam, learning_rate: {rate}, persistent: true}}"), "of the baselines"),
+            ),
+            false => (
+                steps,
+                format!("{{name: adamw, learning_rate: {rate}, weight_decay: {decay}, persistent: true}}"),
+            ),
+        };
         Self {
             clients,
             dataset,
             model: format!("{{name: mlp, hidden: {layers}{embedding}}}"),
             training: vec![
-                ("rounds", rounds.to_string()),
-                ("local", format!("{{steps: {steps}}}")),
+                ("rounds", (rounds * steps / local).to_string()),
+                ("local", format!("{{steps: {local}}}")),
                 ("batch_size", batch.to_string()),
-                (
-                    "optimizer",
-                    format!(
-                        "{{name: adamw, learning_rate: {rate}, weight_decay: {decay}, persistent: true}}"
-                    ),
-                ),
-                (
-                    "schedule",
-                    noted(
-                        format!("{{name: cosine, over: {}, to: 0.02}}", rounds * steps),
-                        "rounds times steps",
-                    ),
-                ),
+                ("optimizer", optimizer),
+                ("schedule", noted(schedule, "rounds times steps")),
             ],
-            evaluation: vec![("every", noted(if is_small { 5 } else { 2 }, "rounds between evaluations"))],
+            server,
+            evaluation: vec![(
+                "every",
+                noted(steps / local * if is_small { 5 } else { 2 }, "rounds between evaluations"),
+            )],
         }
     }
 

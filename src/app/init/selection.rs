@@ -16,8 +16,9 @@ const HELD_ROWS: usize = 1500;
 /// With fewer rows the choice would be chance. With more, the network is rarely behind, and each trial reads the table again.
 const ROWS: std::ops::Range<usize> = 40..30_000;
 const CHECKS: u64 = 10;
-/// The share of the usual model's loss that another must stay below.
-const CLEAR: f64 = 0.98;
+/// The share of the usual model's loss that a linear one must stay below, and another network, whose loss varies with its seed.
+const CLEAR_FOR_LINEAR: f64 = 0.98;
+const CLEAR: f64 = 0.95;
 /// The same for a level for each site, which obliges `predict` to know the site.
 const CLEAR_FOR_SITES: f64 = 0.9;
 
@@ -75,6 +76,8 @@ pub(super) struct Table<'a> {
     pub clients: usize,
     pub is_log: bool,
     pub has_site_folders: bool,
+    /// A column that names the sites is an input already.
+    pub reads_site: bool,
 }
 
 impl Table<'_> {
@@ -82,21 +85,24 @@ impl Table<'_> {
     pub fn recipe(&self, cx: &Context<'_>, resolve: &dyn Fn(Recipe) -> Option<Plan>) -> Recipe {
         let rows = self.data.train.len();
         let recipe = |capacity: Capacity, has_levels: bool| {
-            let mut recipe = Recipe::for_table(self.clients, self.data, capacity);
+            let mut recipe =
+                Recipe::for_table(self.clients, self.data, capacity, has_levels || self.reads_site);
             recipe
                 .dataset
                 .extend(has_levels.then(|| ("site_column", noted("site", "each site has its own level"))));
             recipe
         };
         let usual = Capacity::usual(rows, self.is_log);
-        let loss = |capacity, has_levels| {
-            mean_loss(cx, &resolve(recipe(capacity, has_levels))?, usual != Capacity::Regularised)
+        let loss_of = |recipe| {
+            mean_loss(cx, &resolve(Recipe { server: Vec::new(), ..recipe })?, usual != Capacity::Regularised)
         };
+        let loss = |capacity, has_levels| loss_of(recipe(capacity, has_levels));
+        let gain =
+            || Some(loss(usual, true)? / loss_of(Recipe::for_table(self.clients, self.data, usual, true))?);
         let has_levels = self.has_site_folders
+            && !self.reads_site
             && rows >= ROWS.start
-            && loss(usual, true)
-                .zip(loss(usual, false))
-                .is_some_and(|(with, without)| with < CLEAR_FOR_SITES * without);
+            && gain().is_some_and(|share| share < CLEAR_FOR_SITES);
         if has_levels {
             cx.note("columns", "the sites differ in their level, so the site is an input too; for a model of unknown sites, remove `dataset.site_column`");
         }
@@ -105,10 +111,14 @@ impl Table<'_> {
             let others = [Capacity::Linear, Capacity::Additive, Capacity::Regularised]
                 .into_iter()
                 .filter(|other| *other != usual);
+            let is_clear = |(other, loss): &(Capacity, f64)| {
+                *loss < to_beat * if *other == Capacity::Regularised { CLEAR } else { CLEAR_FOR_LINEAR }
+            };
             let best = others
                 .filter_map(|other| Some((other, loss(other, has_levels)?)))
+                .filter(is_clear)
                 .min_by(|a, b| a.1.total_cmp(&b.1));
-            if let Some((other, least)) = best.filter(|(_, least)| *least < CLEAR * to_beat) {
+            if let Some((other, least)) = best {
                 let name = if other == Capacity::Regularised {
                     "a more regularised network"
                 } else {

@@ -40,10 +40,20 @@ pub(super) fn scenario(
     };
     let (model, training, evaluation) =
         (&recipe.model, section(&recipe.training), section(&recipe.evaluation));
+    let (method, server) = match recipe.server.is_empty() {
+        true => (
+            "Federated averaging (FedAvg)",
+            "    policy: fedavg              # see `hcddl list policies`\n".to_owned(),
+        ),
+        false => (
+            "Synchronous gradient steps (FedSGD)",
+            section(&recipe.server).lines().flat_map(|line| ["  ", line, "\n"]).collect(),
+        ),
+    };
     let space = if model.starts_with('\n') { "" } else { " " };
     Ok(format!(
         "\
-# Federated averaging (FedAvg) on one server and {clients} clients.
+# {method} on one server and {clients} clients.
 #   hcddl check FILE    show how the data is read
 #   hcddl sim FILE      train in simulation
 # `hcddl list datasets` lists the dataset's options.
@@ -62,8 +72,7 @@ training:
 {training}
 tiers:
   global:
-    policy: fedavg              # see `hcddl list policies`
-
+{server}
 evaluation:
 {evaluation}"
     ))
