@@ -131,8 +131,9 @@ def test_the_way_of_saving_changes_no_bit(way):
 def test_forecasts_beat_the_naive_ones_and_report_them_truly():
     frame = room(3000)
     save(frame)
-    scores = train(FORECAST, "")["metrics"]
-    found, truth = predict("logs/log.csv")[2424:-3], frame.temp.shift(-3)[2424:-3]
+    scores = train(FORECAST, "--set model.refit=false")["metrics"]
+    frame[2400:].to_csv("test.csv", index=False)
+    found, truth = predict("test.csv").set_axis(frame.index[2400:])[24:-3], frame.temp.shift(-3)[2424:-3]
     assert scores["mae"] == pytest.approx((found.prediction - truth).abs().mean(), rel=1e-4)
     assert scores["mae_yesterday"] == pytest.approx((frame.temp.shift(141) - truth).abs().mean(), rel=1e-4)
     assert scores["mae"] < 0.85 * min(scores["mae_yesterday"], scores["mae_no_change"])
@@ -282,12 +283,12 @@ def test_onnxruntime_agrees(task, model):
         frame = room(seed=site).assign(fan=np.where(np.arange(1000) % 30 < 12, "on", "off"))
         save(frame, f"pi{site}/log.csv")
     train(task, SHORT, *([f"--set=model={{name: layers, layers: {model}}}"] if model else []))
-    cli("export run --format onnx")
+    assert ("sees one window" in cli("export run --format onnx").stderr) == ("--label" not in task)
     session = onnxruntime.InferenceSession("run/model.onnx", providers=["CPUExecutionProvider"])
     window, frame["ts"] = session.get_inputs()[0].shape[1], seconds(frame) / 86400
     feed = {name: np.lib.stride_tricks.sliding_window_view(frame[name].to_numpy(), window).copy() for name in frame}
     feed["site"] = np.full(1001 - window, "pi1")
-    ours = predict("logs/pi1/log.csv")[window - 1 :]
+    ours = predict("logs/pi1/log.csv --data-option adapt=false")[window - 1 :]
     for output, found in zip(
         session.get_outputs(), session.run(None, {i.name: feed[i.name] for i in session.get_inputs()})
     ):

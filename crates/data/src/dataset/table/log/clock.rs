@@ -9,6 +9,7 @@ use crate::dataset::table::cell::vocabulary::{Counter, is_digits};
 use crate::dataset::table::cell::{Cell, Record};
 use crate::dataset::table::error::{Result, Tally, listed};
 use crate::dataset::table::read::file::TableFile;
+use crate::dataset::table::read::format::parts::ROW_BITS;
 use chrono::{Datelike, Timelike, Weekday};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -61,6 +62,7 @@ struct History {
     behind: i64,
     /// The file is not in the order of recording, so an earlier time says nothing about the clock.
     is_unordered: bool,
+    file: u64,
 }
 
 impl History {
@@ -77,6 +79,15 @@ impl History {
             self.is_unordered |= self.rises < ORDERED_ROWS || back >= DAY || time - self.first < back / 10;
             self.behind = (!self.is_unordered).into();
         }
+    }
+
+    /// A file that begins at an exact earlier step overlaps the one before, as after a rotation. No clock falls back so precisely.
+    fn note_file(&mut self, file: u64, time: i64) {
+        let is_new = std::mem::replace(&mut self.file, file) != file;
+        self.is_unordered |= is_new
+            && self
+                .latest
+                .is_some_and(|latest| time < latest && (latest - time).checked_rem(self.interval) == Some(0));
     }
 
     fn dated(&mut self, time: i64, zone: Zone, may_be_set_back: bool) -> Stamp {
@@ -205,6 +216,7 @@ impl<'a> Clock<'a> {
         let stamp = if self.format.counter.is_some() {
             history.counted(time)
         } else {
+            history.note_file(row >> ROW_BITS, time);
             history.dated(time, zone, !self.file.is_lossy)
         };
         if history.behind > 0 {
