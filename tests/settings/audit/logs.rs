@@ -107,11 +107,31 @@ pub fn deployed_headline(case: &Case<'_>, _: &SimulatedRun) -> Result<bool> {
     is_predicted(case, &case.path("deployed"), &serde_json::from_slice(&summary)?)
 }
 
+/// A refitted model with its two copies swapped.
+fn scored_copy(case: &Case<'_>, dir: &Path) -> Result<PathBuf> {
+    let bytes = fs::read(dir.join("model.safetensors"))?;
+    let (header, values) = bytes[8..].split_at(u64::from_le_bytes(bytes[..8].try_into()?) as usize);
+    let entries: serde_json::Map<_, _> = serde_json::from_slice(header)?;
+    let swap = |name: String| match name.strip_prefix("scored.") {
+        Some(plain) => plain.to_owned(),
+        None if name == "__metadata__" => name,
+        None => format!("scored.{name}"),
+    };
+    let header = serde_json::to_vec(&serde_json::Map::from_iter(
+        entries.into_iter().map(|(name, entry)| (swap(name), entry)),
+    ))?;
+    let path = case.path("scored.safetensors");
+    fs::write(&path, [&(header.len() as u64).to_le_bytes()[..], &header, values].concat())?;
+    Ok(path)
+}
+
 fn is_predicted(case: &Case<'_>, dir: &Path, summary: &Summary) -> Result<bool> {
     let has_sites = case.features.contains(&"sites");
     if summary.reason.problem().is_some() || has_sites && case.has_faults() {
         return Ok(false);
     }
+    let is_refitted = summary.evaluation.as_ref().is_some_and(|details| details.is_refitted);
+    let dir = &if is_refitted { scored_copy(case, dir)? } else { dir.to_owned() };
     let mut scores = std::collections::BTreeMap::<&str, Vec<f64>>::new();
     let mut add = |metric, value: f64| scores.entry(metric).or_default().push(value);
     for (site, folder) in
@@ -123,7 +143,7 @@ fn is_predicted(case: &Case<'_>, dir: &Path, summary: &Summary) -> Result<bool> 
             match (case.features[0], truth.get(row + 2)) {
                 ("classes", _) => add("accuracy", (cells[0] == truth[row][3]).into()),
                 ("anomalies", _) if truth[row][3] == "0" => add("false_alarm_rate", cells[0].parse()?),
-                ("forecast", Some(later)) => {
+                ("forecast" | "refit", Some(later)) => {
                     let value: f64 = later[1].parse()?;
                     add("mae", (cells[0].parse::<f64>()? - value).abs());
                     add("mae_no_change", (truth[row][1].parse::<f64>()? - value).abs());

@@ -29,6 +29,7 @@ features:
       forecast:
         input: log/new.csv
         sets: [dataset.forecast=temp, dataset.horizon=2min, 'model=<forecaster(4)|{name: layers, layers: [gru(3), last_step, linear(classes)]}>']
+      refit: {input: log/new.csv, sets: [dataset.forecast=temp, dataset.horizon=2min, 'model={name: forecaster, hidden: 4, refit: true}']}
       anomalies: {input: log/new.csv, sets: [dataset.anomalies=true, dataset.label=open, 'model=<mahalanobis|{name: mlp, hidden: [2]}>']}
       classes:
         input: log/new.csv
@@ -39,6 +40,7 @@ features:
   - chance: 0.4
     of:
       best round: {sets: [dataset.validation=0.2, evaluation.keep=best]}
+      frozen: {excludes: [classes], sets: [dataset.adapt=false]}
       baselines: {sets: [evaluation.baselines=true]}
   - chance: 0.25
     of:
