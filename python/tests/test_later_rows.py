@@ -73,7 +73,9 @@ def test_a_detector_finds_jumps_and_stays_quiet_between_them(trouble):
 
 
 def test_a_hung_sensor_is_named_but_a_meter_may_rest_at_zero():
-    write(x=np.where(STEPS < 2000, 20 + noise(), 20).round(1), gas=np.where(STEPS < KNOWN, noise(1), 0).clip(0).round(1))
+    write(
+        x=np.where(STEPS < 2000, 20 + noise(), 20).round(1), gas=np.where(STEPS < KNOWN, noise(1), 0).clip(0).round(1)
+    )
     train("--anomalies", "")
     found = later()
     assert found.prediction.loc[1500:1999].mean() < 0.05 and (found["columns"].loc[2200:] == "x").all()

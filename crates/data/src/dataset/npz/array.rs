@@ -3,6 +3,7 @@
 use super::super::files::wrong;
 use super::Archive;
 use crate::dataset::readers::{NpyHead, Readers};
+use crate::memory::with_room;
 use hcddl_domain::OptionError;
 use std::io::Read;
 use std::path::Path;
@@ -14,6 +15,8 @@ pub(super) enum Numbers {
     Bytes(Vec<u8>),
     /// Of any other kind, as NumPy's `astype(float64)` makes them: exact, but for whole numbers beyond 2^53.
     Others(Vec<f64>),
+    /// Of a large array of samples, which would need three times its memory on the way through f64.
+    Floats(Vec<f32>),
 }
 
 /// An array.
@@ -41,6 +44,7 @@ impl Array {
     pub fn classes(self, samples: usize) -> Result<Vec<i64>, NoClasses> {
         let values: Vec<f64> = match self.numbers {
             Numbers::Bytes(bytes) => bytes.into_iter().map(f64::from).collect(),
+            Numbers::Floats(values) => values.into_iter().map(f64::from).collect(),
             Numbers::Others(values) => values,
         };
         if values.len() == samples {
@@ -102,42 +106,50 @@ pub(super) fn parse(
     let Some(length) = length else {
         return Err(bad(format!("claims the shape {shape:?}"), "a shape of its size"));
     };
-    // All but bytes are also held as f64.
-    let value_bytes = if (letter, size) == ('u', 1) { 1 } else { size as u64 + 8 };
-    let values = unpacked.min(length as u64) / size as u64;
-    crate::memory::ensure(
-        values.saturating_mul(value_bytes),
-        &format!("the array `{name}` of `{}`", path.display()),
-    )?;
-    // Grows as data arrives: a damaged header must not reserve gigabytes.
-    let mut bytes = Vec::new();
-    from.by_ref().take(length as u64).read_to_end(&mut bytes).map_err(broken)?;
-    if bytes.len() < length {
-        return Err(bad(
-            format!("cannot be read: {} of its {length} bytes are present", bytes.len()),
-            "a whole file",
-        ));
-    }
-    let fortran = fortran && shape.len() > 1;
-    let numbers = if letter == 'u' && size == 1 {
-        Numbers::Bytes(if fortran { c_order(&bytes, &shape) } else { bytes })
-    } else {
-        let values: Vec<f64> = bytes
-            .chunks_exact(size)
-            .map(|chunk| {
-                let mut eight = [0; 8];
-                eight[..size].copy_from_slice(chunk);
-                if big {
-                    eight[..size].reverse();
-                }
-                decode(eight)
-            })
-            .collect();
-        Numbers::Others(if fortran { c_order(&values, &shape) } else { values })
+    // A damaged header must not reserve more than the file can hold.
+    let count = unpacked.min(length as u64) / size as u64;
+    let what = format!("the array `{name}` of `{}`", path.display());
+    let mut numbers = match (letter, size) {
+        ('u', 1) => Numbers::Bytes(with_room(count, &what)?),
+        _ if shape.len() > 1 && count > PIECE_BYTES as u64 => Numbers::Floats(with_room(count, &what)?),
+        _ => Numbers::Others(with_room(count, &what)?),
     };
+    let value = |chunk: &[u8]| {
+        let mut eight = [0; 8];
+        eight[..size].copy_from_slice(chunk);
+        if big {
+            eight[..size].reverse();
+        }
+        decode(eight)
+    };
+    let mut piece = Vec::new();
+    for start in (0..length).step_by(PIECE_BYTES) {
+        let wanted = PIECE_BYTES.min(length - start);
+        piece.clear();
+        if from.by_ref().take(wanted as u64).read_to_end(&mut piece).map_err(broken)? < wanted {
+            return Err(bad(
+                format!("cannot be read: {} of its {length} bytes are present", start + piece.len()),
+                "a whole file",
+            ));
+        }
+        match &mut numbers {
+            Numbers::Bytes(all) => all.extend_from_slice(&piece),
+            Numbers::Floats(all) => all.extend(piece.chunks_exact(size).map(|chunk| value(chunk) as f32)),
+            Numbers::Others(all) => all.extend(piece.chunks_exact(size).map(value)),
+        }
+    }
+    if fortran && shape.len() > 1 {
+        match &mut numbers {
+            Numbers::Bytes(all) => *all = c_order(all, &shape),
+            Numbers::Floats(all) => *all = c_order(all, &shape),
+            Numbers::Others(all) => *all = c_order(all, &shape),
+        }
+    }
     Ok(Array { numbers, shape })
 }
 
+/// A multiple of every size of number.
+const PIECE_BYTES: usize = 1 << 16;
 const KINDS: &str = "numbers: bool, i1 to i8, u1 to u8, f2, f4 or f8; convert with `array.astype('float32')`";
 
 /// From little-endian bytes, of which the first ones count.

@@ -115,6 +115,7 @@ pub(super) fn features(path: &Path) -> Result<(Vec<f32>, Vec<usize>), OptionErro
     };
     let values = match numbers {
         Numbers::Bytes(bytes) => bytes.into_iter().map(f32::from).collect(),
+        Numbers::Floats(values) => values,
         Numbers::Others(values) => values.into_iter().map(|value| value as f32).collect(),
     };
     Ok((values, shape))
@@ -252,21 +253,29 @@ fn part(
         let message = format!("has the label {} for sample {at} of `{y}`", classes[at]);
         return Err(wrong(path, &message, format!("labels from 0 to {}", limit - 1)));
     }
+    let floats = |values: Vec<f32>, exact: &[f64]| {
+        if let Some(at) = values.iter().position(|value| !value.is_finite()) {
+            let (value, width) =
+                (exact.get(at).copied().unwrap_or(values[at].into()), image.iter().product::<usize>());
+            return Err(wrong(
+                path,
+                &format!("has `{value}` in sample {} of `{x}`", at / width.max(1)),
+                "finite numbers",
+            ));
+        }
+        Ok(Values::Floats(if shape.len() == 4 && channels_last {
+            channels_first(&values, image)
+        } else {
+            values
+        }))
+    };
     let values = match numbers {
         Numbers::Bytes(pixels) if shape.len() == 4 && channels_last => {
             Values::Bytes(channels_first(&pixels, image))
         }
         Numbers::Bytes(pixels) => Values::Bytes(pixels),
-        Numbers::Others(values) => {
-            let width = image.iter().product::<usize>();
-            if let Some(at) = values.iter().position(|value| !(*value as f32).is_finite()) {
-                let message = format!("has `{}` in sample {} of `{x}`", values[at], at / width.max(1));
-                return Err(wrong(path, &message, "finite numbers"));
-            }
-            let values: Vec<f32> = values.into_iter().map(|value| value as f32).collect();
-            let last = shape.len() == 4 && channels_last;
-            Values::Floats(if last { channels_first(&values, image) } else { values })
-        }
+        Numbers::Floats(values) => floats(values, &[])?,
+        Numbers::Others(values) => floats(values.iter().map(|value| *value as f32).collect(), &values)?,
     };
     Ok(Part { values, image, classes: classes.into_iter().map(|label| label as u16).collect() })
 }

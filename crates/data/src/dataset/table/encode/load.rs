@@ -90,7 +90,7 @@ impl TableData {
         );
         memory::ensure((train + test).saturating_mul(4 * width), &what)?;
         let reserve = |rows: u64| {
-            memory::floats(rows * width, &what).map(|features| Rows { features, ..Rows::default() })
+            memory::with_room(rows * width, &what).map(|features| Rows { features, ..Rows::default() })
         };
         let mut loader = Loader {
             schema,
