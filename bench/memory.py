@@ -36,7 +36,7 @@ def draw(number: int, generator: random.Random, folder: Path) -> dict[str, Any]:
     """Every third scenario has large data, and the others a large model."""
     tier = TIERS[(number - number // 3) % len(TIERS)]
     scenario: dict[str, Any] = {
-        "topology": f"flat({generator.randint(3 if 'secure' in tier else 1, 4)})",
+        "topology": f"flat({generator.randint(3 if tier.keys() & {'secure', 'aggregator'} else 1, 4)})",
         "dataset": {"name": "digits", "limit_test": 8},
         "model": {"name": "mlp", "hidden": [generator.randrange(1500, 3200)] * 2},
         "training": {"rounds": 5, "batch_size": 4, "local": {"steps": 1}},

@@ -24,6 +24,8 @@ TABLES = {
     "air": ("CO(GT)", 24, ["Date", "Time"]),
 }
 TRAINING_ROWS = 400
+# The saved model must not have trained on the rows that score it.
+UNSEEN = "--set=model.refit=false"
 
 
 def run(program: str, folder: str, *arguments: str) -> str:
@@ -41,7 +43,7 @@ def forecast(program: str, file: Path, name: str, horizon: int) -> float:
         task = [f"--forecast={target}", f"--horizon={horizon * 1440 // day}min"]
         run(program, folder, "init", f"--data={file}", *task, *["--data-option=missing=-200"] * (name == "air"))
         window = int(re.findall(r"window: (\d+)", Path(folder, "scenario.yml").read_text())[0])
-        printed = json.loads(run(program, folder, "sim", "scenario.yml", "--out=run", "--json"))["metrics"]
+        printed = json.loads(run(program, folder, "sim", "scenario.yml", "--out=run", "--json", UNSEEN))["metrics"]
         ours = pd.read_csv(io.StringIO(run(program, folder, "predict", "run", str(file)))).prediction
     frame = pd.read_csv(file, sep=";" if name == "air" else ",", na_values=[-200])
     frame = pd.get_dummies(frame.dropna(how="all").dropna(axis=1, how="all").drop(columns=others)).astype(float)

@@ -11,6 +11,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -94,7 +95,7 @@ def quantised(program: str) -> None:
 
 
 def prompts(program: str) -> None:
-    """Forward passes at 8 bits on one thread, in turns with llama.cpp. Both take logits at one token of 128."""
+    """Forward passes at 8 bits on one thread, in turns with llama.cpp. Prompts take logits at one token of 128."""
     from time import perf_counter
 
     model = {**lora(SMOL), "quantise": 8}
@@ -106,16 +107,20 @@ def prompts(program: str) -> None:
     to_gguf(program, "run")
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
 
-    def seconds(rows: int) -> float:
-        Path("prompts.txt").write_text((" the" * 128 + "\n") * rows)
+    def seconds(rows: int, length: int, tokens: int) -> float:
+        Path("prompts.txt").write_text((" the" * length + "\n") * rows)
         started = perf_counter()
-        output(program, "predict", "run", "prompts.txt", "--max-tokens", "1")
+        output(program, "predict", "run", "prompts.txt", "--max-tokens", str(tokens))
         return perf_counter() - started
 
-    bench = ["llama-bench", "-m", "model.gguf", "-p", "128", "-n", "0", "-t", "1", "-o", "json"]
-    turns = [(1280 / (seconds(11) - seconds(1)), json.loads(output(*bench))[0]["avg_ts"]) for _ in range(3)]
-    ours, theirs = map(median, zip(*turns, strict=True))
-    print(f"tokens a second: {ours:.0f}, llama.cpp {theirs:.0f}; ratio of times {theirs / ours:.2f}")
+    def compare(name: str, rate: Callable[[], float], sizes: str) -> None:
+        bench = f"llama-bench -m model.gguf {sizes} -t 1 -r 2 -o json".split()
+        turns = [(rate(), json.loads(output(*bench))[0]["avg_ts"]) for _ in range(3)]
+        ours, theirs = map(median, zip(*turns, strict=True))
+        print(f"{name}, tokens a second: {ours:.0f}, llama.cpp {theirs:.0f}; ratio of times {theirs / ours:.2f}")
+
+    compare("prompts", lambda: 1280 / (seconds(11, 128, 1) - seconds(1, 128, 1)), "-p 128 -n 0")
+    compare("generation", lambda: 100 / (seconds(1, 16, 101) - seconds(1, 16, 1)), "-p 0 -n 100")
 
 
 def billion(program: str) -> None:

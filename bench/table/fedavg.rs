@@ -48,7 +48,7 @@ pub fn fits() -> Vec<Line> {
         let ratios = format!("{:.2} on one thread, {:.2} on two", best[0] / best[1], best[2] / best[3]);
         lines.push(Line::new(format!("{clients} clients, actors against direct"), ratios, "goal .9"));
         for (peer, runs, fewer) in PEERS {
-            lines.push(beside(peer, runs, [clients, sampled, rounds / fewer], best[0].max(best[1])));
+            lines.push(beside(peer, runs, [clients, sampled, rounds / fewer], best[0]));
         }
     }
     lines
