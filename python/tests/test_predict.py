@@ -117,7 +117,7 @@ def test_older_newer_and_damaged_model_files():
     expected, path = run.predict("test.csv"), run.dir / "model.safetensors"
     saved = path.read_bytes()
     for old, new, message in [
-        (rb"format\":2", rb"format\":3", "upgrade hcddl"),
+        (rb"format\":2", rb"format\":9", "upgrade hcddl"),
         (rb"width\":2", rb"width\":3", "does not fit"),
         (b"softmax", b"unknown", "cannot build"),
         (b"F32", b"", "not a valid model file"),
