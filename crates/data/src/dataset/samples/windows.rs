@@ -203,7 +203,10 @@ impl Windows {
                 &mut moments,
             );
         }
-        moments.extend(self.habits(site));
+        // A classifier does not adapt, so its sites need not reveal these.
+        if self.how.task != LogTask::Classes {
+            moments.extend(self.habits(site));
+        }
         moments
     }
 
