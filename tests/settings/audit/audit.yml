@@ -41,7 +41,8 @@ shapes:
   - {sets: ['topology=ring(6)', 'peers.algorithm=<d_psgd|dinno|gossip|ring_all_reduce>'], tags: [peers], node: peer2, other: peer1, groups: [peers, system]}
 
 # A scenario takes one feature of each group with the group's chance, in proportion to `weight`. It takes none that `excludes` a
-# feature above or a tag of the shape; `a + b` stands for both together. TIER is the tier above the workers.
+# feature above or a tag of the shape; `a + b` stands for both together, and `no a` for the lack of one.
+# TIER is the tier above the workers.
 # data.rs writes the files. The predictions are for the file or folder `input`.
 features:
   - chance: 1
@@ -133,3 +134,6 @@ features:
   - chance: 0.15
     of:
       hardware seed: {sets: ['devices.heterogeneity=uniform(1, 2)', seeds.hardware=7]}
+  - chance: 0.3
+    of:
+      own levels: {excludes: [no sites, images, written schema, DP-SGD, client privacy], input: site-new.csv, sets: [dataset.site_column=home]}

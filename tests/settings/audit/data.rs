@@ -61,6 +61,8 @@ pub fn write_all(folder: &Path, stream: &mut Stream) {
     for site in 0..6 {
         write_site(&folder.join(format!("sites/site{site}")), 36 + 6 * site, 7 + site % 2, stream);
     }
-    write(&folder.join("new.csv"), table(NEW_SAMPLES, stream));
+    let new = table(NEW_SAMPLES, stream);
+    write(&folder.join("site-new.csv"), new.replace('\n', ",site1\n").replacen("site1", "home", 1));
+    write(&folder.join("new.csv"), new);
     write(&folder.join("digit.csv"), (["8"; 64].join(",") + "\n").repeat(NEW_SAMPLES));
 }

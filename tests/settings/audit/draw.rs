@@ -47,7 +47,9 @@ impl Feature {
         let can_run = !is_deployed || !text.contains("faults");
         can_run
             && (shape.lowest_tier().is_some() || !text.contains("TIER"))
-            && !self.excludes.iter().any(|names| names.split(" + ").all(has))
+            && !self.excludes.iter().any(|names| {
+                names.split(" + ").all(|name| name.strip_prefix("no ").map_or(has(name), |name| !has(name)))
+            })
     }
 }
 
