@@ -52,6 +52,8 @@ struct Column<'a> {
     usual: [f64; 2],
     buffer: String,
     unknown: Tally,
+    /// The rows that name no site, if this is the site column. Training had none to learn from.
+    without_site: Option<Tally>,
     padded: Tally,
     far: Tally,
     suffix: Suffix,
@@ -87,6 +89,8 @@ impl<'a> Encoder<'a> {
                 },
                 buffer: String::new(),
                 unknown: Tally::default(),
+                without_site: (schema.reading.site_column.as_ref() == Some(&feature.name))
+                    .then(Tally::default),
                 padded: Tally::default(),
                 far: Tally::default(),
                 suffix: Suffix::default(),
@@ -134,10 +138,15 @@ impl<'a> Encoder<'a> {
     pub fn finish(&self, quoting: Quoting) -> Result<Vec<String>> {
         self.check()?;
         let mut warnings = Vec::new();
-        for Column { feature, reader, unknown, padded, far, .. } in &self.columns {
+        for Column { feature, reader, unknown, without_site, padded, far, .. } in &self.columns {
             let name = quoted(&feature.name);
             warnings.extend(quoting.place(unknown).map(|place| {
                 format!("the column {name} has rare or unknown categories ({place}); they set no input")
+            }));
+            warnings.extend(without_site.as_ref().and_then(Tally::rows).map(|rows| {
+                format!(
+                    "the column {name} names no site in {rows}; fill it in, or distrust these predictions"
+                )
             }));
             warnings.extend(quoting.place(padded).map(|place| {
                 format!("the column {name} has codes that differ from a category in leading zeros ({place}); they count as that category")
@@ -165,6 +174,7 @@ impl Column<'_> {
         let category = if is_missing { None } else { self.categories.find(key) };
         match category {
             None if !is_missing => self.unknown.add(row, key),
+            None => self.without_site.iter_mut().for_each(|tally| tally.add(row, key)),
             Some(at) if categories[at].len() != key.len() && is_digits(key) && is_digits(&categories[at]) => {
                 self.padded.add(row, key)
             }
