@@ -117,16 +117,20 @@ fn the_score_of_peers_is_that_of_the_saved_model_however_the_run_ends() {
 #[test]
 fn what_cannot_be_measured_is_refused() {
     let registry = hcddl::Registry::default();
-    for (text, expected) in [
-        ("evaluation: {metrics: [f1, r2]}", "`r2` needs a regression"),
-        ("evaluation: {baselines: true}\ntraining: {privacy: {noise: 1}}", "outside the privacy budget"),
-    ] {
-        let written =
-            hcddl::scenario::parse("x.yml", &format!("topology: flat(2)\nmodel: softmax\n{text}"), &[])
-                .unwrap();
-        let built =
-            hcddl::scenario::resolve(&written, &registry).and_then(|plan| written.learner(&plan, &registry));
-        let error = built.err().unwrap().to_string();
-        assert!(error.contains(expected), "{error}");
-    }
+    let text = "topology: flat(2)\nmodel: softmax\nevaluation: {metrics: [f1, r2]}";
+    let written = hcddl::scenario::parse("x.yml", text, &[]).unwrap();
+    let built =
+        hcddl::scenario::resolve(&written, &registry).and_then(|plan| written.learner(&plan, &registry));
+    let error = built.err().unwrap().to_string();
+    assert!(error.contains("`r2` needs a regression"), "{error}");
+}
+
+#[test]
+fn no_baseline_is_trained_outside_a_privacy_budget() {
+    let text =
+        "topology: flat(2)\nmodel: softmax\nevaluation: {baselines: true}\ntraining: {privacy: {noise: 1}}";
+    let written = hcddl::scenario::parse("x.yml", text, &[]).unwrap();
+    let plan = hcddl::scenario::resolve(&written, &hcddl::Registry::default()).unwrap();
+    assert!(!plan.evaluation.baselines);
+    assert!(plan.warnings.iter().any(|warning| warning.contains("outside the privacy budget")));
 }

@@ -47,3 +47,11 @@ def test_rare_categories_get_no_embedding():
     data = "{name: table, train: logs/log.csv, test: logs/log.csv, target: x0}"
     Path("s.yml").write_text(f"{{topology: flat(2), dataset: {data}, model: {{name: mlp, embedding: 4}}}}")
     assert "keeps the 120 most frequent of its 170" in cli("check s.yml").stderr
+
+
+def test_the_baselines_of_init_give_way_to_an_attack():
+    for site in range(3):
+        save(table(30, 2, site).assign(y=lambda own: own.x0 > 0), f"{site + 7}/rows.csv")
+    cli("init --data logs --label y")
+    done = cli("sim scenario.yml --set", "attacks=[{attack: label_flip, by: [worker1]}]")
+    assert "`evaluation.baselines` has no effect" in done.stderr and "alone" not in done.stdout

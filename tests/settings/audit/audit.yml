@@ -106,7 +106,7 @@ features:
       metrics of each node: {sets: ['evaluation.metrics=[loss, clients, bytes, train_loss]', 'evaluation.per_node=true']}
   - chance: 0.4
     of:
-      baselines: {excludes: [DP-SGD, client privacy], sets: [evaluation.baselines=true]}
+      baselines: {sets: [evaluation.baselines=true]}
       target: {weight: 2, excludes: [regression, held-out rows], sets: ['training.target_accuracy=<0.4|0.99>']}
       time limit: {sets: [*paced, 'training.max_time=<40ms|70ms>']}
       target on the loss: {sets: ['training.target={metric: loss, at_most: <0.9|1.1>, hold: <1|2>, stop: <true|false>}']}

@@ -9,21 +9,31 @@ use crate::plan::LearningPlan;
 use crate::tables::LearnError;
 use hcddl_domain::OptionError;
 
+impl LearningPlan {
+    /// The setting that addresses a model by its layers, and so cannot handle two copies.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refit_obstacle(&self) -> Option<&'static str> {
+        let settings = [
+            (!self.freeze.is_empty(), "`training.freeze`"),
+            (self.split.is_some(), "split learning"),
+            (self.overlap, "`training.overlap`"),
+        ];
+        settings.into_iter().find_map(|(applies, name)| applies.then_some(name))
+    }
+}
+
 /// The number of copies.
 pub(super) fn copies(plan: &LearningPlan, data: &DataSet) -> Result<usize, LearnError> {
     if !crate::model::refits(&plan.model) {
         return Ok(1);
     }
-    let obstacles = [
-        (
-            data.train.windows().is_none_or(|windows| windows.windowing().horizon() == 0),
-            "needs a log with `forecast`",
-        ),
-        (!plan.freeze.is_empty(), "cannot be combined with `training.freeze`"),
-        (plan.split.is_some(), "cannot be combined with split learning"),
-        (plan.overlap, "cannot be combined with overlap"),
-    ];
-    let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) else { return Ok(2) };
+    let is_forecast = data.train.windows().is_some_and(|windows| windows.windowing().horizon() > 0);
+    let why = match plan.refit_obstacle() {
+        Some(obstacle) => format!("cannot be combined with {obstacle}"),
+        None if is_forecast => return Ok(2),
+        None => "needs a log with `forecast`".to_owned(),
+    };
     let error = OptionError::new("refit", format!("`refit` {why}"), "");
     Err(LearnError::at("model", OptionError { hint: "remove `refit`".to_owned(), ..error }))
 }

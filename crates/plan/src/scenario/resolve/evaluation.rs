@@ -5,9 +5,12 @@ use crate::measure::evaluation::{DETAILED, wants_scores};
 use crate::measure::metrics::Metric;
 use crate::measure::privacy::adds_noise;
 use crate::plan::{Plan, Target};
-use hcddl_domain::error::UserError;
 
-pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
+    // First, because baselines are a reason to ask the sites.
+    if plan.evaluation.baselines {
+        settle_baselines(cx, plan);
+    }
     let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";
     let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
     let added = cx.source.added();
@@ -29,26 +32,19 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
             .and_then(|(row, choice)| (row.build)(&choice, cx.registry));
         policy.is_ok_and(|policy| policy.claims.ignores_speed) && tier.uplink.is_none_or(|uplink| uplink.wait)
     });
-    if plan.evaluation.baselines {
-        check_baselines(cx, plan)?;
-    }
-    Ok(())
 }
 
-fn check_baselines(cx: &mut Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
-    for (applies, message) in [
+/// `init` writes the key unasked, so it gives way to what a user adds.
+fn settle_baselines(cx: &mut Resolver<'_>, plan: &mut Plan) {
+    let obstacles = [
         (adds_noise(plan), "baselines would use the training samples outside the privacy budget"),
         (!plan.learning.poisoned.is_empty(), "baselines would be trained on the attackers' poisoned samples"),
         (plan.learning.split.is_some(), "in split learning, no client can train the model alone"),
-    ] {
-        if applies {
-            return Err(cx.source.error(
-                "evaluation.baselines",
-                message,
-                "",
-                "measure the baselines in a separate run",
-            ));
-        }
+    ];
+    if let Some((_, why)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+        cx.without_effect("evaluation.baselines", &format!("{why}; measure the baselines in a separate run"));
+        plan.evaluation.baselines = false;
+        return;
     }
     let takes_steps = plan.peers.as_ref().map_or(!plan.learning.gradients, |peers| peers.local_steps);
     if !takes_steps && !cx.source.has("training.optimizer") {
@@ -56,5 +52,4 @@ fn check_baselines(cx: &mut Resolver<'_>, plan: &Plan) -> Result<(), UserError> 
                     takes the steps; for a fair comparison, give `training.optimizer` the same learning rate";
         cx.warnings.push(text.to_owned());
     }
-    Ok(())
 }

@@ -29,14 +29,16 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     let is_personal = |tier| {
         cx.registry.method_of_tier(tier).is_ok_and(|method| method.is_some_and(|method| method.personal()))
     };
-    let is_torn = hcddl_learn::model::refits(&plan.learning.model) && plan.tiers.iter().any(is_personal);
-    cx.check(
-        !is_torn,
-        "model.refit",
-        true,
-        "false under a personalised policy, which would treat the two copies differently",
-    )?;
-    if plan.peers.is_some() || plan.tiers.iter().any(is_personal) {
+    let has_personal_models = plan.tiers.iter().any(is_personal);
+    let obstacle = plan.learning.refit_obstacle().or(has_personal_models.then_some("a personalised policy"));
+    // `init` writes `refit` unasked, so it gives way to what a user adds.
+    if let Some(obstacle) = obstacle.filter(|_| hcddl_learn::model::refits(&plan.learning.model)) {
+        cx.warnings.push(format!(
+            "`model.refit` has no effect: {obstacle} would treat the two copies differently, so the newest rows are only held out"
+        ));
+        plan.learning.model.options.insert("refit".to_owned(), false.into());
+    }
+    if plan.peers.is_some() || has_personal_models {
         plan.evaluation.extension.saves_own_models = written.own_models;
     } else {
         cx.without_effect(
