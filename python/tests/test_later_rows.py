@@ -87,3 +87,26 @@ def test_the_report_has_dates_and_the_readings_of_alarms():
     cli("report run")
     page = next(Path("run").rglob("*.html")).read_text()
     assert ">2025-03-19<" in page and "2025-03-20 00:00:00" in page and "to 7.5)" in page
+
+
+@pytest.mark.parametrize("setting", ["tiers.global.policy=fedper", "training.freeze=['*.bias']"])
+def test_the_refit_of_init_gives_way_to_other_settings(setting):
+    write(x=WAVE + noise())
+    plain = train(FORECAST, f"--set training.rounds=2 --set {setting} --set model.refit=false", out="plain")
+    done = cli(f"sim scenario.yml --out run --set training.rounds=2 --set {setting}")
+    assert "`model.refit` has no effect" in done.stderr and plain["weight_digest"] in done.stdout
+    assert later().prediction.notna().all()
+
+
+@pytest.mark.parametrize("task", [FORECAST, "--anomalies"])
+def test_predict_says_when_it_had_too_few_rows_to_adapt(task):
+    write(x=WAVE + noise())[-DAY - 5 :].to_csv("few.csv", index=False)
+    train(task)
+    inputs = ["few.csv", "few.csv --data-option adapt=false", "all.csv"]
+    assert ["to adapt" in cli(f"predict run {words}").stderr for words in inputs] == [True, False, False]
+
+
+def test_predict_says_when_alarms_are_far_more_frequent_than_planned():
+    write(x=noise() * np.where((STEPS > KNOWN) & (STEPS % DAY < 8), 30, 1))
+    train("--anomalies", "")
+    assert ["raise an alarm" in cli(f"predict run {name}").stderr for name in ["all.csv", "logs"]] == [True, False]

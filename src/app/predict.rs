@@ -175,7 +175,11 @@ fn infer(
         model.encode(path, visit)
     };
     outcome?;
-    handle(last.map_err(|error| Usage(error.to_string()))?)
+    handle(last.map_err(|error| Usage(error.to_string()))?)?;
+    if let Preprocessing::Table(schema) = &model.signature.preprocessing {
+        history.warnings(schema).iter().for_each(|warning| cx.warn(warning));
+    }
+    Ok(())
 }
 
 /// A log is predicted in the order of time, and written in that of its rows.

@@ -1,5 +1,6 @@
 //! Tables of a run's last evaluation, shared by the terminal and the HTML report.
 
+use crate::export::predictions::ALARM_EXCESS;
 use hcddl_learn::data::readers::{listed, quoted};
 use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteSummary, THRESHOLD};
 use hcddl_plan::measure::metrics::Values;
@@ -169,7 +170,7 @@ fn of_log(scores: &Values, share: f64) -> impl Iterator<Item = String> {
         format!("the interval holds {:.0} % of the test values, not {:.0} %: they are harder to predict than the validation rows", 100.0 * held, 100.0 * share)
     });
     let alarms = [("false_alarm_rate", "normal ", ""), ("alarm_rate", "", "they hold anomalies, or ")].into_iter().find_map(|(metric, which, or)| {
-        let rate = scores.get(metric).filter(|rate| **rate > 3.0 * (1.0 - share))?;
+        let rate = scores.get(metric).filter(|rate| **rate > ALARM_EXCESS * (1.0 - share))?;
         Some(format!("{:.1} % of the {which}test windows raise an alarm, not {:.2} %: {or}the training rows do not show all normal conditions", 100.0 * rate, 100.0 * (1.0 - share)))
     });
     naive.into_iter().chain(coverage).chain(alarms)

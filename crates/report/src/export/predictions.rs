@@ -2,6 +2,7 @@
 
 mod logs;
 
+pub(crate) use logs::ALARM_EXCESS;
 #[doc(hidden)]
 pub use logs::History;
 

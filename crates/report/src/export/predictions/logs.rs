@@ -1,10 +1,15 @@
 //! The columns of forecasts and of anomalies.
 
 use super::Predictions;
-use hcddl_learn::data::table::log::{Drift, Steered, Steering};
+use hcddl_learn::data::table::log::{Drift, LogTask, Steered, Steering};
 use hcddl_learn::data::table::{Decoding, TableSchema};
 use hcddl_learn::tally::anomaly_score;
 use std::collections::BTreeMap;
+
+/// This many times the planned share of alarms draws a warning.
+pub(crate) const ALARM_EXCESS: f64 = 3.0;
+/// Among fewer windows, a single event would make alarms look frequent.
+const WINDOWS_MIN: usize = 200;
 
 type Places<'a> = &'a [(u64, Option<Decoding>)];
 
@@ -14,9 +19,37 @@ pub struct History {
     /// By device and column.
     steerings: BTreeMap<(usize, usize), Option<Steering>>,
     drifts: BTreeMap<usize, Option<Drift>>,
+    /// The windows that a detector has judged, and those that raised an alarm.
+    windows: usize,
+    alarms: usize,
 }
 
 impl History {
+    /// Why the run's scores may not hold for this input. Ask after its last row.
+    #[must_use]
+    pub fn warnings(&self, schema: &TableSchema) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let has_settled = self.steerings.values().flatten().all(Steering::has_settled)
+            && self.drifts.values().flatten().all(Drift::has_settled);
+        if !has_settled {
+            let text = "a device has too few rows for the model to adapt, so its predictions can be worse than the run's scores; \
+                        include earlier rows, ideally a week or more";
+            warnings.push(text.to_owned());
+        }
+        if let Some(LogTask::Anomalies { false_alarm_rate, .. }) = schema.windowing().map(|how| &how.task) {
+            let rate = self.alarms as f64 / self.windows.max(1) as f64;
+            if self.windows >= WINDOWS_MIN && rate > ALARM_EXCESS * false_alarm_rate {
+                warnings.push(format!(
+                    "{:.1} % of the windows raise an alarm, not {:.2} %: they hold anomalies, or the training rows do not show \
+                     all normal conditions",
+                    100.0 * rate,
+                    100.0 * false_alarm_rate
+                ));
+            }
+        }
+        warnings
+    }
+
     fn errors(
         &mut self,
         schema: &TableSchema,
@@ -96,6 +129,10 @@ impl Predictions {
         let errors = |row: usize| rows[row].iter().copied();
         let scores: Vec<f64> = (0..places.len()).map(|row| anomaly_score(errors(row))).collect();
         if let Some(threshold) = threshold {
+            for (_, score) in rows.iter().zip(&scores).filter(|(errors, _)| !errors.is_empty()) {
+                history.windows += 1;
+                history.alarms += usize::from(*score >= threshold);
+            }
             let alarms = scores.iter().map(|score| u8::from(*score >= threshold).to_string());
             self.text.push(("prediction".to_owned(), alarms.collect()));
             let named = |row: usize| {

@@ -43,6 +43,8 @@ pub struct Drift {
     /// It starts at a day and grows, because a log may begin long after training.
     memory: i64,
     memory_max: i64,
+    /// The steps that the first memory still lacks.
+    lacking: i64,
 }
 
 impl Drift {
@@ -59,6 +61,7 @@ impl Drift {
             count: 0.0,
             memory: steps(1),
             memory_max: steps(7),
+            lacking: steps(1),
         })
     }
 
@@ -72,6 +75,12 @@ impl Drift {
             *error = own.error;
         }
         hung.iter().for_each(|channel| errors[2 * self.channels + channel] = HUNG * self.variance.sqrt());
+    }
+
+    /// Whether enough steps were seen to have caught up with a drift since training.
+    #[must_use]
+    pub fn has_settled(&self) -> bool {
+        self.lacking <= 0
     }
 
     fn learn(&mut self, elapsed: i64) {
@@ -94,6 +103,7 @@ impl Drift {
             squares += size * size;
         }
         self.count += 1.0;
+        self.lacking -= elapsed;
         self.variance *= 1.0 + (squares / width - 1.0) / (self.count + 1.0);
         self.memory = (self.memory + elapsed).min(self.memory_max);
     }

@@ -95,7 +95,13 @@ impl Steering {
         let change = self.blend(candidates);
         let radius = self.interval.radius(due);
         self.open.push_back(Open { due, last, candidates, change, radius, truth: None });
-        Steered { change, radius: (self.count >= SHORT * self.memory).then_some(radius) }
+        Steered { change, radius: self.has_settled().then_some(radius) }
+    }
+
+    /// Whether enough errors were seen to fill the short memory.
+    #[must_use]
+    pub fn has_settled(&self) -> bool {
+        self.count >= SHORT * self.memory
     }
 
     fn blend(&self, candidates: [f64; CANDIDATES]) -> f64 {
