@@ -10,4 +10,3 @@ training: {rounds: 40, batch_size: 32, overlap: true}
 tiers: {global: {policy: sync, optimizer: sgd(0.3)}}
 network: {lan: {bandwidth: 100Mbps, latency: 1ms}}
 devices: {workers: pi-4b, servers: pc}
-evaluation: {every: 10}

@@ -26,4 +26,3 @@ network:
       - [5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 100Mbps, 100Mbps, 100Mbps, 100Mbps, null, 100Mbps]
       - [5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 5Mbps, 100Mbps, 100Mbps, 100Mbps, 100Mbps, 100Mbps, null]
 devices: {workers: pi-4b, servers: pc}
-evaluation: {every: 20}

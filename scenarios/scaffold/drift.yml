@@ -9,7 +9,6 @@ scenario:
   model: softmax
   training: {rounds: 40, batch_size: 16, local: {epochs: 10}, optimizer: {learning_rate: 0.1}}
   devices: {default: pi-4b}
-  evaluation: {every: 1}
 
 axes:
   tiers.global.policy:

@@ -6,7 +6,7 @@ scenario:
   topology: flat(4)
   dataset: {name: fashion_mnist, limit_test: 2000}
   model: lenet
-  training: {rounds: 600, batch_size: 32}
+  training: {rounds: 600, target_accuracy: 0.75, batch_size: 32}
   tiers: {global: {policy: sync, optimizer: sgd(0.1)}}
   network: {lan: {latency: 5ms, bandwidth: 10Mbps}}
   devices: {workers: pi-4b, servers: pc}

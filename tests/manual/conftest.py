@@ -1,12 +1,15 @@
 """A user's shell with the debug build installed. Nothing is compiled here."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 from pages import ROOT, UPDATE, name, read
+
+BAD_ADVICE = "warning: .*(has no effect|unequal work|below that of the initial model)"
 
 
 def pytest_addoption(parser):
@@ -53,6 +56,7 @@ def shell(environment, tmp_path):
         )
         print(f"$ {command}\n{ended.stderr}{ended.stdout}")
         assert ended.returncode == code, f"{command}\n{ended.stderr}"
+        assert not re.search(BAD_ADVICE, ended.stderr), f"the program advises against {command}\n{ended.stderr}"
         return ended.stderr if code else ended.stdout
 
     return run
