@@ -72,10 +72,12 @@ fn a_profile_scales_with_the_workload_and_warns_far_beyond_it() {
         true,
         &["time per training job", "was not fitted"],
     );
-    write(
-        &farms.path("s.yml"),
-        scenario.to_owned() + &std::fs::read_to_string(farms.path("profile/profile.yml")).unwrap(),
+    let profile = std::fs::read_to_string(farms.path("profile/profile.yml")).unwrap();
+    assert!(
+        profile.contains("noise_time") && profile.contains("cores"),
+        "the nodes' measurements are missing: {profile}"
     );
+    write(&farms.path("s.yml"), scenario.to_owned() + &profile);
     let compute = |out: &str, set: &str| {
         let steady = [
             "--set=devices.workers.overhead=0s",

@@ -65,6 +65,8 @@ pub mod node_file {
     pub(crate) const DATA: &str = "data.txt";
     /// The digest of the frozen weights that the node began with.
     pub(crate) const FROZEN: &str = "frozen.txt";
+    /// What the node has measured of its machine, for profiles.
+    pub(crate) const MACHINE: &str = "machine.json";
     /// Asks a running node to write its model.
     pub(crate) const SNAPSHOT_REQUEST: &str = "snapshot.request";
     /// In the directory of an incarnation: its progress when it last did so.

@@ -29,7 +29,7 @@ pub(super) enum Expected<'a> {
 }
 
 /// Files in the directory of a node.
-const OF_NODE: [&str; 9] = [
+const OF_NODE: [&str; 10] = [
     node_file::PROGRESS,
     node_file::LOG,
     node_file::ORDER,
@@ -39,6 +39,7 @@ const OF_NODE: [&str; 9] = [
     node_file::LEDGER,
     node_file::DATA,
     node_file::FROZEN,
+    node_file::MACHINE,
 ];
 /// Files in the directory of a life of a node.
 const OF_LIFE: [&str; 9] = [

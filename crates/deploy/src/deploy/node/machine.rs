@@ -1,13 +1,12 @@
 //! What a profile needs to know of a node's machine besides the times of its jobs: `nodes/NODE/machine.json`.
 
+use crate::deploy::node_file;
 use anyhow::Context;
 use hcddl_domain::Stream;
 use hcddl_domain::noise::NoiseSource;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Instant;
-
-const FILE: &str = "machine.json";
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Machine {
@@ -44,15 +43,16 @@ impl Machine {
     }
 
     pub(super) fn write(&self, own: &Path) -> anyhow::Result<()> {
-        let path = own.join(FILE);
+        let path = own.join(node_file::MACHINE);
         hcddl_files::atomic::refresh(&path, hcddl_files::json(self).as_bytes())
             .with_context(|| format!("cannot write `{}`", path.display()))
     }
 
-    /// Releases up to 0.2.0 wrote none.
+    /// Runs of releases up to 0.3.0 have none.
     #[must_use]
     pub fn read(run: &Path, node: &str) -> Option<Self> {
-        serde_json::from_slice(&std::fs::read(run.join("nodes").join(node).join(FILE)).ok()?).ok()
+        serde_json::from_slice(&std::fs::read(run.join("nodes").join(node).join(node_file::MACHINE)).ok()?)
+            .ok()
     }
 }
 
