@@ -203,3 +203,9 @@ fn prints_the_coverage_of_all_intervals() {
         );
     }
 }
+
+#[test]
+fn runs_that_nearly_tie_keep_the_interval_near_them() {
+    let interval = mean_interval(&[1.0357, 1.1014, 1.1013, 0.9998, 1.1004], &Resampling::default()).unwrap();
+    assert!((0.85..1.01).contains(&interval.low) && interval.high < 1.2, "{interval:?}");
+}

@@ -16,11 +16,21 @@ use hcddl_domain::{Stream, math};
 
 /// Runs below which the mean's interval is Student's.
 pub const STUDENT_BELOW: usize = 5;
+/// How far the mean's interval may reach, in multiples of Student's. A resample of values that nearly tie has almost no
+/// spread, and dividing by that would move an end arbitrarily far.
+const REACH_MAX: f64 = 3.0;
 
 /// The interval for the mean of independent runs that covers best; `None` below two.
 #[must_use]
 pub fn mean_interval(values: &[f64], how: &Resampling) -> Option<Interval> {
-    if values.len() < STUDENT_BELOW { student(values, how) } else { studentised(values, how) }
+    let plain = student(values, how)?;
+    if values.len() < STUDENT_BELOW {
+        return Some(plain);
+    }
+    let skewed = studentised(values, how)?;
+    let centre = mean(values);
+    let reach = REACH_MAX * (plain.high - centre);
+    Some(Interval { low: skewed.low.max(centre - reach), high: skewed.high.min(centre + reach) })
 }
 
 /// Student's t interval for the mean; `None` below two values.

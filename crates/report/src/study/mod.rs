@@ -220,6 +220,8 @@ impl Cx<'_> {
         let most = match quantity {
             Quantity::Share if !values.iter().any(|value| *value > 1.0) => 1.0,
             Quantity::Share | Quantity::Seconds | Quantity::Joules => f64::INFINITY,
+            // A loss of the user's own can be negative.
+            _ if column == "loss" && !values.iter().any(|value| *value < 0.0) => f64::INFINITY,
             _ => return Some(interval),
         };
         Some(Interval { low: interval.low.clamp(0.0, most), high: interval.high.clamp(0.0, most) })
