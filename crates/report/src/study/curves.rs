@@ -90,14 +90,14 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
         }
         let plot = Plot { title: title.clone(), panels, columns: ys.len(), keys: cx.keys(), height: 230.0 };
         let name = cx.name(&format!("curves-{}", against.file));
-        section.figure(&name, plot.draw(), caption(cx, against, &title));
+        section.figure(&name, plot.draw(), caption(against, &title));
     }
     cx.sheet(sheet.sheet());
     Some(section)
 }
 
 /// The title, and which setting ends best.
-fn caption(cx: &Cx<'_>, against: &Against, title: &str) -> String {
+fn caption(against: &Against, title: &str) -> String {
     let mut title = title.to_owned();
     title[..1].make_ascii_uppercase();
     if against.file != "time" {
@@ -105,20 +105,7 @@ fn caption(cx: &Cx<'_>, against: &Against, title: &str) -> String {
             "{title}. The same runs as above. Line: median; band: 5th to 95th percentile of the runs."
         );
     }
-    let finals = cx.settings().into_iter().filter_map(|setting| {
-        let values = sorted(cx.study.values(&cx.study.of_setting(setting), "accuracy"));
-        Some((setting, quantile(&values, 0.5)?))
-    });
-    let best = finals.max_by(|a, b| a.1.total_cmp(&b.1).then(b.0.cmp(&a.0)));
-    let title =
-        format!("{title}. Line: median; band: 5th to 95th percentile of the runs, no confidence interval");
-    best.filter(|_| cx.settings().len() > 1).map_or(format!("{title}."), |(setting, accuracy)| {
-        let accuracy = Quantity::Share.text(accuracy);
-        format!(
-            "{title}. The highest median final accuracy, {accuracy}, is reached by {}.",
-            cx.label(setting)
-        )
-    })
+    format!("{title}. Line: median; band: 5th to 95th percentile of the runs, no confidence interval.")
 }
 
 fn sample(cx: &Cx<'_>, setting: usize, x: fn(&Point) -> f64, y: fn(&Point) -> f64) -> Sampled {
