@@ -229,7 +229,8 @@ class Uplink(TypedDict, total=False):
     """Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server
     continues and merges its commits into the next push. Default: 1."""
     adopt: Union[float, None]
-    """Mixing weight of the parent's model: 1 replaces the local model and 0 ignores the parent. Default: 1."""
+    """Mixing weight of the parent's model: 1 adopts it and adds the changes since the last push, and 0
+    ignores it. Default: 1."""
 
 
 class Compression(TypedDict, total=False):

@@ -73,7 +73,7 @@ pub struct Update {
     child: u32,
     /// Version of the model that it was based on.
     base: u64,
-    /// Number of commits since the version that it was based on.
+    /// Versions since the one that it was based on: commits, and models adopted from the parent.
     staleness: u64,
     /// Number of gradient steps that produced it.
     steps: u64,
@@ -194,7 +194,7 @@ impl Server {
         self.read(|view| view.children.values().any(|child| child.alive && child.busy))
     }
 
-    /// Commits since the version that an update was based on.
+    /// Versions since the one that an update was based on: commits, and models adopted from the parent.
     fn staleness(&self, update: u64) -> PyResult<u64> {
         let found = self.read(|view| view.pending.get(&UpdateId(update)).map(|meta| view.staleness(meta)))?;
         found.ok_or_else(|| PyValueError::new_err(format!("update {update} is not pending")))

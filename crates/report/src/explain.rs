@@ -295,8 +295,11 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
         };
         let wait =
             if uplink.wait { "its clients wait for the reply" } else { "its clients continue training" };
-        let adopt = f64::from(uplink.adopt_permille) / 1000.0;
-        let _ = write!(text, "; pushes {} {when}, {wait}, adopts {adopt} of the reply", kind(uplink.send));
+        let adopt = match uplink.adopt_permille {
+            1000 => "adopts the reply and keeps unpushed changes".to_owned(),
+            permille => format!("mixes the reply in with weight {}", f64::from(permille) / 1000.0),
+        };
+        let _ = write!(text, "; pushes {} {when}, {wait}, {adopt}", kind(uplink.send));
     }
     text
 }

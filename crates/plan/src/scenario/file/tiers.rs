@@ -73,7 +73,8 @@ pub struct UplinkFile {
     /// Maximum number of pushes that the parent has not yet answered, at least 1. At the limit, the server continues
     /// and merges its commits into the next push. Default: 1.
     pub window: Option<u64>,
-    /// Mixing weight of the parent's model: 1 replaces the local model and 0 ignores the parent. Default: 1.
+    /// Mixing weight of the parent's model: 1 adopts it and adds the changes since the last push, and 0 ignores it.
+    /// Default: 1.
     pub adopt: Option<f64>,
 }
 
