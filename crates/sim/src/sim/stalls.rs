@@ -66,7 +66,8 @@ impl<R: Runner> Conductor<'_, R> {
             && self.plan.traces.is_empty());
         let next_step = match has_faults {
             true => {
-                "use a policy that tolerates missing clients (async, deadline, wait_for), or add `restart` events"
+                "use a policy that tolerates missing clients (async, deadline, wait_for), or add `restart` events; \
+                 a policy of your own must reply and set its timer again after a fault"
             }
             false => "no client is missing, so check that the policy aggregates and replies",
         };

@@ -26,5 +26,6 @@ pub(super) fn advise(written: &Written, registry: &Registry, error: UserError) -
             file.display()
         ),
     };
-    UserError { next_step, ..error }
+    // A list of the built-in names would bury the likely cause.
+    UserError { next_step, allowed: String::new(), ..error }
 }
