@@ -53,7 +53,7 @@ impl Memory {
             String::new()
         };
         [
-            ("memory, deployed".to_owned(), format!("about {deployed}, with program and data")),
+            ("memory, deployed".to_owned(), format!("about {deployed}, with data and the optimised program")),
             ("memory, simulated".to_owned(), format!("about {with}{without}{threads}")),
         ]
     }
