@@ -110,3 +110,10 @@ def test_predict_says_when_alarms_are_far_more_frequent_than_planned():
     write(x=noise() * np.where((STEPS > KNOWN) & (STEPS % DAY < 8), 30, 1))
     train("--anomalies", "")
     assert ["raise an alarm" in cli(f"predict run {name}").stderr for name in ["all.csv", "logs"]] == [True, False]
+
+
+def test_a_run_says_when_its_initial_model_has_seen_the_test_rows():
+    write(x=WAVE + noise())
+    train(FORECAST)
+    said = [cli(f"sim --from run --set model.refit={refit}").stderr for refit in ["false", "true"]]
+    assert ["scores are too good" in text for text in said] == [True, False]

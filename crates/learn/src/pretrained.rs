@@ -98,10 +98,17 @@ impl Pretrained {
         if values.is_empty() || has_mismatch && !has_matrix {
             return Err(unfit(format!(": no weights fit the model{left}")));
         }
+        let loses_scored_copy = unused(&file, tensors).iter().any(|name| name.starts_with(SCORED_PREFIX));
+        let leak = if loses_scored_copy {
+            "the initial model also trained on its held-out rows (`model.refit`), so this run's scores are too good \
+             unless its test rows are newer; "
+        } else {
+            ""
+        };
         let note = (!left.is_empty()).then(|| {
             let names: Vec<String> = values.keys().cloned().collect();
             let (count, total, loaded) = (names.len(), tensors.len(), listed("loaded", &names));
-            format!("`training.init_from` provides {count} of {total} tensors{loaded}{left}")
+            format!("{leak}`training.init_from` provides {count} of {total} tensors{loaded}{left}")
         });
         Ok(Self { values, note, ..Self::default() })
     }
