@@ -96,7 +96,7 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
     Some(section)
 }
 
-/// The title, and which setting ends best.
+/// The title, and what the line and the band show.
 fn caption(against: &Against, title: &str) -> String {
     let mut title = title.to_owned();
     title[..1].make_ascii_uppercase();
