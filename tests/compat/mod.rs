@@ -5,6 +5,7 @@ mod deployed;
 mod federation;
 mod projects;
 mod runs;
+mod services;
 mod studies;
 
 use std::fs;
@@ -12,7 +13,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The releases whose files are stored here, oldest first.
-pub const RELEASES: [&str; 4] = ["ee39709", "8a7e745", "0.2.0", "0.3.0"];
+pub const RELEASES: [&str; 5] = ["ee39709", "8a7e745", "0.2.0", "0.3.0", "0.4.0"];
+/// Tuned studies, systemd units and runs with Python components are stored from 0.4.0 on.
+const SINCE_0_4: &[&str] = RELEASES.split_at(4).1;
 
 /// Named by the archive's digest and renamed into place, so that tests in several processes can share it.
 fn unpacked(release: &str) -> PathBuf {

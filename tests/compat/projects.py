@@ -7,6 +7,7 @@ import shutil
 import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from workspace import DEPLOYED_SETTINGS, Release, StoreError, Workspace, commits, interrupt_midway, stop_midway
@@ -27,6 +28,8 @@ SCENARIOS = {
     "dataset: {name: documents, train: notes.txt, length: 8}\n"
     "training: {rounds: 30, batch_size: 2, local: {steps: 2}, optimizer: {name: adamw, learning_rate: 0.02}}",
     "forecast": LOG + "validation: 0.2, forecast: temp, horizon: 10min}\nmodel: forecaster(4)",
+    "adapting": LOG + "validation: 0.2, forecast: temp, horizon: 10min, adapt: true}\n"
+    "model: {name: forecaster, refit: true}",
     "detector": LOG + "validation: 0.2, anomalies: true}\nmodel: mahalanobis",
 }
 SCENARIOS["quantised"] = SCENARIOS["adapters"].replace("lora:", "quantise: 4, lora:")
@@ -38,6 +41,15 @@ dataset: {name: digits, limit_train: 300, limit_test: 100}
 training: {rounds: 40, target_accuracy: 0.7}
 tiers: {global: {policy: fedavg}}
 network: {lan: {bandwidth: 1Mbps, latency: 20ms}}
+"""
+WITH_PYTHON = """python: components.py
+topology: {name: tree, fanout: [2, 2]}
+data: {name: blobs, classes: 3, features: 4, samples: 120, test_samples: 60, spread: 1.0}
+model: softmax
+training: {rounds: 100, batch_size: 8, local: {steps: 2}}
+tiers: {global: {policy: buffered, aggregator: with_momentum}, local: {policy: buffered, aggregator: with_momentum}}
+network: {lan: {latency: "lognormal(2ms, 0.5)"}, wan: {latency: 5ms}}
+evaluation: {every: 25}
 """
 WORDS = ["?", "the", "end", "cat", "dog", "sees", "a", "bird"]
 
@@ -101,7 +113,8 @@ def write_inputs(name: str) -> None:
         return
     if SCENARIOS[name].startswith(LOG):
         write(FOLDER / "room.csv", room(900))
-        write(FOLDER / "new.csv", room(40))
+        # A forecast adapts only after some of its predictions have come due.
+        write(FOLDER / "new.csv", room(400 if name == "adapting" else 40))
         return
     write(FOLDER / "new.csv", pets(9))
     for i, site in enumerate(["clinics/east", "clinics/west"] if "sites:" in SCENARIOS[name] else ["."]):
@@ -149,6 +162,21 @@ def store_projects(release: Release) -> None:
                 store_deployment(space, "local")
             if name == "forecast":
                 store_deployment(space, "push")
+
+
+def store_python(release: Release) -> None:
+    if release.python is None or (release.out / "python").exists():
+        return
+    with project(replace(release, program=release.python), "python") as space:
+        write(FOLDER / "scenario.yml", WITH_PYTHON)
+        shutil.copy(Path(__file__).with_name("components.py"), FOLDER)
+        args = ["sim", "scenario.yml", "--threads", "1", "--quiet", "--no-timeline", "--out"]
+        space.run(*args, "whole")
+        interrupt_midway(space, [*args, "run"], commits(FOLDER / "whole/summary.json"))
+        shutil.rmtree(FOLDER / "__pycache__", ignore_errors=True)
+        for record in FOLDER.glob("*/repeat.json"):
+            interpreter = json.loads(record.read_text())["command"][0]
+            record.write_text(record.read_text().replace(interpreter, "/nonexistent/bin/python"))
 
 
 def store_search(release: Release) -> None:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Stores the files that the program of a release writes, for the compatibility tests.
 
-    python3 tests/compat/store.py target/release/hcddl 0.2.0 --source .
+    python3 tests/compat/store.py target/release/hcddl 0.4.0 --python venv/bin/hcddl --source .
 
 Then add the name to RELEASES in mod.rs. Runs are really interrupted, so no two calls write the same bytes.
 Files that are stored already are kept. The TLS keys and tokens among the files protect nothing.
@@ -14,14 +14,17 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from federation import store_federation
-from projects import store_projects, store_search
+from projects import store_projects, store_python, store_search
+from services import store_services
 from workspace import ATTEMPTS, DEPLOYED_SETTINGS, Release, StoreError, commits, interrupt_midway, stop_midway
 
 HERE = Path(__file__).resolve().parent
-DEPLOYED_SCENARIOS = ("sync", "async_tree", "async_under_sync")
+DEPLOYED_SCENARIOS = ("sync", "async_tree", "async_stale_tree", "async_under_sync")
 
 
 def store_simulations(release: Release) -> None:
@@ -60,16 +63,16 @@ def store_deployments(release: Release) -> None:
                 space.keep("run/summary.json", resumed / "summary.json")
 
 
-def store_study(release: Release) -> None:
-    if (release.out / "study").exists():
+def store_study(release: Release, study: str = "study") -> None:
+    if (release.out / study).exists():
         return
-    with release.workspace(HERE / "study.yml") as space:
+    with release.workspace(HERE / f"{study}.yml") as space:
 
         def runs_done(name: str) -> int:
             path = space.folder / name / "finished.jsonl"
             return path.read_bytes().count(b"\n") if path.is_file() else 0
 
-        args = ["study", "study.yml", "--threads", "1", "--quiet", "--out"]
+        args = ["study", f"{study}.yml", "--threads", "1", "--quiet", "--out"]
         space.run(*args, "whole")
         for _ in range(ATTEMPTS):
             shutil.rmtree(space.folder / "half", ignore_errors=True)
@@ -78,8 +81,8 @@ def store_study(release: Release) -> None:
                 break
         else:
             raise StoreError("could not interrupt the study midway; give its scenario more rounds")
-        for name in ("study.yml", "whole", "half"):
-            space.keep(name, release.out / "study" / name)
+        for name in (f"{study}.yml", "whole", "half"):
+            space.keep(name, release.out / study / name)
 
 
 def store_tokens(release: Release) -> None:
@@ -96,15 +99,18 @@ def store_device_table(release: Release) -> None:
             space.keep("device.json", release.out / "device.json")
 
 
-PARTS = {
+PARTS: dict[str, Callable[[Release], None]] = {
     "sim": store_simulations,
     "study": store_study,
+    "tuned": partial(store_study, study="tuned"),
     "tokens": store_tokens,
     "deployed": store_deployments,
     "device": store_device_table,
     "projects": store_projects,
     "tune": store_search,
     "federation": store_federation,
+    "python": store_python,
+    "services": store_services,
 }
 
 
@@ -123,6 +129,7 @@ def main() -> None:
     parser.add_argument("program", type=Path, help="the release's hcddl")
     parser.add_argument("release", help="its version or commit")
     parser.add_argument("--source", type=Path, help="its source tree: also store its public names and examples")
+    parser.add_argument("--python", type=Path, help="the hcddl of its Python package: also store a run with Python")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=list(PARTS), help="store only these parts")
     parser.add_argument("--scenarios", nargs="+", type=Path, default=[HERE / "scenarios"], help="files or folders")
     parser.add_argument("--deploy", nargs="+", default=DEPLOYED_SCENARIOS, help="names of the scenarios to deploy")
@@ -132,7 +139,8 @@ def main() -> None:
     archive = args.out or HERE / f"releases/{args.release}.tar.gz"
     try:
         with tempfile.TemporaryDirectory() as folder:
-            release = Release(args.program.resolve(), scenarios, list(args.deploy), Path(folder))
+            python = args.python and args.python.resolve()
+            release = Release(args.program.resolve(), scenarios, list(args.deploy), Path(folder), python)
             if archive.exists():
                 shutil.unpack_archive(archive, folder, filter="data")
             for part in args.only:

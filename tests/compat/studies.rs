@@ -1,7 +1,7 @@
 //! Studies of earlier releases continue with the defaults that they began with.
 
 use super::runs::{assert_mentions, edit, samples};
-use super::{RELEASES, Restored};
+use super::{RELEASES, Restored, SINCE_0_4};
 use std::fs;
 
 const CONTINUE: [&str; 6] = ["study", "run/study.yml", "--threads", "1", "--out", "run/half"];
@@ -25,6 +25,26 @@ fn a_half_finished_study_ends_as_it_would_have() {
         assert_eq!(digests("half"), digests("whole"), "{release}");
         study.succeeds(&["study", "merge", "run/half", "--out", "run/merged"]);
         assert_eq!(study.json("merged/provenance.json"), study.json("half/provenance.json"));
+    }
+}
+
+#[test]
+fn a_tuned_study_keeps_its_levels_and_ends_as_it_would_have() {
+    for release in SINCE_0_4 {
+        let study = Restored::new(release, "tuned");
+        let read = |path: &str| fs::read_to_string(study.dir.join(path)).unwrap();
+        let tuning = read("half/tuning/finished.jsonl");
+        assert_mentions(&study.succeeds(&["study", "run/tuned.yml", "--out", "run/half"]), &["continued"]);
+        assert_eq!(read("half/tuning/finished.jsonl"), tuning, "{release}: the tuning ran again");
+        let results = |name: &str| -> Vec<String> {
+            let columns = ["trace_digest", "weight_digest", "time_to_target_s"];
+            hcddl::files::columns::read(&read(&format!("{name}/runs.csv")), columns)
+                .map(|row| row.join(" "))
+                .collect()
+        };
+        assert_eq!(results("half").len(), 6);
+        assert_eq!(results("half"), results("whole"), "{release}");
+        study.succeeds(&["report", "run/half"]);
     }
 }
 

@@ -38,13 +38,14 @@ class Workspace:
 
     program: Path
     folder: Path
+    search_path: str = "/usr/bin:/bin"
 
     def start(self, *args: str) -> "subprocess.Popen[str]":
         return subprocess.Popen(
             ["hcddl", *args],
             executable=self.program,
             cwd=self.folder,
-            env={"PATH": "/usr/bin:/bin", "HOME": str(self.folder), **MODEL_CACHES},
+            env={"PATH": self.search_path, "HOME": str(self.folder), **MODEL_CACHES},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -96,6 +97,8 @@ class Release:
     scenarios: list[Path]
     deployed: list[str]
     out: Path
+    # The `hcddl` command of its Python package.
+    python: Path | None = None
 
     @contextmanager
     def workspace(self, *inputs: Path) -> Iterator[Workspace]:
