@@ -62,6 +62,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "options",
             "protection",
             "disclosure",
+            "limits",
             "augment",
             "dataset",
             "partition",

@@ -166,11 +166,8 @@ impl Session<'_> {
     }
 
     /// The dataset with the preprocessing that a pretrained model brings.
-    pub fn dataset(&self) -> Result<hcddl_domain::Choice, UserError> {
-        self.plan
-            .learning
-            .dataset()
-            .map_err(|mut error| self.option_error(&std::mem::take(&mut error.key), error))
+    pub fn dataset(&self) -> Result<hcddl_learn::data::Request, UserError> {
+        self.plan.dataset().map_err(|mut error| self.option_error(&std::mem::take(&mut error.key), error))
     }
 
     /// Reads the data and builds the model; what is unlikely about them is said.

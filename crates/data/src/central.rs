@@ -4,9 +4,9 @@
 use super::augment::Pipeline;
 use super::dataset::account::Unit;
 use super::dataset::look::counts;
-use super::dataset::table::ModelNeeds;
 use super::dataset::{
-    Average, BuildData, DataContext, DataOptions, DataSet, Features, Order, Samples, of_set,
+    Abilities, Average, DataContext, DataOptions, DataSet, Features, Order, Request, Samples, declaration,
+    of_set,
 };
 use super::options::{common, taken};
 use super::partition::{PartitionOptions, Partitioner, independent};
@@ -88,33 +88,42 @@ pub fn data_set(
     context: &DataContext,
     tables: &dyn Tables,
 ) -> Result<(DataSet, Pipeline), OptionError> {
-    let (build, choice, options) = reader_of(choice, tables)?;
-    let mut data = build(&choice, tables, context)
-        .map_err(|error| of_set(&choice.name, error.or_options(&common::<DataSet>())))?;
+    read(&Request::new(choice), context, tables)
+}
+
+/// As [`data_set`], for a whole request.
+#[doc(hidden)]
+pub fn read(
+    request: &Request,
+    context: &DataContext,
+    tables: &dyn Tables,
+) -> Result<(DataSet, Pipeline), OptionError> {
+    let (own, options) = split_options(request, tables)?;
+    let mut data = declaration::read(&own, context, tables)
+        .map_err(|error| of_set(&own.choice.name, error.or_options(&common::<DataSet>())))?;
     apply_options(&options, &mut data, context.seed)?;
     let augment = Pipeline::new(&options.augment, tables, &data.shape)?;
     Ok((data, augment))
 }
 
-/// The reader of a dataset, its own options, and those that every dataset has.
-pub(crate) fn reader_of(
-    data: &Choice,
+/// The request with only the dataset's own options, and those that every dataset has.
+pub(crate) fn split_options(
+    request: &Request,
     tables: &dyn Tables,
-) -> Result<(BuildData, Choice, DataOptions), OptionError> {
-    let (build, mut choice, options): (_, _, DataOptions) = taken::<DataSet, _>(data, tables)?;
-    let protection = Protection::of(data);
-    if protection.is_some() && super::dataset::table::log::has_windows(data) {
+) -> Result<(Request, DataOptions), OptionError> {
+    let (_, choice, options): (_, _, DataOptions) = taken::<DataSet, _>(&request.choice, tables)?;
+    if let Some(protection) = request.protection {
+        check_protection(protection, &request.choice)?;
+    }
+    Ok((Request { choice, ..request.clone() }, DataOptions { protection: request.protection, ..options }))
+}
+
+fn check_protection(protection: Protection, data: &Choice) -> Result<(), OptionError> {
+    let abilities = Abilities::of(data);
+    if abilities.has_windows {
         return Err(super::protection::overlapping_windows());
     }
-    protection.map_or(Ok(()), |protection| protection.check(data))?;
-    if !["table", "documents"].contains(&choice.name.as_str()) {
-        ModelNeeds::take(&mut choice);
-    }
-    // Only these hold out test samples themselves.
-    if !["table", "folders", "documents"].contains(&choice.name.as_str()) {
-        Protection::take(&mut choice);
-    }
-    Ok((build, choice, DataOptions { protection, ..options }))
+    protection.check(data, abilities.has_columns && abilities.missing_schema.is_some())
 }
 
 /// Checks a dataset as it was read, and applies the limits and the validation split.

@@ -9,6 +9,8 @@ pub mod central;
 pub mod dataset;
 #[doc(hidden)]
 pub mod disclosure;
+#[doc(hidden)]
+pub mod limits;
 pub mod memory;
 #[doc(hidden)]
 pub mod options;

@@ -4,7 +4,8 @@ use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The internal option of a dataset that holds its [`Protection`]. It travels to the sites with the other options.
+/// The internal option in which a plan's dataset holds its [`Protection`]. The released `LearningPlan` cannot gain a field, and a
+/// program that builds an engine from one must still get private splits. Readers get it from their `Request`.
 const OPTION: &str = "privacy protects";
 
 /// Public and generated datasets. Their shards stand in for the devices' data, so no record is private before the partition.
@@ -63,10 +64,10 @@ impl Protection {
     }
 
     /// Refuses the options of a dataset under which one record would affect others.
-    pub(crate) fn check(self, data: &Choice) -> Result<(), OptionError> {
+    pub(crate) fn check(self, data: &Choice, derives_schema: bool) -> Result<(), OptionError> {
         let option = |key: &str| data.options.get(key).unwrap_or(&Value::Null);
         let statistic = match data.name.as_str() {
-            "table" if option("schema").is_null() => Some((
+            _ if derives_schema => Some((
                 "",
                 "the table's scaling and categories",
                 "write `schema` from public knowledge of the data",

@@ -2,51 +2,53 @@
 
 use super::files::Source;
 use super::model::misfit;
-use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::{Choice, OptionError};
-use hcddl_learn::data::documents;
-use hcddl_learn::data::table::ModelNeeds;
+use hcddl_learn::data::{Abilities, Request, documents};
 use hcddl_pretrained::{Config, Family};
 use serde_json::{Value, json};
 
-pub(super) fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionError> {
+pub(super) fn dataset(model: &Choice, mut request: Request) -> Result<Request, OptionError> {
+    let data = &request.choice;
     let source = Source::find(model, &mut |_, _, _| {}).map_err(|error| error.below("model"))?;
-    let (config, is_text) = (&source.config, data.name == documents::NAME);
+    let (config, is_text) = (&source.config, Abilities::of(data).is_tokenised);
     if is_text == config.image().is_some() {
         return Err(misfit(config, &format!("the dataset `{}`", data.name)).below("model"));
     }
-    let mut data = with_defaults(config, data);
+    request.choice = with_defaults(config, data, request.needs.behaviour);
     if is_text {
         let (length, limit) =
-            (data.options.get("length").and_then(Value::as_u64).unwrap_or(0), config.positions());
+            (request.choice.options.get("length").and_then(Value::as_u64).unwrap_or(0), config.positions());
         OptionError::check(
             length <= limit as u64,
             "data.length",
             length,
             &format!("2 to {limit} tokens for this model"),
         )?;
-        let text_model = source.text_model().map_err(|error| error.below("model.from"))?;
-        data.options.insert(documents::TEXT_MODEL.to_owned(), json!(text_model));
+        request.text_model = Some(source.text_model().map_err(|error| error.below("model.from"))?);
     }
-    Ok(data)
+    Ok(request)
 }
 
 /// Fills in the options that the scenario leaves out.
-pub(super) fn with_defaults(config: &Config, data: &Choice) -> Choice {
+pub(super) fn with_defaults(config: &Config, data: &Choice, behaviour: Behaviour) -> Choice {
     let mut defaults: Vec<(&str, Value)> = Vec::new();
-    match (config.image(), data.name.as_str()) {
-        (Some(image), "folders" | "cinic10" | "cifar10" | "cifar100") => {
+    let abilities = Abilities::of(data);
+    match config.image() {
+        Some(image)
+            if abilities.has_image_folders || ["cinic10", "cifar10", "cifar100"].contains(&&*data.name) =>
+        {
             defaults.push(("normalise", json!([image.mean, image.deviation])));
-            if data.name == "folders" {
+            if abilities.has_image_folders {
                 defaults.push(("resize", json!([image.size[2], image.size[1]])));
                 defaults.extend(config.fixed_size().is_none().then(|| ("centre_crop", json!(image.crop))));
             }
         }
-        (None, documents::NAME) => {
+        None if abilities.is_tokenised => {
             // A classifier truncates new text as it did in training, so its length is recorded.
             let is_labelled =
                 config.family() == Family::Bert || data.options.get("label").is_some_and(Value::is_string);
-            let length = match ModelNeeds::take(&mut data.clone()).behaviour.has(Legacy::ChatsCutIntoRows) {
+            let length = match behaviour.has(Legacy::ChatsCutIntoRows) {
                 true => Some(documents::LENGTH),
                 false => is_labelled.then_some(documents::RECORD_LENGTH),
             };

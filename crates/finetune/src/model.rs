@@ -2,6 +2,7 @@
 
 use super::files::Source;
 use super::{classifier, compute, dataset, refusal};
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError};
 use hcddl_learn::data::documents::Encoder;
@@ -113,13 +114,13 @@ impl PretrainedModel for FineTuned {
         weights
     }
 
-    fn recorded(&self, data: &Choice) -> (Choice, Choice) {
+    fn recorded(&self, data: &Choice, behaviour: Behaviour) -> (Choice, Choice) {
         let mut model = self.source.pinned();
         if self.trains_head() && self.shape.sequence {
             let pooling = if self.model.pooling() == Pooling::Mean { "mean" } else { "model" };
             model.options.insert("pooling".to_owned(), pooling.into());
         }
-        (model, dataset::with_defaults(&self.source.config, data))
+        (model, dataset::with_defaults(&self.source.config, data, behaviour))
     }
 
     fn encoder(&self) -> Result<Encoder, OptionError> {

@@ -3,6 +3,7 @@
 use crate::data::DataSet;
 use crate::data::raw::Signature;
 use crate::model::Network;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError, Tables};
 use safetensors::SafeTensors;
 use serde::{Deserialize, Serialize};
@@ -29,10 +30,11 @@ impl Description {
         network: &Network,
         model: &Choice,
         dataset: &Choice,
+        behaviour: Behaviour,
         data: &DataSet,
         tables: &dyn Tables,
     ) -> Option<Self> {
-        let recorded = network.pretrained().map(|pretrained| pretrained.recorded(dataset));
+        let recorded = network.pretrained().map(|pretrained| pretrained.recorded(dataset, behaviour));
         let (model, dataset) =
             recorded.as_ref().map_or((model, dataset), |(model, dataset)| (model, dataset));
         let (row, mut model) = tables.of::<Network>().resolve(model).ok()?;
@@ -45,7 +47,7 @@ impl Description {
         }
         let adapts = data.table_schema().is_some_and(|schema| schema.adapts());
         let format = if adapts { FORMAT } else { FORMAT_WITHOUT_ADAPTATION };
-        Some(Self { format, model, signature: Signature::of(data, dataset)? })
+        Some(Self { format, model, signature: Signature::of(data, dataset, behaviour)? })
     }
 }
 

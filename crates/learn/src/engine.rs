@@ -39,9 +39,12 @@ use super::split::Holdings;
 use super::tables::LearnError;
 use super::team::Sharing;
 use super::{Cost, EvalPart, GoOn, Learner, Operations, Split, optimizer};
+use crate::data::RunStart;
 use crate::plan::LearningPlan;
 use crate::privacy::Noise;
-use hcddl_data::{DataSource, Partitioned};
+use crate::split::Sources;
+use hcddl_data::DataSource;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::operation::{Kind, Operation};
 use hcddl_domain::work::{Train, Trained};
 use hcddl_domain::{NodeId, OptionError, Seeds, Tables};
@@ -146,10 +149,23 @@ impl Engine {
         tables: &dyn Tables,
         shards: &[Option<u32>],
     ) -> Result<Self, LearnError> {
+        Self::new_of_run(plan, &RunStart::default(), seeds, tables, shards)
+    }
+
+    /// As [`Engine::new`], for a run that may have begun earlier.
+    #[doc(hidden)]
+    pub fn new_of_run(
+        plan: &LearningPlan,
+        start: &RunStart,
+        seeds: Seeds,
+        tables: &dyn Tables,
+        shards: &[Option<u32>],
+    ) -> Result<Self, LearnError> {
         if plan.batch == 0 {
             return Err(LearnError::at("batch", OptionError::new("", "the batch size is 0", "1 or more")));
         }
-        Self::of(Holdings::new(plan, seeds.data, tables)?, plan, seeds, tables, shards)
+        let holdings = Holdings::of_run(plan, start, seeds.data, tables)?;
+        Self::of_run(holdings.into(), plan, start.behaviour, seeds, tables, shards)
     }
 
     /// As [`Engine::new`], with the data at hand.
@@ -163,9 +179,7 @@ impl Engine {
         tables: &dyn Tables,
         shards: &[Option<u32>],
     ) -> Result<Self, LearnError> {
-        let Holdings { data, augment, shards: split, held, sizes } = holdings;
-        let (data, sources) = Partitioned { data, shards: split, held, sizes }.into_sources();
-        Self::from_sources(data, sources, augment, plan, seeds, tables, shards)
+        Self::of_run(holdings.into(), plan, Behaviour::default(), seeds, tables, shards)
     }
 
     /// An engine over one source per shard, wherever each stores its samples. `data` has the schema of the sources, and the
@@ -182,15 +196,28 @@ impl Engine {
         tables: &dyn Tables,
         shards: &[Option<u32>],
     ) -> Result<Self, LearnError> {
+        Self::of_run(Sources { data, sources, augment }, plan, Behaviour::default(), seeds, tables, shards)
+    }
+
+    /// As [`Engine::from_sources`], for a run that may have begun under an earlier release.
+    #[doc(hidden)]
+    pub fn of_run(
+        Sources { data, sources, augment }: Sources,
+        plan: &LearningPlan,
+        behaviour: Behaviour,
+        seeds: Seeds,
+        tables: &dyn Tables,
+        shards: &[Option<u32>],
+    ) -> Result<Self, LearnError> {
         if let Some(shard) = sources.iter().position(|source| source.schema().shape != data.shape) {
             let message = format!("the samples of shard {shard} have another shape than the dataset");
             return Err(LearnError::at("data", OptionError::new("", message, "one shape for all shards")));
         }
-        let record = Record::of(plan);
+        let record = Record::of(plan, behaviour);
         let (written, dataset) = plan.completed(record.as_ref());
         let model =
             mlp::for_table(&written, data.table_schema()).map_err(|error| LearnError::at("model", error))?;
-        let plan = &LearningPlan { model, data: dataset, ..plan.clone() };
+        let plan = &LearningPlan { model, ..plan.clone() };
         let model = tables.of::<Network>().resolve(&plan.model);
         let network = model.and_then(|(row, choice)| (row.build)(&choice, tables, &data.shape));
         let mut network = network.map_err(|error| LearnError::at("model", error))?;
@@ -202,7 +229,7 @@ impl Engine {
         }
         network.class_weights =
             data.table_schema().map(|schema| schema.class_weights().to_vec()).unwrap_or_default();
-        let description = Description::of(&network, &written, &plan.data, &data, tables);
+        let description = Description::of(&network, &written, &dataset.choice, behaviour, &data, tables);
         let is_undescribed = plan
             .init_from
             .as_deref()

@@ -48,7 +48,7 @@ use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};
 pub use hcddl_data::{DataSource, Look, augment, batch, dataset as data, memory, partition};
 #[doc(hidden)]
-pub use hcddl_data::{disclosure, protection, sites};
+pub use hcddl_data::{disclosure, limits, protection, sites};
 use hcddl_domain::NodeId;
 pub use hcddl_domain::operation::Operations;
 pub use hcddl_domain::work::{Cost, Train, Trained};

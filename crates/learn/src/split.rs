@@ -1,15 +1,18 @@
 //! Loads and partitions the data of a [`LearningPlan`].
 
 use super::augment::Pipeline;
-use super::data::{DataContext, DataSet};
+use super::data::{Abilities, DataContext, DataSet, Request, RunStart};
 use super::plan::LearningPlan;
 use super::tables::LearnError;
-use hcddl_data::Partitioned;
+#[doc(hidden)]
+pub use hcddl_data::central::read;
 pub use hcddl_data::central::{DATA_OPTIONS, PARTITION_OPTIONS, data_set, pipeline};
 use hcddl_data::central::{Partitioning, partition};
 use hcddl_data::sites::{SiteReader, Sites, pool};
+use hcddl_data::{DataSource, Partitioned};
 use hcddl_domain::{OptionError, Tables};
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 /// A data set and who holds which of its training samples.
 #[derive(Debug)]
@@ -33,11 +36,23 @@ impl Holdings {
     /// [`LearnError`] with the key concerned: unknown names, options out of bounds, missing or damaged files,
     /// too few samples.
     pub fn new(plan: &LearningPlan, data_seed: u64, tables: &dyn Tables) -> Result<Self, LearnError> {
+        Self::of_run(plan, &RunStart::default(), data_seed, tables)
+    }
+
+    /// As [`Holdings::new`], for a run that may have begun earlier.
+    #[doc(hidden)]
+    pub fn of_run(
+        plan: &LearningPlan,
+        start: &RunStart,
+        data_seed: u64,
+        tables: &dyn Tables,
+    ) -> Result<Self, LearnError> {
+        let request = plan.dataset(start).map_err(keyed)?;
         if let Some(sites) = &plan.sites {
-            return Self::of_sites(sites, plan, data_seed, tables);
+            return Self::of_sites(sites, plan, &request, data_seed, tables);
         }
         let context = DataContext { data_dir: plan.data_dir.clone(), seed: data_seed };
-        let (data, augment) = data_set(&with_one_test_split(plan)?, &context, tables)
+        let (data, augment) = read(&with_one_test_split(plan, request), &context, tables)
             .map_err(|error| LearnError::at("data", error))?;
         if plan.shard_limit == Some(0) {
             return Err(LearnError::at("shard_limit", OptionError::new("", "shard_limit is 0", "1 or more")));
@@ -57,15 +72,30 @@ impl Holdings {
     fn of_sites(
         sites: &Sites,
         plan: &LearningPlan,
+        request: &Request,
         seed: u64,
         tables: &dyn Tables,
     ) -> Result<Self, LearnError> {
         let in_data = |error| LearnError::at("data", error);
-        let reader = SiteReader::new(&plan.dataset().map_err(keyed)?, seed, plan.shard_limit, tables)
-            .map_err(in_data)?;
+        let reader = SiteReader::new(request, seed, plan.shard_limit, tables).map_err(in_data)?;
         let Partitioned { data, shards, held, sizes } = pool(sites, &reader).map_err(keyed)?;
         let augment = pipeline(&plan.data, &data.shape, tables).map_err(in_data)?;
         Ok(Self { data, augment, shards, held, sizes })
+    }
+}
+
+/// The samples that an engine trains on, with one source per shard.
+#[doc(hidden)]
+pub struct Sources {
+    pub data: Arc<DataSet>,
+    pub sources: Vec<DataSource>,
+    pub augment: Pipeline,
+}
+
+impl From<Holdings> for Sources {
+    fn from(Holdings { data, augment, shards, held, sizes }: Holdings) -> Self {
+        let (data, sources) = Partitioned { data, shards, held, sizes }.into_sources();
+        Self { data, sources, augment }
     }
 }
 
@@ -74,16 +104,16 @@ fn keyed(mut error: OptionError) -> LearnError {
 }
 
 /// Tables and documents hold out no rows by default if the partition does, since they would never be used.
-fn with_one_test_split(plan: &LearningPlan) -> Result<hcddl_domain::Choice, LearnError> {
+fn with_one_test_split(plan: &LearningPlan, mut request: Request) -> Request {
     let is_set = |choice: &hcddl_domain::Choice, key: &str| {
         choice.options.get(key).is_some_and(|value| !value.is_null())
     };
-    let mut data = plan.dataset().map_err(keyed)?;
-    let has_own = ["test", "test_rows", "test_fraction"].iter().any(|key| is_set(&data, key));
-    if matches!(&*data.name, "table" | "documents") && is_set(&plan.partition, "test_share") && !has_own {
+    let data = &mut request.choice;
+    let has_own = ["test", "test_rows", "test_fraction"].iter().any(|key| is_set(data, key));
+    if Abilities::of(data).splits_records && is_set(&plan.partition, "test_share") && !has_own {
         data.options.insert("test_fraction".to_owned(), 0.into());
     }
-    Ok(data)
+    request
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use crate::registry::Registry;
 use hcddl_domain::work::UpdateKind;
 use hcddl_domain::{NodeId, OptionError};
 use hcddl_learn::Learner;
-use hcddl_learn::data::documents;
 use hcddl_protocol::policy::local::Vectors;
 
 /// What a simulated node costs without tensors, with its connections and events (`cargo bench --bench table -- 131,072`), and what its
@@ -254,6 +253,6 @@ fn ensure(bytes: u64, what: &str, learner: &dyn Learner) -> Result<(), OptionErr
 }
 
 fn tokenizer_bytes(plan: &Plan) -> Option<u64> {
-    let data = (plan.learning.data.name == documents::NAME).then(|| plan.learning.dataset())?.ok()?;
-    Some(TOKENIZER_FACTOR * data.options.get(documents::TEXT_MODEL)?["tokenizer"].as_str()?.len() as u64)
+    let data = plan.data_abilities().is_tokenised.then(|| plan.dataset())?.ok()?;
+    Some(TOKENIZER_FACTOR * data.text_model?.tokenizer.len() as u64)
 }

@@ -34,7 +34,7 @@ pub fn of_run<'a>(dir: &Path, overrides: &Overrides, cx: &'a Context<'a>) -> Res
     let mut written = written(&base, overrides, cx)?;
     let (mut plan, _) = defaults.resolve(&mut written, cx.registry)?;
     if !overrides.sets.iter().any(|set| set.starts_with("data") || set.starts_with("sites")) {
-        provenance.fix_rows(&mut plan.learning.data);
+        provenance.fix_rows(&mut plan);
     }
     Session { plan, written, provenance, surveyed: OnceLock::new(), cx }
         .with_recorded_sites(dir, overrides.data_dir.as_deref())

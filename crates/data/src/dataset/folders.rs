@@ -1,12 +1,13 @@
 //! Pictures in folders by class: `train/CLASS/PICTURE`, `test/CLASS/PICTURE` and perhaps `valid/CLASS/PICTURE`.
 
+mod at_sites;
 mod listing;
 
+use super::declaration::{Declaration, lacks};
 use super::files::{file_error, find_folder, given, wrong};
 use super::images::{CROPS, WHITE, files_at, is_image, read_image};
-use super::{BuildData, DataSet, Normalise, Samples, shuffled};
+use super::{Abilities, BuildData, DataContext, DataSet, Normalise, Request, Samples, shuffled};
 use crate::dataset::account::{Account, Reason, Unit};
-use crate::protection::Protection;
 use crate::shape::DataShape;
 use hcddl_domain::{OptionError, Row, both, options};
 use listing::{Listing, Split};
@@ -18,21 +19,29 @@ use std::path::{Path, PathBuf};
 const ORDER_SEED: u64 = 0;
 
 /// Any such folder.
-pub fn row() -> Row<BuildData> {
-    Row {
+pub(super) static DECLARATION: Declaration = Declaration {
+    row: Row {
         name: "folders",
         summary: "your own images (PNG, JPEG) in train, test and optionally valid, with one folder per class",
         example: "{name: folders, directory: pictures, resize: null, grey: false, normalise: unit}",
         positional: &["directory"],
         options: both::<Given, Options>,
-        build: |choice, _, context| {
-            let mut choice = choice.clone();
-            let isolates_images = Protection::take(&mut choice).is_some_and(Protection::isolates_units);
-            let (Given { directory }, options) = choice.two()?;
-            let options = Options { isolates_images, ..options };
-            load(&given("directory", &directory, context)?, &options, context.seed)
-        },
-    }
+        build: |choice, _, context| read(&Request::new(choice), context),
+    },
+    abilities: |data| Abilities {
+        has_image_folders: true,
+        takes_names_from_files: true,
+        missing_schema: lacks(data, "classes").then_some("classes"),
+        ..Abilities::default()
+    },
+    read,
+    at_sites: |request| Ok(Box::new(at_sites::ImageSites(request.clone()))),
+};
+
+fn read(request: &Request, context: &DataContext) -> Result<DataSet, OptionError> {
+    let (Given { directory }, options) = request.choice.two()?;
+    let options = Options { isolates_images: request.isolates_units(), ..options };
+    load(&given("directory", &directory, context)?, &options, context.seed)
 }
 
 /// Darlow, Crowley, Antoniou and Storkey, CINIC-10 is not ImageNet or CIFAR-10, 2018.

@@ -2,11 +2,15 @@
 
 pub(crate) mod account;
 #[doc(hidden)]
+pub mod at_sites;
+#[doc(hidden)]
 pub mod blank;
 mod blobs;
 mod cifar;
 mod conllu;
 mod csv;
+#[doc(hidden)]
+pub mod declaration;
 mod digits;
 #[doc(hidden)]
 pub mod documents;
@@ -28,6 +32,7 @@ mod overview;
 pub mod raw;
 #[doc(hidden)]
 pub mod readers;
+mod request;
 pub(crate) mod resize;
 mod samples;
 mod sources;
@@ -39,9 +44,13 @@ pub(crate) mod unit;
 
 #[doc(hidden)]
 pub use account::Account;
+#[doc(hidden)]
+pub use declaration::Abilities;
 pub(crate) use files::of_set;
 pub use normalise::{Normalise, Scale};
 pub use overview::{Overview, Places};
+#[doc(hidden)]
+pub use request::{ModelNeeds, Request, RunStart};
 #[doc(hidden)]
 pub use samples::windows::{Forecast, Windows};
 pub use samples::{Features, Labels, Owners, Samples};
@@ -113,14 +122,14 @@ pub fn table() -> Table<BuildData> {
         resizable!(leaf::row()),
         text::tinyshakespeare(),
         text::row(),
-        documents::row(),
+        documents::DECLARATION.row,
         csv::occupancy(),
         csv::susy(),
-        table::row(),
+        table::DECLARATION.row,
         csv::row(),
         resizable!(npz::row()),
         folders::cinic10(),
-        folders::row(),
+        folders::DECLARATION.row,
         lidar::row(),
         synthetic::row(),
         blobs::row(),

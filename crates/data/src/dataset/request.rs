@@ -1,39 +1,58 @@
-//! What a table's reader must know of the rest of the scenario: the model, and the model file that training starts from.
+//! What a run asks of its dataset, besides the options that the user wrote.
 
-use crate::dataset::table::read::snapshot::Snapshot;
-use crate::dataset::table::schema::{TableSchema, is_default};
+use super::documents::TextModel;
+use super::table::{Snapshot, TableSchema};
+use crate::protection::Protection;
 use hcddl_domain::Choice;
 use hcddl_domain::behaviour::Behaviour;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-/// It travels to the sites with the dataset's other options.
-const OPTION: &str = "needs of the model";
+/// Everything that decides how files become samples. A controller sends it to the sites.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Request {
+    /// The dataset and its options.
+    pub choice: Choice,
+    pub protection: Option<Protection>,
+    pub needs: ModelNeeds,
+    /// It holds contents and no paths, so that a site can be asked about its text before the model is pushed to it.
+    pub text_model: Option<TextModel>,
+}
 
+impl Request {
+    /// The request of a run that is new, and whose model needs nothing of the dataset.
+    #[must_use]
+    pub fn new(choice: &Choice) -> Self {
+        let mut choice = choice.clone();
+        let protection = Protection::take(&mut choice);
+        Self { choice, protection, ..Self::default() }
+    }
+
+    /// Whether each record, group or owner must be read and placed without regard to the others.
+    #[must_use]
+    pub fn isolates_units(&self) -> bool {
+        self.protection.is_some_and(Protection::isolates_units)
+    }
+}
+
+/// What a reader must know of the rest of the scenario: the model, and the model file that training starts from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ModelNeeds {
-    #[serde(rename = "is_former")]
     pub behaviour: Behaviour,
     pub has_embeddings: bool,
     /// The schema of `training.init_from`.
     pub inherited: Option<TableSchema>,
     /// The model reads the window of a log as one row.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub is_dense: bool,
     /// A copy of the model trains on all rows of a log.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub refits: bool,
     /// The rows that a run began with, for each site.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub snapshots: Vec<Snapshot>,
 }
 
-impl ModelNeeds {
-    pub fn put(self, data: &mut Choice) {
-        data.options.extend((self != Self::default()).then(|| (OPTION.to_owned(), json!(self))));
-    }
-
-    pub fn take(data: &mut Choice) -> Self {
-        data.options.shift_remove(OPTION).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
-    }
+/// What a run fixed when it began, so that it reads the same samples when it continues. A new run has the default.
+#[derive(Clone, Debug, Default)]
+pub struct RunStart {
+    pub behaviour: Behaviour,
+    /// The rows of each site's files.
+    pub snapshots: Vec<Snapshot>,
 }

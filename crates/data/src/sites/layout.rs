@@ -1,6 +1,6 @@
 //! Which subfolder belongs to which node.
 
-use super::refusal;
+use super::{name_of, refusal};
 use hcddl_domain::OptionError;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,12 +8,6 @@ use std::path::{Path, PathBuf};
 /// Folders that archivers, interpreters and file systems add on their own.
 const NOT_SITES: [&str; 3] = ["__MACOSX", "__pycache__", "lost+found"];
 const NAMES_SHOWN: usize = 12;
-
-/// The name of a site's folder.
-#[must_use]
-pub fn name_of(folder: &Path) -> String {
-    folder.file_name().unwrap_or(folder.as_os_str()).to_string_lossy().into_owned()
-}
 
 /// The subfolders of `dir`, by name.
 ///

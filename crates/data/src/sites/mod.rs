@@ -10,10 +10,11 @@ mod pool;
 mod reader;
 mod support;
 
+pub use crate::dataset::at_sites::{Site, SiteSchema, SiteSummary, name_of};
 pub use federation::{Description, Federation, SiteRecord};
-pub use layout::{assign, name_of, subfolders};
+pub use layout::{assign, subfolders};
 pub use pool::pool;
-pub use reader::{Site, SiteReader, SiteSchema, SiteSummary, missing_schema};
+pub use reader::SiteReader;
 pub use support::Support;
 
 use hcddl_domain::OptionError;

@@ -1,7 +1,7 @@
 //! All sites in one process, for simulation, replay and pushed data.
 
-use super::layout::{assign, name_of, subfolders};
-use super::{Federation, SiteReader, SiteRecord, Sites, at_site, refusal};
+use super::layout::{assign, subfolders};
+use super::{Federation, SiteReader, SiteRecord, Sites, at_site, name_of, refusal};
 use crate::dataset::unit::Units;
 use crate::dataset::{DataSet, Features, Labels, Samples, Windows};
 use crate::source::Partitioned;
@@ -34,13 +34,13 @@ fn agree(folders: &[PathBuf], reader: &SiteReader<'_>) -> Result<(Federation, Ve
     for (shard, folder) in folders.iter().enumerate() {
         let name = name_of(folder);
         let site = reader.open_as(folder, reader.recorded(shard)).map_err(|error| at_site(&name, error))?;
-        summaries.extend(reader.needs_summaries().then(|| (name.clone(), reader.summarise(&site))));
+        summaries.extend(reader.needs_summaries().then(|| (name.clone(), reader.summarise(&*site))));
         opened.push((name, site));
     }
     let schema = reader.agree(&summaries)?;
     let (mut sets, mut descriptions) = (Vec::new(), Vec::new());
     for (name, site) in opened {
-        let data = reader.load(&site, &schema).map_err(|error| at_site(&name, error))?;
+        let data = reader.load(&*site, &schema).map_err(|error| at_site(&name, error))?;
         descriptions.push(reader.describe(&name, &data, false));
         sets.push(data);
     }
@@ -60,7 +60,7 @@ fn find(
     let (mut sets, mut cause) = (Vec::new(), String::new());
     let folders = subfolders(dir).map_err(|error| error.below("sites"))?;
     for folder in folders.values() {
-        match reader.open(folder).and_then(|site| reader.load(&site, &federation.schema)) {
+        match reader.open(folder).and_then(|site| reader.load(&*site, &federation.schema)) {
             Ok(data) => sets.push(data),
             Err(error) => cause = format!(" ({})", error.message),
         }
@@ -69,7 +69,7 @@ fn find(
         // A log may have grown since.
         let as_it_was = |folder: &PathBuf| {
             let opened = reader.open_as(folder, Some(site.snapshot.as_ref()?)).ok()?;
-            reader.load(&opened, &federation.schema).ok().filter(|data| site.matches(data))
+            reader.load(&*opened, &federation.schema).ok().filter(|data| site.matches(data))
         };
         let found = sets.iter().position(|data| site.matches(data)).map(|at| sets.remove(at));
         found

@@ -44,7 +44,7 @@ pub(super) fn of(
             OptionError::new("", "the model computes its own loss", "another model, such as mlp"),
         ));
     }
-    if how == Split::Columns && crate::data::table::log::has_windows(&plan.data) {
+    if how == Split::Columns && crate::data::Abilities::of(&plan.data).has_windows {
         return Err(LearnError::at(
             "split",
             OptionError::new("", "the windows of a log cannot be divided by their inputs", "another split"),

@@ -5,7 +5,7 @@ mod align;
 pub(crate) use align::Alignment;
 
 use crate::data::raw::Preprocessing;
-use crate::data::table::ModelNeeds;
+use crate::data::{Abilities, Request, RunStart};
 use crate::description::{Description, FORMAT, KEY};
 use crate::model::{mlp, pretrained};
 use crate::plan::LearningPlan;
@@ -49,10 +49,8 @@ fn trains_head(model: &Choice) -> bool {
 
 impl Record {
     /// Reads the header alone. `None` for plain weights, and for a file that loading them will refuse.
-    pub fn of(plan: &LearningPlan) -> Option<Self> {
-        let path = plan.init_from.as_ref().filter(|_| {
-            !ModelNeeds::take(&mut plan.data.clone()).behaviour.has(Legacy::InitialWeightsOnly)
-        })?;
+    pub fn of(plan: &LearningPlan, behaviour: Behaviour) -> Option<Self> {
+        let path = plan.init_from.as_ref().filter(|_| !behaviour.has(Legacy::InitialWeightsOnly))?;
         let header = crate::safetensors::header(path)?;
         let entry = |key: &str| header["__metadata__"][key].as_str();
         let description: Description = serde_json::from_str(entry(KEY)?).ok()?;
@@ -150,15 +148,17 @@ impl LearningPlan {
     /// # Errors
     /// The model is unavailable or does not fit the dataset. The key starts with `model` or `data`.
     #[doc(hidden)]
-    pub fn dataset(&self) -> Result<Choice, OptionError> {
-        let (model, data) = self.completed(Record::of(self).as_ref());
-        pretrained::dataset(&model, &data)
+    pub fn dataset(&self, start: &RunStart) -> Result<Request, OptionError> {
+        let (model, mut request) = self.completed(Record::of(self, start.behaviour).as_ref());
+        request.needs.behaviour = start.behaviour;
+        request.needs.snapshots.clone_from(&start.snapshots);
+        pretrained::dataset(&model, request)
     }
 
     /// The model and the dataset, with the options that they leave to the initial model's file and to each other.
-    pub(crate) fn completed(&self, record: Option<&Record>) -> (Choice, Choice) {
-        let (mut model, mut data) = (self.model.clone(), self.data.clone());
-        let mut needs = ModelNeeds::take(&mut data);
+    pub(crate) fn completed(&self, record: Option<&Record>) -> (Choice, Request) {
+        let (mut model, mut request) = (self.model.clone(), Request::new(&self.data));
+        let (data, needs, abilities) = (&mut request.choice, &mut request.needs, Abilities::of(&self.data));
         if let Some(Description { model: known, signature, .. }) = record.map(|record| &record.description) {
             if known.name == model.name {
                 INHERITED.into_iter().for_each(|key| fill(&mut model.options, key, option(known, key)));
@@ -172,7 +172,7 @@ impl LearningPlan {
                 model.options.insert("lora".to_owned(), lora.into());
             }
             match &signature.preprocessing {
-                Preprocessing::Table(schema) if option(&data, "schema").is_null() => {
+                Preprocessing::Table(schema) if option(data, "schema").is_null() => {
                     needs.inherited = Some(*schema.clone())
                 }
                 Preprocessing::Documents(_)
@@ -184,7 +184,7 @@ impl LearningPlan {
                         &option(known, "pooling").as_str().unwrap_or("mean").into(),
                     );
                 }
-                Preprocessing::Pixels(pixels) if data.name == "folders" => {
+                Preprocessing::Pixels(pixels) if abilities.has_image_folders => {
                     let recorded = pixels.options(signature.shape);
                     recorded
                         .as_object()
@@ -197,11 +197,8 @@ impl LearningPlan {
         }
         needs.has_embeddings = mlp::embedding(&model).is_some();
         needs.refits = crate::model::refits(&model);
-        needs.is_dense = crate::data::table::log::has_windows(&data)
-            && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
-        if data.name == "table" || data.name == "documents" && needs.behaviour != Behaviour::default() {
-            needs.put(&mut data);
-        }
-        (model, data)
+        needs.is_dense =
+            abilities.has_windows && ["forecaster", "linear", "mlp"].contains(&model.name.as_str());
+        (model, request)
     }
 }

@@ -2,10 +2,12 @@
 
 use super::{BuildModel, DataShape, Network, Workspace};
 use crate::batch::Batch;
+use crate::data::Request;
 use crate::data::documents::Encoder;
 use crate::data::raw::Signature;
 use crate::{Cost, Operations};
 use hcddl_domain::addition::Addition;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError, Options, Row, options};
 use hcddl_kernels::loss::BatchLoss;
@@ -25,7 +27,7 @@ pub struct Provider {
     pub options: Options,
     pub build: fn(&Choice, DataShape) -> Built,
     /// See [`dataset`].
-    pub dataset: fn(model: &Choice, data: &Choice) -> Result<Choice, OptionError>,
+    pub dataset: fn(model: &Choice, Request) -> Result<Request, OptionError>,
     /// See [`pin`].
     pub pin: fn(&Choice, Progress<'_>) -> Result<Choice, OptionError>,
     /// See [`adopt`].
@@ -64,9 +66,9 @@ pub fn is_named(model: &Choice) -> bool {
 ///
 /// # Errors
 /// [`OptionError`] whose key starts with `model` or `data`.
-pub fn dataset(model: &Choice, data: &Choice) -> Result<Choice, OptionError> {
+pub fn dataset(model: &Choice, data: Request) -> Result<Request, OptionError> {
     if !is_named(model) {
-        return Ok(data.clone());
+        return Ok(data);
     }
     (provider().map_err(|error| error.below("model"))?.dataset)(model, data)
 }
@@ -122,7 +124,7 @@ pub trait PretrainedModel: Passes + Costs + std::fmt::Debug + Send + Sync {
     /// Brings the classifier among tensors from a file without class names into the order of the data. Returns a warning if it cannot.
     fn order_classes(&self, loaded: &mut std::collections::BTreeMap<String, Vec<f32>>) -> Option<String>;
     /// The model and the dataset as a model file records them.
-    fn recorded(&self, data: &Choice) -> (Choice, Choice);
+    fn recorded(&self, data: &Choice, behaviour: Behaviour) -> (Choice, Choice);
     fn encoder(&self) -> Result<Encoder, OptionError>;
     fn export(&self, export: &Export<'_>) -> Result<Exported, OptionError>;
 }

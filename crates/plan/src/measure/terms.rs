@@ -53,12 +53,7 @@ impl PrivacyTerms {
         let (learning, is_from_file) = (&plan.learning, Protection::of(&plan.learning.data).is_some());
         let column =
             |name: &Value| in_cell(&name.as_str().map_or_else(|| name.to_string(), str::to_owned), 60);
-        let unit = match learning
-            .data
-            .options
-            .get("group")
-            .filter(|_| matches!(&*learning.data.name, "table" | "documents"))
-        {
+        let unit = match learning.data.options.get("group").filter(|_| plan.data_abilities().splits_records) {
             _ if !is_from_file => "sample".to_owned(),
             None | Some(Value::Null) => "record".to_owned(),
             Some(name) => format!("group by {}", column(name)),

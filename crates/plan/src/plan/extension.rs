@@ -3,8 +3,10 @@
 use super::{LocalWork, Plan, Target};
 use hcddl_cluster::device::Limits;
 use hcddl_domain::behaviour::Behaviour;
-use hcddl_domain::{HostId, NodeId};
+use hcddl_domain::{HostId, NodeId, OptionError};
 use hcddl_learn::Learner;
+use hcddl_learn::data::table::Snapshot;
+use hcddl_learn::data::{Abilities, Request, RunStart};
 use hcddl_protocol::node::evaluation::{Interval, Schedule};
 use std::collections::BTreeSet;
 
@@ -20,6 +22,8 @@ pub struct Extension {
     /// Whether the root asks its sites to evaluate.
     pub asks_sites: bool,
     pub behaviour: Behaviour,
+    /// The rows that the run began with, at each site.
+    pub snapshots: Vec<Snapshot>,
     /// Whether every server waits for the same updates, however fast they come.
     pub is_synchronous: bool,
     /// Each holds from its host up to the next entry's.
@@ -93,6 +97,24 @@ impl Plan {
     #[must_use]
     pub fn behaviour(&self) -> Behaviour {
         self.extension().behaviour
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn run_start(&self) -> RunStart {
+        RunStart { behaviour: self.behaviour(), snapshots: self.extension().snapshots.clone() }
+    }
+
+    /// What the run asks of its dataset. The key of an error starts with `model` or `data`.
+    #[doc(hidden)]
+    pub fn dataset(&self) -> Result<Request, OptionError> {
+        self.learning.dataset(&self.run_start())
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn data_abilities(&self) -> Abilities {
+        Abilities::of(&self.learning.data)
     }
 
     #[doc(hidden)]

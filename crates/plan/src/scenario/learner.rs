@@ -13,10 +13,10 @@ use crate::registry::Registry;
 use hcddl_domain::Tables;
 use hcddl_domain::error::UserError;
 use hcddl_learn::data::{DataSet, blank};
-use hcddl_learn::engine::{Engine, build};
+use hcddl_learn::engine::Engine;
 use hcddl_learn::learners::Setting;
 use hcddl_learn::ppo::Ppo;
-use hcddl_learn::split::{Holdings, pipeline};
+use hcddl_learn::split::{Holdings, Sources, pipeline};
 use hcddl_learn::tables::LearnError;
 use hcddl_learn::{DataSource, Learner};
 use std::sync::Arc;
@@ -54,9 +54,11 @@ impl Written {
         self.refuse_blank(plan)?;
         let built = match plan.timing_only {
             true => super::timing_only::learner(plan, registry, &shards),
-            false => build(&plan.learning, plan.seeds, &registry.learn, &shards),
+            false => {
+                Engine::new_of_run(&plan.learning, &plan.run_start(), plan.seeds, &registry.learn, &shards)
+            }
         };
-        let learner = built.map_err(|error| self.learn_error(error))?;
+        let learner: Arc<dyn Learner> = Arc::new(built.map_err(|error| self.learn_error(error))?);
         if learner.costs_only() && !plan.timing_only {
             let message = format!("`{}` only simulates cost and cannot be trained", plan.learning.model.name);
             return Err(self.source.error(
@@ -136,7 +138,8 @@ impl Written {
         let (learning, tables) = (&plan.learning, &registry.learn);
         let augment = pipeline(&learning.data, &data.shape, tables)
             .map_err(|error| self.source.option_error("data", error))?;
-        let engine = Engine::from_sources(data, sources, augment, learning, plan.seeds, tables, &shards)
+        let sources = Sources { data, sources, augment };
+        let engine = Engine::of_run(sources, learning, plan.behaviour(), plan.seeds, tables, &shards)
             .map_err(|error| self.learn_error(error))?;
         self.check_model(plan, &engine)?;
         self.check_evaluation(plan, &engine)?;
@@ -228,7 +231,7 @@ impl Written {
             }
         }
         self.refuse_blank(plan)?;
-        Holdings::new(&plan.learning, plan.seeds.data, &registry.learn)
+        Holdings::of_run(&plan.learning, &plan.run_start(), plan.seeds.data, &registry.learn)
             .map_err(|error| self.learn_error(error))
     }
 

@@ -3,30 +3,33 @@
 use crate::plan::Plan;
 use crate::registry::Registry;
 use hcddl_domain::Choice;
-use hcddl_learn::Learner;
 use hcddl_learn::data::blank;
-use hcddl_learn::engine::{Engine, build};
+use hcddl_learn::engine::Engine;
 use hcddl_learn::plan::LearningPlan;
 use hcddl_learn::split::Holdings;
 use hcddl_learn::tables::LearnError;
-use std::sync::Arc;
 
 pub(super) fn learner(
     plan: &Plan,
     registry: &Registry,
     shards: &[Option<u32>],
-) -> Result<Arc<dyn Learner>, LearnError> {
+) -> Result<Engine, LearnError> {
+    let start = plan.run_start();
     if plan.learning.batch == 0 {
         // It names the mistake.
-        return build(&plan.learning, plan.seeds, &registry.learn, shards);
+        return Engine::new_of_run(&plan.learning, &start, plan.seeds, &registry.learn, shards);
     }
     let (mut learning, mut shards, mut notes) = (plan.learning.clone(), shards.to_vec(), Vec::new());
-    let load = |learning: &LearningPlan| Holdings::new(learning, plan.seeds.data, &registry.learn);
+    let load = |learning: &LearningPlan| Holdings::of_run(learning, &start, plan.seeds.data, &registry.learn);
     let loaded = match load(&learning) {
         Err(mut error) if learning.sites.is_none() && blank::is_missing(&learning.data, &error.error) => {
             error.error.hint += "; or give its size, as in `dataset: {name: blank, shape: [3, 32, 32], classes: 10, samples: 50000}`";
             notes.push(format!("the files of {} were not found; this timing-only run assumes its published size and equally frequent classes", learning.data.name));
-            learning.data = learning.dataset().ok().as_ref().and_then(blank::stand_in).ok_or(error)?;
+            learning.data = learning
+                .dataset(&start)
+                .ok()
+                .and_then(|request| blank::stand_in(&request.choice))
+                .ok_or(error)?;
             notes.extend(
                 learning.data.options.get("owners").map(|count| {
                     format!("it also assumes that all {count} owners have equally many samples")
@@ -55,5 +58,5 @@ pub(super) fn learner(
         loaded => loaded?,
     };
     holdings.data.notes.extend(notes);
-    Ok(Arc::new(Engine::of(holdings, &learning, plan.seeds, &registry.learn, &shards)?))
+    Engine::of_run(holdings.into(), &learning, start.behaviour, plan.seeds, &registry.learn, &shards)
 }

@@ -4,7 +4,7 @@ use super::rundir::file;
 use hcddl_domain::digest::of_bytes;
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
-use hcddl_learn::data::table::{ModelNeeds, Snapshot};
+use hcddl_learn::data::table::Snapshot;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::release;
 use hcddl_plan::scenario::Written;
@@ -230,10 +230,8 @@ impl Provenance {
 
     /// Makes a dataset leave out the rows that were added since the run began.
     #[doc(hidden)]
-    pub fn fix_rows(&self, data: &mut hcddl_domain::Choice) {
-        if data.name == "table" {
-            ModelNeeds { snapshots: self.snapshots.clone(), ..ModelNeeds::take(data) }.put(data);
-        }
+    pub fn fix_rows(&self, plan: &mut hcddl_plan::plan::Plan) {
+        plan.evaluation.extension.snapshots.clone_from(&self.snapshots);
     }
 
     /// Whether both ran with the same defaults and data.

@@ -2,7 +2,7 @@
 
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
-use hcddl_learn::data::table::{ModelNeeds, Snapshot};
+use hcddl_learn::data::table::Snapshot;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::Written;
@@ -21,15 +21,14 @@ impl FixedRows {
         registry: &Registry,
     ) -> Result<Arc<dyn Learner>, UserError> {
         let learning = &plan.learning;
-        if learning.data.name != "table" {
+        if !plan.data_abilities().fixes_rows {
             return written.learner(plan, registry);
         }
         let names = ["train", "test"].map(|key| learning.data.options.get(key));
         let files =
             format!("{names:?} {:?} {:?} {:?}", learning.data.positional, learning.data_dir, learning.sites);
         let (known, mut fixed) = (|| self.0.lock().unwrap_or_else(PoisonError::into_inner), plan.clone());
-        let (snapshots, data) = (known().get(&files).cloned().unwrap_or_default(), &mut fixed.learning.data);
-        ModelNeeds { snapshots, ..ModelNeeds::take(data) }.put(data);
+        fixed.evaluation.extension.snapshots = known().get(&files).cloned().unwrap_or_default();
         let learner = written.learner(&fixed, registry)?;
         if let Some(read) = learner.capabilities().data {
             known().entry(files).or_insert_with(|| read.snapshots().to_vec());

@@ -29,7 +29,7 @@ async fn differences(
     late: (&Remote, &HostRecord),
     (fleet, record): (&Fleet, &Record),
 ) -> Option<Vec<String>> {
-    let dataset = plan.learning.dataset().ok()?;
+    let dataset = plan.dataset().ok()?;
     let reader = SiteReader::new(&dataset, plan.seeds.data, None, cx.registry)
         .ok()
         .filter(SiteReader::needs_summaries)?;
@@ -76,7 +76,7 @@ pub async fn enrol(
         }
         let task = Task::Describe(folder.clone(), sites.federation.schema.clone());
         let described: Vec<Description> =
-            Request::new(plan, plan.learning.dataset()?, task).ask(remote, &host.program).await?;
+            Request::new(plan, plan.dataset()?, task).ask(remote, &host.program).await?;
         for warning in differences(cx, plan, &sites, (remote, host), others).await.unwrap_or_default() {
             cx.warn(&warning);
             sites.federation.warnings.push(warning);

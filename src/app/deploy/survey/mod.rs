@@ -27,7 +27,7 @@ pub(super) struct Survey<'a> {
     /// The path of hcddl on each host; `None` for a host that cannot run it.
     programs: &'a [Option<String>],
     /// With the preprocessing of a pretrained model.
-    dataset: hcddl_domain::Choice,
+    dataset: hcddl_learn::data::Request,
     /// By host.
     findings: Vec<Findings>,
     /// By host: what fails a check but does not stop a run.

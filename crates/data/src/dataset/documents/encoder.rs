@@ -4,10 +4,9 @@ mod rendering;
 
 use super::read::Place;
 use super::tokenizer::{ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
-use super::{Chat, LENGTH, TEXT_MODEL, TextModel, refusal};
+use super::{Chat, LENGTH, TextModel, refusal};
+use hcddl_domain::OptionError;
 use hcddl_domain::addition::Addition;
-use hcddl_domain::{Choice, OptionError};
-use serde::Deserialize;
 
 /// Long texts are tokenised in pieces of about this many bytes, because the tokenizer needs `WORKING_BYTES` for each.
 const PIECE_BYTES: usize = 1 << 14;
@@ -74,8 +73,7 @@ impl Encoder {
         })
     }
 
-    pub(crate) fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
-        let model = choice.options.get(TEXT_MODEL).and_then(|value| TextModel::deserialize(value).ok());
+    pub(crate) fn of_model(model: Option<TextModel>) -> Result<Self, OptionError> {
         let hint = "use `model: {name: pretrained, from: NAME}`, or the dataset `text` for a character model";
         Self::new(
             model

@@ -4,8 +4,8 @@ use super::account::FieldLog;
 use super::read::{self, Content, Document, Place};
 use super::rows::Rows;
 use super::{Chat, Encoder, Options, pattern};
+use crate::dataset::Request;
 use crate::dataset::raw::Inputs;
-use crate::dataset::table::ModelNeeds;
 use crate::dataset::table::cell::NO_BREAK;
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::{Choice, OptionError};
@@ -62,12 +62,12 @@ fn shown(content: &Content) -> String {
 
 impl Fields {
     /// Private sites do not say whether they have chats, so the options count too.
-    pub(in crate::dataset) fn of(choice: &Choice, has_chats: bool) -> Option<Self> {
+    pub(in crate::dataset) fn of(choice: &Choice, behaviour: Behaviour, has_chats: bool) -> Option<Self> {
         let mut choice = choice.clone();
-        let is_former = ModelNeeds::take(&mut choice).behaviour.has(Legacy::LossyReaders);
+        let is_former = behaviour.has(Legacy::LossyReaders);
         let stored = ["text", "prompt", "answer", "system", "skip", "label", "length", "assistant_only"];
         choice.options.retain(|key, _| stored.contains(&key.as_str()));
-        let fields = Options::from_choice(&choice).ok()?.fields();
+        let fields = Options::of_request(&Request::new(&choice)).ok()?.fields();
         let is_chat =
             has_chats || fields.assistant_only || fields.answer.is_some() || fields.system.is_some();
         Some(Self { is_chat: is_chat && !is_former, ..fields })

@@ -4,6 +4,7 @@
 //! counts it and 0 otherwise: the targets are the tokens themselves, and their ids need not fit a tag's 16 bits.
 
 mod account;
+mod at_sites;
 mod corpus;
 mod encoder;
 mod files;
@@ -16,7 +17,7 @@ mod rows;
 mod text_model;
 mod tokenizer;
 
-pub use corpus::Corpus;
+use corpus::Corpus;
 pub use encoder::Encoder;
 pub use inputs::{Fields, Prompt};
 pub use outline::{Outline, field_names, has_no_records, outline, shared_system, size};
@@ -26,23 +27,17 @@ pub use tokenizer::{
     Chat, ChatTemplate, Failure, SpecialTokens, TemplateError, TextTools, Tokenizer, Tokens,
 };
 
-use super::BuildData;
+use super::declaration::{Declaration, lacks};
 use super::files::given;
-use super::table::ModelNeeds;
+use super::{Abilities, DataContext, DataSet, Request};
 use crate::disclosure::{Gate, Topic};
-use crate::protection::Protection;
 use hcddl_domain::behaviour::Behaviour;
-use hcddl_domain::{Choice, OptionError, Row, options};
+use hcddl_domain::{OptionError, Row, options};
 use read::Content;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-/// Its name in a scenario.
-pub const NAME: &str = "documents";
-/// The internal option that holds the [`TextModel`]. It holds contents and no paths, so that a site can be asked about its
-/// text before the model is pushed to it.
-pub const TEXT_MODEL: &str = "text model";
 /// The default of `length` for plain text.
 pub const LENGTH: usize = 128;
 /// The same for records of text. A record may be a whole book, and memory grows with a row.
@@ -115,13 +110,9 @@ impl Default for Options {
 }
 
 impl Options {
-    pub(crate) fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
-        let own = choice.options.iter().filter(|(key, _)| *key != TEXT_MODEL);
-        let options = own.map(|(key, value)| (key.clone(), value.clone())).collect();
-        let mut own = Choice { options, ..Choice::named(NAME) };
-        let isolates_records = Protection::take(&mut own).is_some_and(Protection::isolates_units);
-        let behaviour = ModelNeeds::take(&mut own).behaviour;
-        let options = Self { isolates_records, behaviour, ..own.options()? };
+    pub(crate) fn of_request(request: &Request) -> Result<Self, OptionError> {
+        let (isolates_records, behaviour) = (request.isolates_units(), request.needs.behaviour);
+        let options = Self { isolates_records, behaviour, ..request.choice.options()? };
         OptionError::check(options.length() >= 2, "length", options.length(), "2 or more tokens")?;
         if let Some(fraction) = options.test_fraction {
             OptionError::check((0.0..1.0).contains(&fraction), "test_fraction", fraction, "0 to below 1")?;
@@ -202,22 +193,33 @@ fn refusal(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Op
     OptionError { hint: hint.into(), ..OptionError::new(key, message, "") }
 }
 
-pub(super) fn row() -> Row<BuildData> {
-    Row {
-        name: NAME,
+pub(super) static DECLARATION: Declaration = Declaration {
+    row: Row {
+        name: "documents",
         summary: "your own text for a `pretrained` model: plain text, labelled text, or chats as messages, Alpaca, ShareGPT or prompt and completion",
         example: "{name: documents, train: notes.txt, text: text, assistant_only: false}",
         positional: &["train"],
         options: options::<Options>,
-        build: |choice, _, context| {
-            let options = Options::from_choice(choice)?;
-            let missing = || refusal("train", "no training text is named", "set `train` to a file or folder");
-            let train = given("train", options.train.as_deref().ok_or_else(missing)?, context)?;
-            let test = options.test.as_deref().map(|test| given("test", test, context)).transpose()?;
-            let encoder = Encoder::from_choice(choice)?;
-            let corpus = Corpus::open(&train, test.as_deref(), &options)?;
-            let found = Gate::default().release::<_, Vec<_>>(Topic::Categories, "", corpus.classes());
-            corpus.load(&encoder, &options.classes(found.into_inner()), context.seed)
-        },
-    }
+        build: |choice, _, context| read(&Request::new(choice), context),
+    },
+    abilities: |data| Abilities {
+        splits_records: true,
+        is_tokenised: true,
+        takes_names_from_files: true,
+        missing_schema: (lacks(data, "classes") && !lacks(data, "label")).then_some("classes"),
+        ..Abilities::default()
+    },
+    read,
+    at_sites: |request| Ok(Box::new(at_sites::TextSites::new(request)?)),
+};
+
+fn read(request: &Request, context: &DataContext) -> Result<DataSet, OptionError> {
+    let options = Options::of_request(request)?;
+    let missing = || refusal("train", "no training text is named", "set `train` to a file or folder");
+    let train = given("train", options.train.as_deref().ok_or_else(missing)?, context)?;
+    let test = options.test.as_deref().map(|test| given("test", test, context)).transpose()?;
+    let encoder = Encoder::of_model(request.text_model.clone())?;
+    let corpus = Corpus::open(&train, test.as_deref(), &options)?;
+    let found = Gate::default().release::<_, Vec<_>>(Topic::Categories, "", corpus.classes());
+    corpus.load(&encoder, &options.classes(found.into_inner()), context.seed)
 }

@@ -5,7 +5,7 @@ use super::read::{self, Content, Format};
 use super::record::has_chat;
 use super::{Corpus, Options, refusal};
 use crate::dataset::files::{read_text, wrong};
-use crate::dataset::{DataOptions, DataSet};
+use crate::dataset::{DataOptions, DataSet, Request};
 use hcddl_domain::{Choice, OptionError, Tables};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -94,7 +94,7 @@ pub fn shared_system(data: &Choice, folder: &Path, tables: &dyn Tables) -> Optio
 
 fn corpus(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<Corpus, OptionError> {
     let (_, own, _) = crate::options::taken::<DataSet, DataOptions>(data, tables)?;
-    Corpus::of_site(folder, &Options::from_choice(&own)?, None)
+    Corpus::of_site(folder, &Options::of_request(&Request::new(&own))?, None)
 }
 
 /// The names of the fields in a file's first record. The name of a `known` one helps to find the header.

@@ -10,7 +10,7 @@ use std::path::Path;
 /// What a dataset needs of a model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TextModel {
-    pub(super) tokenizer: String,
+    pub tokenizer: String,
     pub chat_template: Option<String>,
     pub(super) special_tokens: SpecialTokens,
     pub(super) vocabulary: usize,

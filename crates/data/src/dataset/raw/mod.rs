@@ -4,11 +4,12 @@ mod arrays;
 mod images;
 mod text;
 
-use super::documents::{self, Fields};
+use super::documents::Fields;
 use super::images::CROPS;
 use super::table::{Decoding, Encoded, TableSchema};
-use super::{DataSet, Features, Labels, Names, Samples, Scale};
+use super::{Abilities, DataSet, Features, Labels, Names, Samples, Scale};
 use crate::shape::{DataShape, Input};
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -137,19 +138,19 @@ impl Signature {
     /// Of a dataset that was built from this choice. `None` if it has lost its names or scaling, as the data that 0.1.0
     /// pushed to devices have.
     #[must_use]
-    pub fn of(data: &DataSet, choice: &Choice) -> Option<Self> {
+    pub fn of(data: &DataSet, choice: &Choice, behaviour: Behaviour) -> Option<Self> {
         let number = |key: &str| choice.options.get(key).and_then(serde_json::Value::as_u64);
-        let mut names = data.names.clone();
+        let (mut names, abilities) = (data.names.clone(), Abilities::of(choice));
         let preprocessing = match (data.table_schema(), choice.name.as_str(), data.train.features()) {
             (Some(schema), ..) => Preprocessing::Table(Box::new(schema.clone())),
-            (_, "table" | "csv" | "occupancy" | "susy", _) => return None,
-            (_, "folders" | "conllu" | "ud_english_ewt" | "text" | "tinyshakespeare", _)
-                if names.is_empty() =>
-            {
+            _ if abilities.has_columns || abilities.has_image_folders && names.is_empty() => return None,
+            (_, "csv" | "occupancy" | "susy", _) => return None,
+            (_, "conllu" | "ud_english_ewt" | "text" | "tinyshakespeare", _) if names.is_empty() => {
                 return None;
             }
-            (_, documents::NAME, Features::Tokens(_)) => Preprocessing::Documents(Fields::of(
+            (.., Features::Tokens(_)) if abilities.is_tokenised => Preprocessing::Documents(Fields::of(
                 choice,
+                behaviour,
                 data.account().is_some_and(super::Account::has_chats),
             )?),
             (_, "conllu" | "ud_english_ewt", _) => Preprocessing::Words,

@@ -21,6 +21,7 @@
 //! ```
 
 mod agree;
+mod at_sites;
 pub(super) mod cell;
 mod encode;
 pub(super) mod error;
@@ -47,18 +48,17 @@ pub use survey::summary::Summary;
 pub use {
     encode::apply::Decoding,
     encode::words::WORD_PATTERN,
-    options::needs::ModelNeeds,
     read::folder::{expand, is_partition, split_pattern},
     read::snapshot::Snapshot,
     schema::encoding::InputName,
     survey::inspect,
-    survey::limits::{Limits, Refusal},
 };
 
-pub(crate) use {read::folder::former_table, survey::summary::Moments, survey::values::Values};
+pub(crate) use {survey::summary::Moments, survey::values::Values};
 
+use super::declaration::{Declaration, lacks};
 use super::files::given;
-use super::{BuildData, DataContext, DataSet};
+use super::{Abilities, DataContext, DataSet, Request};
 use crate::disclosure::Gate;
 use hcddl_domain::{Choice, OptionError, Row};
 use std::path::{Path, PathBuf};
@@ -67,21 +67,34 @@ use std::sync::Arc;
 /// The default of `min_count` at sites.
 pub const SITE_MIN_COUNT: u64 = 5;
 
-pub(super) fn row() -> Row<BuildData> {
-    Row {
+pub(super) static DECLARATION: Declaration = Declaration {
+    row: Row {
         name: "table",
         summary: "your own table or sensor log (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
         example: "{name: table, train: train.csv, label: class, skip: [id]}",
         positional: &["train", "test"],
         options: hcddl_domain::options::<TableOptions>,
-        build: |choice, _, context| {
-            open(choice, context).and_then(|table| load(&table)).map_err(TableError::into_option_error)
-        },
-    }
+        build: |choice, _, context| read(&Request::new(choice), context),
+    },
+    abilities: |data| Abilities {
+        has_columns: true,
+        has_windows: log::has_windows(data),
+        fixes_rows: true,
+        splits_records: true,
+        takes_names_from_files: true,
+        missing_schema: lacks(data, "schema").then_some("schema"),
+        ..Abilities::default()
+    },
+    read,
+    at_sites: |request| Ok(Box::new(at_sites::TableSites(TableOptions::of_request(request)?))),
+};
+
+fn read(request: &Request, context: &DataContext) -> Result<DataSet, OptionError> {
+    open(request, context).and_then(|table| load(&table)).map_err(TableError::into_option_error)
 }
 
-fn open(choice: &Choice, context: &DataContext) -> Result<TableData, TableError> {
-    let mut options = TableOptions::from_choice(choice)?;
+fn open(request: &Request, context: &DataContext) -> Result<TableData, TableError> {
+    let mut options = TableOptions::of_request(request)?;
     if options.train.as_os_str().is_empty() {
         return Err(OptionError::new("", "`train` is not set", "the file to train on, or `sites`").into());
     }
@@ -115,7 +128,7 @@ fn load(table: &TableData) -> Result<DataSet, TableError> {
 
 /// The format of the training file, if this dataset can load the choice.
 pub(super) fn readable_as(choice: &Choice, context: &DataContext) -> Option<String> {
-    let table = open(choice, context).ok()?;
+    let table = open(&Request::new(choice), context).ok()?;
     load(&table).ok().map(|_| table.parts[0].file.describe())
 }
 

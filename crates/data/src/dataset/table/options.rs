@@ -1,18 +1,14 @@
 //! What a scenario may say about a table.
 
-pub(crate) mod needs;
-
 use super::cell::date::Zone;
 use super::cell::number::Decimal;
 use super::log::{Length, Scaling};
 use super::schema::encoding::{BINS_MAX, WORDS_MAX};
 use super::schema::{Kind, TableSchema};
-use crate::dataset::DataSet;
-use crate::protection::Protection;
+use crate::dataset::{DataSet, ModelNeeds, Request};
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::units::Duration;
 use hcddl_domain::{Choice, OptionError};
-use needs::ModelNeeds;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -288,10 +284,13 @@ impl TableOptions {
     /// # Errors
     /// [`OptionError`] for unknown, invalid or contradictory options.
     pub fn from_choice(choice: &Choice) -> Result<Self, OptionError> {
-        let (mut own, common) = (choice.clone(), crate::options::common::<DataSet>());
+        Self::of_request(&Request::new(choice))
+    }
+
+    pub(super) fn of_request(request: &Request) -> Result<Self, OptionError> {
+        let (mut own, common) = (request.choice.clone(), crate::options::common::<DataSet>());
         own.options.retain(|key, _| !common.contains(key));
-        let isolates_rows = Protection::take(&mut own).is_some_and(Protection::isolates_units);
-        let needs = ModelNeeds::take(&mut own);
+        let (isolates_rows, needs) = (request.isolates_units(), request.needs.clone());
         if let Some(column) = own.options.get("site_column").and_then(|name| name.as_str()).map(str::to_owned)
             && !own.options.contains_key("schema")
             && let Some(columns) =

@@ -35,7 +35,16 @@ pub(super) fn learner(
     } else {
         portion(place, deployment, written, plan, registry)?
             .holdings(&plan.learning, &registry.learn)
-            .and_then(|holdings| Engine::of(holdings, &plan.learning, plan.seeds, &registry.learn, &shards))
+            .and_then(|holdings| {
+                Engine::of_run(
+                    holdings.into(),
+                    &plan.learning,
+                    plan.behaviour(),
+                    plan.seeds,
+                    &registry.learn,
+                    &shards,
+                )
+            })
             .map_err(|error| written.learn_error(error))?
     };
     let threads = match deployment.settings.threads {

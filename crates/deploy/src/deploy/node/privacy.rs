@@ -5,7 +5,7 @@ use crate::deploy::ledger::{NodeLedger, is_kept_by};
 use crate::deploy::node_file;
 use crate::deploy::site::Journal;
 use crate::deploy::site::budget::Charge;
-use hcddl_learn::data::table::Refusal;
+use hcddl_learn::limits::Refusal;
 use hcddl_plan::measure::privacy::Usage;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Work;

@@ -3,8 +3,9 @@
 use super::{Device, Journal};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, NodeId};
-use hcddl_learn::data::table::{Limits, Refusal};
+use hcddl_learn::data::Abilities;
 use hcddl_learn::disclosure::Gate;
+use hcddl_learn::limits::{Limits, Refusal};
 use hcddl_plan::measure::evaluation::{DETAILED, evaluates};
 use hcddl_plan::plan::{NoiseMode, Plan, Role, Settings};
 use hcddl_plan::registry::Registry;
@@ -15,9 +16,6 @@ use std::sync::Arc;
 
 /// Every evaluation reveals these.
 const BASIC_METRICS: [&str; 2] = ["accuracy", "loss"];
-/// Read whole on one host, these datasets put names from its files into the model.
-const NAMING_DATASETS: [&str; 6] = ["table", "csv", "text", "conllu", "documents", "folders"];
-
 /// See `docs/how-to/federate-organisations.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -155,11 +153,7 @@ impl Policy {
         Refusal::unless(self.group.is_none(), "group", need)?;
         Refusal::unless(self.metrics.is_none(), "metrics", need)?;
         Refusal::unless(!self.require_secure_aggregation, "require_secure_aggregation", need)?;
-        Refusal::unless(
-            self.min_count == 1 || !NAMING_DATASETS.contains(&data.name.as_str()),
-            "min_count",
-            need,
-        )
+        Refusal::unless(self.min_count == 1 || !Abilities::of(data).takes_names_from_files, "min_count", need)
     }
 
     /// `settings` are those that the process obeys. The reader of the site's files applies the rules about columns.

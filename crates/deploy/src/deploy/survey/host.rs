@@ -3,14 +3,13 @@
 use super::{DataDir, Replica, Request, Task, UNVERIFIED, refusal};
 use crate::deploy::site::{Journal, Policy};
 use anyhow::Context as _;
+use hcddl_domain::OptionError;
 use hcddl_domain::digest::of_bytes;
-use hcddl_domain::{Choice, OptionError};
-use hcddl_learn::data::DataContext;
-use hcddl_learn::data::documents::TEXT_MODEL;
 use hcddl_learn::data::readers::listed;
-use hcddl_learn::data::table::Refusal;
+use hcddl_learn::data::{self, DataContext};
+use hcddl_learn::limits::Refusal;
 use hcddl_learn::sites::{Site, SiteReader, SiteSchema, assign, at_site, name_of};
-use hcddl_learn::split::data_set;
+use hcddl_learn::split::read;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use serde_json::{Value, json};
@@ -74,8 +73,10 @@ fn describe(request: &Request) -> String {
                 schema.label.iter().chain(schema.targets.iter().map(|target| &target.name)).collect();
             format!("predict {} from {}", listed(&outputs, 20), listed(&inputs, 100))
         }
-        Task::Summarise(_) => format!("summarise the data as `{}`", request.data.name),
-        Task::Describe(..) | Task::Fingerprint(_) => format!("load the data as `{}`", request.data.name),
+        Task::Summarise(_) => format!("summarise the data as `{}`", request.data.choice.name),
+        Task::Describe(..) | Task::Fingerprint(_) => {
+            format!("load the data as `{}`", request.data.choice.name)
+        }
     }
 }
 
@@ -83,7 +84,7 @@ fn execute(request: &Request, registry: &Registry) -> Result<Value, OptionError>
     match (Policy::of_process(), &request.task) {
         (None, _) => {}
         (Some(policy), Task::Fingerprint(_)) => {
-            policy.check_unconfined(&request.data).map_err(Refusal::into_option_error)?
+            policy.check_unconfined(&request.data.choice).map_err(Refusal::into_option_error)?
         }
         (Some(policy), task) => policy
             .check_noise(
@@ -107,7 +108,7 @@ fn execute(request: &Request, registry: &Registry) -> Result<Value, OptionError>
         Task::Fingerprint(dir) => {
             // Datasets also look for files in the working directory, which nodes do not share with this process.
             let has_entered = std::env::set_current_dir(dir).is_ok();
-            let is_confined = has_entered && stays_inside(&json!(request.data), dir);
+            let is_confined = has_entered && stays_inside(&json!(request.data.choice), dir);
             if pinned().is_some_and(|own| own != *dir || !is_confined) {
                 return Err(refusal("it trains only on its --data-dir", "set `deploy.data: local`"));
             }
@@ -121,7 +122,7 @@ fn stays_inside(options: &Value, dir: &Path) -> bool {
     match options {
         Value::String(text) => dir.join(text).starts_with(dir) && !text.split('/').any(|part| part == ".."),
         Value::Array(items) => items.iter().all(|item| stays_inside(item, dir)),
-        Value::Object(map) => map.iter().all(|(key, item)| key == TEXT_MODEL || stays_inside(item, dir)),
+        Value::Object(map) => map.values().all(|item| stays_inside(item, dir)),
         _ => true,
     }
 }
@@ -130,7 +131,7 @@ fn each_site(
     request: &Request,
     data_dir: &DataDir,
     registry: &Registry,
-    report: impl Fn(&SiteReader<'_>, &Path, &Site) -> Result<Value, OptionError>,
+    report: impl Fn(&SiteReader<'_>, &Path, &dyn Site) -> Result<Value, OptionError>,
 ) -> Result<Value, OptionError> {
     let reader = SiteReader::new(&request.data, request.seed, request.shard_limit, registry)?
         .redacting()
@@ -139,18 +140,18 @@ fn each_site(
         let name = name_of(&folder);
         reader
             .open(&folder)
-            .and_then(|site| report(&reader, &folder, &site))
+            .and_then(|site| report(&reader, &folder, &*site))
             .map_err(|error| at_site(&name, error))
     };
     data_dir.folders()?.into_iter().map(one).collect()
 }
 
-fn replica(data: &Choice, seed: u64, dir: &Path, registry: &Registry) -> Result<Replica, OptionError> {
+fn replica(data: &data::Request, seed: u64, dir: &Path, registry: &Registry) -> Result<Replica, OptionError> {
     let has_dir = dir.is_dir();
     let hint = "`deploy.data: DIR` needs the whole dataset on every host, servers included; with `deploy.data: local` \
                 only workers hold data, and they agree on its shape and classes";
     let context = DataContext { data_dir: Some(dir.to_owned()), seed };
-    let (data, _) = data_set(data, &context, registry).map_err(|error| match has_dir {
+    let (data, _) = read(data, &context, registry).map_err(|error| match has_dir {
         true => OptionError { hint: hint.to_owned(), ..error },
         false => refusal(format!("there is no folder `{}`", dir.display()), hint),
     })?;
@@ -172,7 +173,7 @@ pub fn same_data(run: &Path, host: &str, dir: &Path, plan: &Plan, registry: &Reg
         read => read.with_context(|| format!("cannot read `{UNVERIFIED}`"))?,
     };
     if text.lines().skip(1).any(|name| name == host) {
-        let own = replica(&plan.learning.dataset()?, plan.seeds.data, dir, registry)?;
+        let own = replica(&plan.dataset()?, plan.seeds.data, dir, registry)?;
         anyhow::ensure!(
             text.lines().next() == Some(&own.fingerprint),
             "the data in `{}` differs from that of the other hosts; copy it again",

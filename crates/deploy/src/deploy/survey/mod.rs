@@ -11,7 +11,8 @@ pub use preview::preview;
 pub use record::SitesRecord;
 
 use super::remote::{Remote, RemoteError, quote};
-use hcddl_domain::{Choice, OptionError};
+use hcddl_domain::OptionError;
+use hcddl_learn::data;
 use hcddl_learn::sites::SiteSchema;
 use hcddl_plan::plan::Plan;
 use serde::de::DeserializeOwned;
@@ -47,7 +48,7 @@ pub enum Task {
 /// A task with the settings that decide how data is read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
-    data: Choice,
+    data: data::Request,
     seed: u64,
     shard_limit: Option<usize>,
     is_private: bool,
@@ -68,7 +69,7 @@ pub struct Replica {
 impl Request {
     /// A task within a plan, whose dataset with the model's preprocessing is `data`.
     #[must_use]
-    pub fn new(plan: &Plan, data: Choice, task: Task) -> Self {
+    pub fn new(plan: &Plan, data: data::Request, task: Task) -> Self {
         let shard_limit = plan.learning.shard_limit;
         Self { data, seed: plan.seeds.data, shard_limit, is_private: withholds_fingerprints(plan), task }
     }

@@ -3,10 +3,10 @@
 use super::withholds_fingerprints;
 use crate::deploy::site::Policy;
 use hcddl_domain::text::in_cell;
-use hcddl_domain::{Choice, NodeId, OptionError};
-use hcddl_learn::data::DataSet;
-use hcddl_learn::data::table::Refusal;
+use hcddl_domain::{NodeId, OptionError};
+use hcddl_learn::data::{DataSet, Request};
 use hcddl_learn::disclosure::{Entry, Gate, Log, Statistic, Topic};
+use hcddl_learn::limits::Refusal;
 use hcddl_learn::sites::{Site, SiteReader, Support, name_of};
 use hcddl_plan::measure::evaluation::{clients, evaluates};
 use hcddl_plan::plan::Plan;
@@ -45,7 +45,7 @@ impl Log for Lines {
 /// Returns a line for each statistic, and the refusal or error that would end the run.
 pub fn preview(
     plan: &Plan,
-    data: &Choice,
+    data: &Request,
     folder: &Path,
     policy: &Policy,
     registry: &Registry,
@@ -59,18 +59,20 @@ pub fn preview(
             .redacting()
             .within(Some(limits.clone()));
         let site = reader.open(folder)?;
-        let summary = reader.needs_summaries().then(|| (name_of(folder), reader.summarise(&site)));
+        let summary = reader.needs_summaries().then(|| (name_of(folder), reader.summarise(&*site)));
         let alone = |error: OptionError| OptionError {
             message: format!("with this site alone, {}", error.message),
             ..error
         };
-        let samples =
-            reader.agree(summary.as_slice()).and_then(|schema| reader.load(&site, &schema)).map_err(alone)?;
+        let samples = reader
+            .agree(summary.as_slice())
+            .and_then(|schema| reader.load(&*site, &schema))
+            .map_err(alone)?;
         _ = reader.describe(&name_of(folder), &samples, withholds_fingerprints(plan));
         if evaluates(plan, &registry.metrics) {
             scores(plan, &samples, &limits.gate);
         }
-        _ = lines.send(updates(plan, node, &inputs(&site, &samples), &limits.gate));
+        _ = lines.send(updates(plan, node, &inputs(&*site, &samples), &limits.gate));
         policy.standing().into_iter().for_each(|text| _ = lines.send(format!("budget: {text}")));
         Ok(())
     };
@@ -98,13 +100,13 @@ fn scores(plan: &Plan, data: &DataSet, gate: &Gate) {
 }
 
 /// A column that seems constant here is still used if it varies at another site.
-fn inputs(site: &Site, data: &DataSet) -> String {
-    let (Site::Table(table), Some(schema)) = (site, data.table_schema()) else {
+fn inputs(site: &dyn Site, data: &DataSet) -> String {
+    let Some(schema) = data.table_schema() else {
         return "all training samples".to_owned();
     };
     let outputs = schema.label.iter().chain(schema.targets.iter().map(|target| &target.name));
     let names =
-        schema.features.iter().map(|feature| &feature.name).chain(outputs).chain(table.offered_columns());
+        schema.features.iter().map(|feature| &feature.name).chain(outputs).chain(site.offered_columns());
     format!("at most {}", Vec::from_iter(names.map(String::as_str).collect::<BTreeSet<_>>()).join(", "))
 }
 

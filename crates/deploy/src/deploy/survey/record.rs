@@ -76,14 +76,14 @@ impl SitesRecord {
         let missing = || format!("`{}` names no folder for `{}`", Self::FILE, node.name);
         let (data_dir, index) = found.with_context(missing)?;
         let folder = data_dir.folders()?.into_iter().nth(index).with_context(missing)?;
-        let reader = SiteReader::new(&learning.dataset()?, plan.seeds.data, learning.shard_limit, registry)?
+        let reader = SiteReader::new(&plan.dataset()?, plan.seeds.data, learning.shard_limit, registry)?
             .redacting()
             .within(Policy::of_process().map(Policy::limits));
         let site = &self.federation.sites[shard as usize];
         // A controller's snapshot could name a file that the site's rules have not seen.
         let sent = site.snapshot.clone().filter(|_| Policy::of_process().is_none());
         let snapshot = sent.or_else(|| super::withheld::snapshot(&folder, site));
-        let own = reader.load(&reader.open_as(&folder, snapshot.as_ref())?, &self.federation.schema)?;
+        let own = reader.load(&*reader.open_as(&folder, snapshot.as_ref())?, &self.federation.schema)?;
         Ok(self.federation.sources(shard, own)?)
     }
 }

@@ -55,7 +55,8 @@ const CORRECTIONS: &[Correction] = &[
         until: Revision::THIRD,
         affects: |plan| {
             plan.learning.rule.privacy.is_some()
-                && ["conllu", "ud_english_ewt", "documents"].contains(&plan.learning.data.name.as_str())
+                && (plan.data_abilities().is_tokenised
+                    || ["conllu", "ud_english_ewt"].contains(&plan.learning.data.name.as_str()))
         },
         text: "DP-SGD takes the gradient of a sequence without the padding of its batch",
     },
@@ -174,7 +175,7 @@ const CORRECTIONS: &[Correction] = &[
     },
     Correction {
         until: Revision::SECOND,
-        affects: |plan| plan.learning.data.name == "folders",
+        affects: |plan| plan.data_abilities().has_image_folders,
         text: "images follow their EXIF orientation, transparent pixels are white, and a `val` folder is read",
     },
 ];

@@ -12,7 +12,6 @@ use hcddl_domain::Pick;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::error::UserError;
 use hcddl_domain::work::UpdateKind;
-use hcddl_learn::data::table::ModelNeeds;
 use hcddl_learn::protection::Protection;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -38,8 +37,7 @@ const PLANS: &[(Revision, RestorePlan)] = &[
     (Revision::SECOND, whole_modules),
     (Revision::THIRD, privacy_of_samples),
     (Revision::THIRD, |_, plan| plan.evaluation.extension.max_pause = None),
-    (Revision::THIRD, cells_and_initial_models),
-    (Revision::FOURTH, former_readers),
+    (Revision::THIRD, |_, plan| plan.evaluation.extension.scores_owners = false),
 ];
 
 pub(super) fn restore_settings(
@@ -154,26 +152,6 @@ fn whole_modules(_: &Written, plan: &mut Plan) {
     plan.learning.sends_fixed_tensors = plan.learning.learner.is_none()
         && (hcddl_learn::model::table().get(name).is_err()
             || ["forecaster", "mahalanobis", "resnet18"].contains(&name));
-}
-
-/// Readers at the sites see no plan, so the run's behaviour travels with the dataset.
-fn cells_and_initial_models(_: &Written, plan: &mut Plan) {
-    let learning = &mut plan.learning;
-    if ["table", "documents"].contains(&learning.data.name.as_str())
-        || learning.init_from.is_some() && learning.data.name != "lidar"
-    {
-        ModelNeeds { behaviour: plan.evaluation.extension.behaviour, ..ModelNeeds::default() }
-            .put(&mut learning.data);
-    }
-    plan.evaluation.extension.scores_owners = false;
-}
-
-fn former_readers(_: &Written, plan: &mut Plan) {
-    let learning = &mut plan.learning;
-    if ["table", "documents"].contains(&learning.data.name.as_str()) {
-        ModelNeeds { behaviour: plan.evaluation.extension.behaviour, ..ModelNeeds::default() }
-            .put(&mut learning.data);
-    }
 }
 
 /// Records were split by position, and sites sent exact scores.

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 impl Written {
     /// The learner has the classes of all sites, which no single reader sees.
     pub(super) fn check_class_folders(&self, plan: &Plan, learner: &dyn Learner) -> Result<(), UserError> {
-        if plan.learning.data.name != "folders" || plan.behaviour().has(Legacy::LossyReaders) {
+        if !plan.data_abilities().has_image_folders || plan.behaviour().has(Legacy::LossyReaders) {
             return Ok(());
         }
         let mut seen = BTreeMap::new();

@@ -11,7 +11,7 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
     if plan.evaluation.baselines {
         settle_baselines(cx, plan);
     }
-    let is_own_data = plan.learning.sites.is_some() || plan.learning.data.name == "table";
+    let is_own_data = plan.learning.sites.is_some() || plan.data_abilities().has_columns;
     let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
     let added = cx.source.added();
     let target = added.training.target.as_ref().map(Target::base);

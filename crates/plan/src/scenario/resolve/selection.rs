@@ -48,7 +48,7 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     }
     let learning = &plan.learning;
     plan.evaluation.extension.scores_owners = learning.sites.is_none()
-        && learning.data.name == "table"
+        && plan.data_abilities().has_columns
         && learning.partition.name == "natural"
         && learning.shards > 1;
     Ok(())

@@ -4,8 +4,8 @@ use super::Resolver;
 use crate::plan::Plan;
 use crate::registry::Declared;
 use hcddl_domain::error::UserError;
-use hcddl_learn::data::table::log::has_windows;
-use hcddl_learn::sites::{SiteReader, Sites, missing_schema};
+use hcddl_learn::data::Request;
+use hcddl_learn::sites::{SiteReader, Sites};
 use hcddl_protocol::node::split::Split;
 
 pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites>, UserError> {
@@ -24,12 +24,12 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, plan: &Plan) -> Result<Option<Sites
     if !cx.file.has_sites() {
         return Ok(None);
     }
-    SiteReader::new(&learning.data, plan.seeds.data, None, cx.registry)
+    SiteReader::new(&Request::new(&learning.data), plan.seeds.data, None, cx.registry)
         .map_err(|error| cx.source.option_error("data", error))?;
     check_combinations(cx, plan)?;
     cx.without_effect("partition", "each site trains on all of its own samples");
     // In a log, it also keeps the windows of two devices apart.
-    if !has_windows(&learning.data) {
+    if !plan.data_abilities().has_windows {
         cx.without_effect("data.owner", "each site is one owner");
     }
     if learning.split.is_some() && plan.deploy.settings.data_local {
@@ -73,10 +73,10 @@ fn check_combinations(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
     if !plan.learning.drawn.is_empty() {
         return refuse("attacks", "an attacker cannot draw samples from other sites", "use `samples: dealt`");
     }
-    if plan.is_private() && has_windows(&plan.learning.data) {
+    if plan.is_private() && plan.data_abilities().has_windows {
         return Err(cx.source.option_error("data", hcddl_learn::protection::overlapping_windows()));
     }
-    if let Some(key) = missing_schema(&plan.learning.data).filter(|_| plan.is_private()) {
+    if let Some(key) = plan.data_abilities().missing_schema.filter(|_| plan.is_private()) {
         let message = "private training needs a written schema: the sites would otherwise reveal aggregates without noise";
         return refuse("data", message, &format!("write `{key}` from public knowledge of the data"));
     }

@@ -1,8 +1,8 @@
 //! Keeps the columns and classes of the model that training starts from.
 
 use super::merged::Merged;
+use crate::dataset::ModelNeeds;
 use crate::dataset::table::cell::vocabulary::Lookup;
-use crate::dataset::table::options::needs::ModelNeeds;
 use crate::dataset::table::options::{ColumnSettings, Scalar};
 use crate::dataset::table::schema::encoding::Encoding;
 use crate::dataset::table::schema::{Feature, Kind};

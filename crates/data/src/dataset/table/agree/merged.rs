@@ -1,8 +1,8 @@
 //! One column across all sites, and the feature that it becomes.
 
+use crate::dataset::ModelNeeds;
 use crate::dataset::table::cell::vocabulary::{Level, Lookup, is_digits, levels};
 use crate::dataset::table::error::{Result, TableError, listed, quoted};
-use crate::dataset::table::options::needs::ModelNeeds;
 use crate::dataset::table::options::{ColumnSettings, Scalar, TableOptions};
 use crate::dataset::table::schema::encoding::Encoding;
 use crate::dataset::table::schema::{Feature, Kind};

@@ -21,8 +21,7 @@ mod windowing;
 
 pub(super) use adapt::Adaptation;
 pub use adapt::{Drift, Standstill, Steered, Steering};
-pub use options::has_windows;
-pub(super) use options::{Length, Scaling};
+pub(super) use options::{Length, Scaling, has_windows};
 pub use outline::{Outline, outline};
 pub(super) use survey::{LogSummary, Surveyed, open};
 pub use windowing::{Layout, LogTask, Scale, Windowing};

@@ -69,7 +69,7 @@ impl Length {
 pub fn has_windows(data: &Choice) -> bool {
     let is_set =
         |key: &&str| !matches!(data.options.get(*key), None | Some(Value::Null | Value::Bool(false)));
-    data.name == "table" && ["forecast", "anomalies", "window"].iter().any(is_set)
+    ["forecast", "anomalies", "window"].iter().any(is_set)
 }
 
 fn refuse(key: &str, message: String, hint: &str) -> Result<(), OptionError> {

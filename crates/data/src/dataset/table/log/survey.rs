@@ -9,10 +9,10 @@ use crate::dataset::table::error::Result;
 use crate::dataset::table::options::{Scalar, TableOptions, texts};
 use crate::dataset::table::read::file::TableFile;
 use crate::dataset::table::read::format::long;
-use crate::dataset::table::survey::limits::Refusal;
 use crate::dataset::table::survey::outputs::Outputs;
 use crate::dataset::table::survey::profile::Profile;
 use crate::dataset::table::survey::{Part, Split};
+use crate::limits::Refusal;
 use serde::{Deserialize, Serialize};
 
 /// What a site reveals about the times of its log.

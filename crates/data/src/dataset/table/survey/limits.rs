@@ -1,4 +1,4 @@
-//! What the owner of a table allows a scenario to read and reveal.
+//! Applies the limits of a site to its table.
 
 use super::{Split, TableData};
 use crate::dataset::table::error::{listed, quoted};
@@ -6,41 +6,8 @@ use crate::dataset::table::options::{Format, Scalar, Scalars, TableOptions, text
 use crate::dataset::table::read::file::TableFile;
 use crate::dataset::table::read::snapshot::FixedFile;
 use crate::dataset::table::schema::TableSchema;
-use crate::disclosure::Gate;
-use hcddl_domain::OptionError;
+use crate::limits::{Limits, Refusal};
 use std::path::Path;
-
-#[derive(Clone, Debug)]
-pub struct Limits {
-    /// `None` allows all.
-    pub columns: Option<Vec<String>>,
-    pub gate: Gate,
-    /// The column or field that names each record's person.
-    pub group: Option<String>,
-    /// Whether a scenario may say where the header is.
-    pub allows_layout: bool,
-}
-
-/// A rule of a site that a run breaks.
-#[derive(Debug, thiserror::Error)]
-#[error("refused by the site's rule `{rule}`: {why}")]
-pub struct Refusal {
-    rule: &'static str,
-    why: String,
-}
-
-impl Refusal {
-    /// # Errors
-    /// The rule is not kept.
-    pub fn unless(is_kept: bool, rule: &'static str, why: &str) -> Result<(), Self> {
-        if is_kept { Ok(()) } else { Err(Self { rule, why: why.to_owned() }) }
-    }
-
-    #[must_use]
-    pub fn into_option_error(self) -> OptionError {
-        OptionError::new("", self.to_string(), "")
-    }
-}
 
 impl Limits {
     /// Column names leave the site, also in errors. A scenario that moves the header would turn a row into such names.
@@ -87,17 +54,6 @@ impl Limits {
                 &format!("{} is not allowed; list it under `dataset.skip` only", quoted(name)),
             )
         })
-    }
-
-    /// The site's own group replaces the scenario's.
-    pub(crate) fn group_for(
-        &self,
-        asked: Option<String>,
-        is_private: bool,
-    ) -> Result<Option<String>, Refusal> {
-        let why = "the epsilon would be stated for single records; the run needs `dataset.group`";
-        Refusal::unless(self.group.is_none() || asked.is_some() || !is_private, "group", why)?;
-        Ok(self.group.clone().or(asked))
     }
 
     fn check_group(&self, file: &TableFile, asked: Option<String>) -> Result<(), Refusal> {

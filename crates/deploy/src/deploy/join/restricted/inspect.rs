@@ -4,6 +4,8 @@ use super::{Refusal, Terms, checked};
 use crate::deploy::Deployment;
 use crate::deploy::agent::{AgentStatus, status};
 use crate::deploy::remote::Archive;
+use hcddl_domain::Choice;
+use hcddl_learn::data::Abilities;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -123,7 +125,9 @@ fn check_data(
     {
         model.remove("from");
     }
-    if let Some(Value::Object(table)) = scenario.get_mut("data").filter(|data| data["name"] == "table") {
+    let has_columns =
+        |data: &Value| Choice::from_value(data).is_ok_and(|data| Abilities::of(&data).has_columns);
+    if let Some(Value::Object(table)) = scenario.get_mut("data").filter(|data| has_columns(data)) {
         table.retain(|key, _| !CELL_OPTIONS.contains(&key.as_str()));
     }
     if own.is_none() && !deployment.settings.data_local {
