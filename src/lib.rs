@@ -100,10 +100,21 @@ pub use hcddl_report as report;
 pub mod learn {
     pub use hcddl_candle::{candle, reference};
     pub use hcddl_learn::*;
+
+    /// The datasets, and their samples.
+    pub mod data {
+        pub use hcddl_learn::data::*;
+
+        /// Tables as people have them, and the schema that a model keeps of one.
+        pub mod table {
+            pub use hcddl_learn::data::table::*;
+            pub use hcddl_tables::{TableData, TableOptions, agree, files_in, tables_besides};
+        }
+    }
 }
 
 // Linking them adds their components to every registry.
-use {hcddl_finetune as _, hcddl_formats as _};
+use {hcddl_documents as _, hcddl_finetune as _, hcddl_formats as _, hcddl_tables as _};
 
 // For the program's own tests, benchmarks and examples, and for programs written against release ee39709.
 #[doc(hidden)]

@@ -2,12 +2,13 @@
 //! that stand before it in the list here, and no other. Tests count as well, so that any part can be taken out together
 //! with its tests.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 25] = [
+const LAYERS: [(&str, &[&str]); 27] = [
     ("crates/files", &["atomic", "bytes", "columns", "lock", "volatile"]),
     ("crates/download", &[]),
     (
@@ -73,6 +74,8 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "portion",
         ],
     ),
+    ("crates/tables", &[]),
+    ("crates/documents", &[]),
     (
         "crates/learn",
         &[
@@ -149,6 +152,8 @@ const LAYERS: [(&str, &[&str]); 25] = [
     ("crates/storm", &[]),
     (".", &["fetch", "app", "cli", "deprecated"]),
 ];
+
+const ADDITIONS: [&str; 4] = ["hcddl-tables", "hcddl-documents", "hcddl-formats", "hcddl-finetune"];
 
 /// Under no rule: the crate itself, the program and its allocator, the fuzz targets' entrances.
 const OUTSIDE: [&str; 4] = ["lib", "main", "allocator", "fuzzing"];
@@ -325,24 +330,41 @@ fn what_points_upwards_is_found() {
     assert_eq!(upward(&layers, "new.rs", ""), ["new.rs: `new` is in no layer"]);
 }
 
-/// bench/user_crate.py builds such a crate; this notices a new dependency at once.
-#[test]
-fn a_users_tests_need_few_packages_and_no_c_compiler() {
+/// The names of the packages that one needs, by these kinds of dependency.
+fn needed_by(package: &str, edges: &str) -> BTreeSet<String> {
     let mut command = std::process::Command::new(env!("CARGO"));
-    command.args("tree --frozen --package hcddl-test --edges no-dev --prefix none".split(' '));
+    command.args(["tree", "--frozen", "--package", package, "--edges", edges, "--prefix", "none"]);
     let output = command.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let tree = String::from_utf8(output.stdout).unwrap();
-    let packages: std::collections::BTreeSet<Vec<&str>> =
-        tree.lines().map(|line| line.split(' ').take(2).collect()).collect();
+    tree.lines().map(|line| Vec::from_iter(line.split(' ').take(2)).join(" ")).collect()
+}
+
+fn has(packages: &BTreeSet<String>, name: &str) -> bool {
+    packages.iter().any(|package| package.split(' ').next() == Some(name))
+}
+
+/// Its own tests count too, so that they show that it works without them.
+#[test]
+fn the_simulator_stands_on_no_addition() {
+    let (simulator, program) = (needed_by("hcddl-sim", "normal,build,dev"), needed_by("hcddl", "no-dev"));
+    for addition in ADDITIONS {
+        assert!(has(&program, addition) && !has(&simulator, addition), "{addition}");
+    }
+}
+
+/// bench/user_crate.py builds such a crate; this notices a new dependency at once.
+#[test]
+fn a_users_tests_need_few_packages_and_no_c_compiler() {
+    let packages = needed_by("hcddl-test", "no-dev");
     assert!((100..170).contains(&packages.len()), "{} packages besides the user's", packages.len());
-    assert!(packages.iter().all(|package| package[0] != "cc"), "{tree}");
+    assert!(!has(&packages, "cc"), "{packages:?}");
 }
 
 #[test]
 fn a_stage_of_a_table_uses_no_later_one() {
     let stages = ["cell", "read", "survey", "agree", "encode"];
-    let table = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/data/src/dataset/table");
+    let table = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/tables/src");
     for (at, stage) in stages.iter().enumerate() {
         let mut files = vec![table.join(stage).with_extension("rs")];
         sources(&table.join(stage), &mut files);

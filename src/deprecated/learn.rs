@@ -3,6 +3,15 @@
 pub use hcddl_candle::{candle, reference};
 pub use hcddl_learn::*;
 
+pub mod data {
+    pub use hcddl_learn::data::*;
+
+    pub mod table {
+        pub use hcddl_learn::data::table::*;
+        pub use hcddl_tables::{TableData, TableOptions, agree, files_in, tables_besides};
+    }
+}
+
 pub mod engine {
     pub use hcddl_learn::engine::*;
     pub use hcddl_learn::tables::{LearnError, LearnTables};

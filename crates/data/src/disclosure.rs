@@ -124,7 +124,7 @@ impl Gate {
         self.min_count
     }
 
-    pub(crate) fn warn(&self, text: &str) {
+    pub fn warn(&self, text: &str) {
         self.log.iter().for_each(|log| log.warn(text));
     }
 

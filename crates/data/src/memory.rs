@@ -29,7 +29,7 @@ pub fn ensure(bytes: u64, what: &str) -> Result<(), OptionError> {
 }
 
 /// An empty vector with room for `len` values.
-pub(crate) fn with_room<T>(len: u64, what: &str) -> Result<Vec<T>, OptionError> {
+pub fn with_room<T>(len: u64, what: &str) -> Result<Vec<T>, OptionError> {
     let mut values = Vec::new();
     reserve(&mut values, len, what)?;
     Ok(values)

@@ -2,9 +2,10 @@
 
 use super::files::Source;
 use super::model::misfit;
+use hcddl_documents as documents;
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::{Choice, OptionError};
-use hcddl_learn::data::{Abilities, Request, documents};
+use hcddl_learn::data::{Abilities, Request};
 use hcddl_pretrained::{Config, Family};
 use serde_json::{Value, json};
 

@@ -163,7 +163,7 @@ impl FineTuned {
         settings["model_max_length"] = length.into();
         // A decoder finds the last token of a text by the padding after it.
         if config["pad_token_id"].is_null() && self.source.config.family() != Family::Bert {
-            let encoder = self.encoder()?;
+            let encoder = hcddl_documents::Encoder::new(self.source.text_model()?)?;
             let padding = [&settings["pad_token"], &settings["eos_token"], &json!("<|endoftext|>")]
                 .into_iter()
                 .filter_map(|token| token.as_str().or(token["content"].as_str()))

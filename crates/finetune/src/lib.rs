@@ -17,8 +17,8 @@ mod tokenizer;
 
 pub use files::{Deployed, deployed_files};
 
+use hcddl_documents::TextTools;
 use hcddl_domain::{OptionError, options};
-use hcddl_learn::data::documents::TextTools;
 use hcddl_learn::model::pretrained::Provider;
 
 inventory::submit!(Provider {

@@ -2,10 +2,11 @@
 
 use super::files::Source;
 use super::{classifier, compute, dataset, refusal};
+use hcddl_documents::Encoder;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError};
-use hcddl_learn::data::documents::Encoder;
+use hcddl_learn::data::documents::TextCodec;
 use hcddl_learn::model::pretrained::{Export, Exported, PretrainedModel};
 use hcddl_learn::model::{DataShape, Input, Output};
 use hcddl_pretrained::{Base, Config, Model, Options, Pooling, Task};
@@ -123,8 +124,8 @@ impl PretrainedModel for FineTuned {
         (model, dataset::with_defaults(&self.source.config, data, behaviour))
     }
 
-    fn encoder(&self) -> Result<Encoder, OptionError> {
-        Encoder::new(self.source.text_model()?)
+    fn encoder(&self) -> Result<Box<dyn TextCodec>, OptionError> {
+        Ok(Box::new(Encoder::new(self.source.text_model()?)?))
     }
 
     fn export(&self, export: &Export<'_>) -> Result<Exported, OptionError> {

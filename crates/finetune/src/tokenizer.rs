@@ -1,6 +1,6 @@
 //! A model's tokenizer.json, by Hugging Face's library.
 
-use hcddl_learn::data::documents::{self, Failure, Tokens};
+use hcddl_documents::{self as documents, Failure, Tokens};
 use tokenizers::{PostProcessor, TruncationDirection};
 
 pub(super) struct Tokenizer(tokenizers::Tokenizer);

@@ -17,8 +17,6 @@ mod workbook;
 use hcddl_data::dataset::readers::Readers;
 
 const READERS: Readers = Readers {
-    parquet: |path, has_inexact_cells| Ok(Box::new(parquet::Parquet::open(path, has_inexact_cells)?)),
-    workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
     image: |path, background| Ok(Box::new(images::Image::read(path, background)?)),
     floor_plan: |path| Ok(Box::new(images::Image::as_stored(path)?)),
     cifar_pickle: pickle::read,
@@ -31,3 +29,7 @@ const READERS: Readers = Readers {
 };
 
 inventory::submit!(READERS);
+inventory::submit!(hcddl_tables::formats::Readers {
+    parquet: |path, has_inexact_cells| Ok(Box::new(parquet::Parquet::open(path, has_inexact_cells)?)),
+    workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
+});

@@ -1,6 +1,6 @@
 //! Parquet, in batches of each column. The library's row interface would allocate a name for every cell.
 
-use hcddl_data::dataset::readers::{
+use hcddl_tables::formats::{
     Cell, DAY_SECONDS, Record, Result, Source, TableError, Visit, VisitObject, listed,
 };
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit};

@@ -1,7 +1,7 @@
 //! One sheet of an Excel or OpenDocument workbook. Unlike other formats, it is held in memory.
 
 use calamine::{Data, Range, Reader};
-use hcddl_data::dataset::readers::{
+use hcddl_tables::formats::{
     Cell, Record, Result, Source, TableError, Visit, days, head, listed, quoted, unpacked,
 };
 use std::io::Cursor;

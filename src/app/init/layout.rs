@@ -3,10 +3,10 @@
 use super::InitOptions;
 use super::pretrained::{self, Text};
 use crate::app::Usage;
-use hcddl_learn::data::documents::{field_names, has_no_records};
+use hcddl_documents::{field_names, has_no_records};
 use hcddl_learn::data::folders::class_counts;
-use hcddl_learn::data::table::{expand, files_in, is_partition, split_pattern, tables_besides};
 use hcddl_learn::sites::subfolders;
+use hcddl_tables::{expand, files_in, is_partition, split_pattern, tables_besides};
 use std::path::{Path, PathBuf};
 
 pub(super) struct Layout {

@@ -7,9 +7,9 @@ use super::{InitOptions, split};
 use crate::app::session::Session;
 use crate::app::{Context, Usage};
 use hcddl_learn::data::readers::{listed, quoted};
-use hcddl_learn::data::table::expand;
-use hcddl_learn::data::table::log::{Outline, duration, outline};
 use hcddl_learn::sites::subfolders;
+use hcddl_tables::expand;
+use hcddl_tables::log::{Outline, duration, outline};
 use std::path::{Path, PathBuf};
 
 type Entries = Vec<(&'static str, String)>;

@@ -13,7 +13,7 @@ mod template;
 pub use example::Example;
 
 use crate::app::{Context, Error, Overrides, Scenario, Usage, UserError, session};
-use hcddl_learn::data::documents::Outline;
+use hcddl_documents::Outline;
 use layout::{Kind, Layout};
 use recipe::{Recipe, noted};
 use std::collections::BTreeSet;

@@ -7,6 +7,7 @@ use super::template::scalar;
 use crate::app::{Context, Usage};
 use hcddl_learn::data::DataSet;
 use hcddl_learn::data::table::SITE_MIN_COUNT;
+use hcddl_tables::Draft;
 use serde_json::{Value, json};
 
 const ROUNDS: usize = 60;

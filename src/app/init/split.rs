@@ -7,9 +7,9 @@ use super::template::scalar;
 use crate::app::Context;
 use crate::app::session::Session;
 use hcddl_learn::data::readers::{listed, quoted};
-use hcddl_learn::data::table::inspect::{Dependence, Findings, inspect};
-use hcddl_learn::data::table::{TableOptions, expand, files_in};
 use hcddl_learn::sites::subfolders;
+use hcddl_tables::inspect::{Dependence, Findings, inspect};
+use hcddl_tables::{TableOptions, expand, files_in};
 
 /// The table, or those of the sites. Loading the data reports what cannot be read here.
 pub(super) fn tables(layout: &Layout, draft: &Session<'_>) -> Vec<TableOptions> {

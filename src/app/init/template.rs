@@ -16,8 +16,7 @@ pub(super) fn scenario(
     recipe: &Recipe,
     has_owners: bool,
 ) -> Result<String, Usage> {
-    let named = hcddl_learn::data::table::split_pattern(&layout.path)
-        .map_or(layout.path.as_path(), |(folder, _)| folder);
+    let named = hcddl_tables::split_pattern(&layout.path).map_or(layout.path.as_path(), |(folder, _)| folder);
     let name = named.file_name().unwrap_or_default().to_string_lossy();
     let name = scalar(name.split('.').find(|part| !part.is_empty()).unwrap_or("own-data"));
     let clients = recipe.clients;

@@ -15,7 +15,7 @@ const NAMES_MAX: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Unit {
+pub enum Unit {
     Files,
     Rows,
     Records,
@@ -34,7 +34,7 @@ impl Unit {
 
 /// Why something is left out.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Reason {
+pub struct Reason {
     text: &'static str,
     remedy: Option<&'static str>,
 }
@@ -105,11 +105,11 @@ pub struct Account {
     balances: BTreeMap<Unit, Balance>,
     /// A sample of text as the model sees it. It never leaves the process.
     #[serde(skip)]
-    pub(crate) example: Option<String>,
+    pub example: Option<String>,
 }
 
 impl Account {
-    pub(crate) fn count(&mut self, unit: Unit, found: u64, used: u64) {
+    pub fn count(&mut self, unit: Unit, found: u64, used: u64) {
         let balance = self.balances.entry(unit).or_default();
         balance.found = balance.found.saturating_add(found);
         balance.used = balance.used.saturating_add(used);
@@ -123,29 +123,23 @@ impl Account {
         });
     }
 
-    pub(crate) fn leave_out(
-        &mut self,
-        unit: Unit,
-        count: u64,
-        reason: Reason,
-        first: impl FnOnce() -> String,
-    ) {
+    pub fn leave_out(&mut self, unit: Unit, count: u64, reason: Reason, first: impl FnOnce() -> String) {
         if count > 0 {
             self.enter(unit, reason, Loss { count, first: first(), ..Loss::default() });
         }
     }
 
-    pub(crate) fn leave_out_named(&mut self, unit: Unit, name: &str, reason: Reason, first: String) {
+    pub fn leave_out_named(&mut self, unit: Unit, name: &str, reason: Reason, first: String) {
         self.enter(unit, reason, Loss { count: 1, first, names: vec![name.to_owned()], ..Loss::default() });
     }
 
-    pub(crate) fn leave_out_file(&mut self, root: &Path, file: &Path, reason: Reason) {
+    pub fn leave_out_file(&mut self, root: &Path, file: &Path, reason: Reason) {
         let name = file.strip_prefix(root).ok().or(file.file_name().map(Path::new)).unwrap_or(file);
         self.leave_out_named(Unit::Files, &name.to_string_lossy(), reason, String::new());
     }
 
     /// Adds that of another part, or of a `site`.
-    pub(crate) fn add(&mut self, other: &Self, site: Option<&str>) {
+    pub fn add(&mut self, other: &Self, site: Option<&str>) {
         for (unit, balance) in &other.balances {
             self.count(*unit, balance.found, balance.used);
             for mut loss in balance.left_out.iter().cloned() {
@@ -219,7 +213,8 @@ impl DataSet {
         self.train.account.as_mut().map(Arc::make_mut)
     }
 
-    pub(crate) fn with_account(mut self, account: Option<Account>) -> Self {
+    #[doc(hidden)]
+    pub fn with_account(mut self, account: Option<Account>) -> Self {
         self.train.account = account.map(Arc::new);
         self
     }

@@ -1,8 +1,12 @@
 //! What a dataset can do. Other code asks for an ability, and never for a dataset's name.
 
 use super::at_sites::SiteFormat;
-use super::{BuildData, DataContext, DataSet, Request, documents, folders, table};
-use hcddl_domain::{Choice, OptionError, Row, Tables};
+use super::documents::DocumentReader;
+use super::table::TableReader;
+use super::{BuildData, DataContext, DataSet, Request, folders};
+use hcddl_domain::addition::Addition;
+use hcddl_domain::{Choice, OptionError, Row, Tables, options};
+use serde_json::{Map, Value};
 
 /// A dataset of users' own files, which follows a whole [`Request`] and which sites can hold.
 pub struct Declaration {
@@ -50,9 +54,26 @@ impl Abilities {
 
 impl Declaration {
     pub(crate) fn of(name: &str) -> Option<&'static Self> {
-        let all = [&folders::DECLARATION, &table::DECLARATION, &documents::DECLARATION];
-        all.into_iter().find(|declaration| declaration.row.name == name)
+        match name {
+            "folders" => Some(&folders::DECLARATION),
+            "table" => TableReader::get().ok().map(|reader| &reader.dataset),
+            "documents" => DocumentReader::linked("").ok().map(|reader| &reader.dataset),
+            _ => None,
+        }
     }
+}
+
+/// The row of a dataset that an addition brings. It is listed without the addition too, so that a scenario is told how to add it.
+pub(super) fn added_row<A: Addition>(name: &'static str) -> Row<BuildData> {
+    let left_out: Row<BuildData> = Row {
+        name,
+        summary: "left out of this build",
+        example: name,
+        positional: &[],
+        options: options::<Map<String, Value>>,
+        build: |choice, _, _| Err(A::missing(&format!("the dataset `{}`", choice.name))),
+    };
+    Declaration::of(name).map_or(left_out, |declaration| declaration.row)
 }
 
 /// Reads a dataset whose request has only its own options.
@@ -72,5 +93,5 @@ pub(crate) fn read(
 /// Whether a scenario leaves out an option.
 #[must_use]
 pub fn lacks(data: &Choice, key: &str) -> bool {
-    data.options.get(key).is_none_or(serde_json::Value::is_null)
+    data.options.get(key).is_none_or(Value::is_null)
 }

@@ -1,8 +1,11 @@
 //! Finding and opening the files of a data set, and the errors that this can end in.
 
+use super::readers::Readers;
+use super::table::TableError;
 use super::{DataContext, source};
 use hcddl_domain::{OptionError, text};
 use std::fs::File;
+use std::io::BufRead;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
@@ -89,7 +92,7 @@ pub(super) fn find_folder(
 
 /// A file or folder that an option names: an absolute path, or one below the data directory or else the working
 /// directory. What lay beside the scenario on another machine is looked for below the data directory of this one.
-pub(super) fn given(key: &str, path: &Path, context: &DataContext) -> Result<PathBuf, OptionError> {
+pub fn given(key: &str, path: &Path, context: &DataContext) -> Result<PathBuf, OptionError> {
     let below = context.data_dir.as_ref().map(|directory| directory.join(path));
     let mut candidates: Vec<PathBuf> = below.into_iter().chain([path.to_owned()]).collect();
     if let Some(directory) = context.data_dir.as_ref().filter(|_| path.is_absolute() && !path.exists()) {
@@ -131,20 +134,34 @@ pub(super) fn first_of(
 }
 
 /// A file's name in lower case, without the extension of a compressor.
-pub(super) fn unpacked_name(path: &Path) -> String {
+pub fn unpacked_name(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     [".gz", ".xz", ".zst"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name).to_owned()
 }
 
 /// Whether it is packed by a compressor other than gzip.
-pub(super) fn is_xz_or_zstd(path: &Path) -> bool {
+pub fn is_xz_or_zstd(path: &Path) -> bool {
     path.extension().is_some_and(|end| end.eq_ignore_ascii_case("xz") || end.eq_ignore_ascii_case("zst"))
+}
+
+/// Opens a file, and unpacks it if its first bytes are those of gzip, xz or zstd.
+pub fn unpacked(path: &Path) -> Result<Box<dyn Read>, TableError> {
+    let failed = |error| TableError::io(path, &error);
+    let mut file = BufReader::new(File::open(path).map_err(failed)?);
+    let packed = file.get_ref().metadata().map_err(failed)?.len();
+    let decoder: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
+        [0x1f, 0x8b, ..] => Box::new(flate2::bufread::MultiGzDecoder::new(file)),
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => (Readers::of("xz files", path)?.xz)(file).map_err(failed)?,
+        [0x28, 0xb5, 0x2f, 0xfd, ..] => (Readers::of("zstd files", path)?.zstd)(file).map_err(failed)?,
+        _ => return Ok(Box::new(file)),
+    };
+    Ok(Box::new(Unpacked::new(decoder, packed)))
 }
 
 /// Opens a file; one that ends in `.gz`, `.xz` or `.zst` is unpacked on the way.
 pub fn open(path: &Path) -> Result<Box<dyn Read>, OptionError> {
     if is_xz_or_zstd(path) {
-        return super::readers::unpacked(path).map_err(super::readers::TableError::into_option_error);
+        return unpacked(path).map_err(TableError::into_option_error);
     }
     let file = File::open(path).map_err(|e| wrong(path, &format!("cannot be opened: {e}"), ""))?;
     let packed = file.metadata().map_or(0, |metadata| metadata.len());
@@ -197,12 +214,12 @@ pub(super) fn read_bytes(path: &Path) -> Result<Vec<u8>, OptionError> {
 }
 
 /// All that a file holds, as text without a byte order mark, lines that end in `\n`.
-pub(super) fn read_text(path: &Path) -> Result<String, OptionError> {
+pub fn read_text(path: &Path) -> Result<String, OptionError> {
     text::decode(read_bytes(path)?).map_err(|problem| wrong(path, &problem, "a text in UTF-8"))
 }
 
 /// What is within a folder, in order of the names; hidden entries are left out.
-pub(super) fn entries(folder: &Path) -> Result<Vec<PathBuf>, OptionError> {
+pub fn entries(folder: &Path) -> Result<Vec<PathBuf>, OptionError> {
     let read = || -> std::io::Result<Vec<PathBuf>> {
         let all: std::io::Result<Vec<_>> = std::fs::read_dir(folder)?.map(|e| Ok(e?.path())).collect();
         let hidden = |path: &PathBuf| path.file_name().is_some_and(|n| n.to_string_lossy().starts_with('.'));

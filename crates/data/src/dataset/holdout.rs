@@ -10,7 +10,7 @@ const PERIODS: usize = 8;
 pub(super) const GOLDEN: f64 = 0.618_033_988_749_895;
 
 /// Which samples belong to about `share` of the units. If `may_adapt`, neither side stays empty while there are two units.
-pub(crate) fn drawn(keys: &[u64], share: f64, (seed, purpose): (u64, &str), may_adapt: bool) -> Vec<bool> {
+pub fn drawn(keys: &[u64], share: f64, (seed, purpose): (u64, &str), may_adapt: bool) -> Vec<bool> {
     let draws: Vec<f64> = keys.iter().map(|key| draw(*key, seed, purpose)).collect();
     let (least, most) =
         draws.iter().fold((1.0f64, 0.0f64), |(least, most), draw| (least.min(*draw), most.max(*draw)));
@@ -20,7 +20,7 @@ pub(crate) fn drawn(keys: &[u64], share: f64, (seed, purpose): (u64, &str), may_
 
 /// Which samples are the latest `share` of their owner's. Samples of one time stay together, and the earliest always stay.
 /// Without `owners`, all have one.
-pub(crate) fn latest(times: &[f64], owners: &[u32], share: f64) -> Vec<bool> {
+pub fn latest(times: &[f64], owners: &[u32], share: f64) -> Vec<bool> {
     let mut by_owner = BTreeMap::<Option<&u32>, Vec<f64>>::new();
     times.iter().enumerate().for_each(|(at, time)| by_owner.entry(owners.get(at)).or_default().push(*time));
     by_owner.values_mut().for_each(|own| own.sort_unstable_by(f64::total_cmp));
@@ -54,7 +54,8 @@ pub(super) fn validation_blocks(
 
 impl Samples {
     /// Splits positions in `indexes` into about `share` and the others; `None` if samples have neither units nor times.
-    pub(crate) fn hold_out(
+    #[doc(hidden)]
+    pub fn hold_out(
         &self,
         indexes: &[u32],
         share: f64,

@@ -20,12 +20,12 @@ pub(super) fn is_image(path: &Path) -> bool {
     ["png", "jpg", "jpeg"].iter().any(|known| extension.eq_ignore_ascii_case(known)) && !path.is_dir()
 }
 
-pub(super) fn name(path: &Path) -> String {
+pub fn name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// The wanted entries of a folder, sorted. The others go to `skipped`, unless they are what systems and tools leave behind.
-pub(super) fn select(
+pub fn select(
     folder: &Path,
     wanted: impl Fn(&Path) -> bool,
     skipped: &mut Vec<PathBuf>,
@@ -67,7 +67,7 @@ pub(super) fn skipped_note(folder: &Path, skipped: &[PathBuf]) -> Option<String>
 }
 
 /// A file, or those in a folder and a few levels below it. A hidden folder counts as one file.
-pub(super) fn files_at(path: &Path, depth: usize) -> Vec<PathBuf> {
+pub fn files_at(path: &Path, depth: usize) -> Vec<PathBuf> {
     let mut files = Vec::new();
     match select(path, |entry| depth > 0 && entry.is_dir(), &mut files) {
         Ok(folders) => files.extend(folders.iter().flat_map(|folder| files_at(folder, depth - 1))),

@@ -15,11 +15,11 @@ pub fn during<T>(work: impl FnOnce() -> T) -> (T, BTreeSet<PathBuf>) {
     (result, LOCATED.take().unwrap_or_default())
 }
 
-pub(super) fn note(path: &Path) {
+pub fn note(path: &Path) {
     LOCATED.with_borrow_mut(|paths| paths.as_mut().map(|paths| paths.insert(path.to_owned())));
 }
 
-pub(super) fn unnoted<T>(work: impl FnOnce() -> T) -> T {
+pub fn unnoted<T>(work: impl FnOnce() -> T) -> T {
     let (before, result) = (LOCATED.take(), work());
     LOCATED.set(before);
     result

@@ -1,6 +1,7 @@
 //! Data sets, one file each.
 
-pub(crate) mod account;
+#[doc(hidden)]
+pub mod account;
 #[doc(hidden)]
 pub mod at_sites;
 #[doc(hidden)]
@@ -14,12 +15,15 @@ pub mod declaration;
 mod digits;
 #[doc(hidden)]
 pub mod documents;
-mod files;
+#[doc(hidden)]
+pub mod files;
 #[doc(hidden)]
 pub mod folders;
-pub(crate) mod holdout;
+#[doc(hidden)]
+pub mod holdout;
 mod idx;
-mod images;
+#[doc(hidden)]
+pub mod images;
 mod leaf;
 pub mod lidar;
 #[doc(hidden)]
@@ -34,13 +38,15 @@ pub mod raw;
 pub mod readers;
 mod request;
 pub(crate) mod resize;
-mod samples;
+#[doc(hidden)]
+pub mod samples;
 mod sources;
 mod synthetic;
 pub mod table;
 mod text;
 mod tff;
-pub(crate) mod unit;
+#[doc(hidden)]
+pub mod unit;
 
 #[doc(hidden)]
 pub use account::Account;
@@ -85,7 +91,8 @@ impl Pluggable for DataSet {
 /// Options of every data set besides its own.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
-pub(crate) struct DataOptions {
+#[doc(hidden)]
+pub struct DataOptions {
     /// Maximum number of training samples, taken from the start.
     pub limit_train: Option<usize>,
     /// Maximum number of test samples, taken from the start.
@@ -122,10 +129,10 @@ pub fn table() -> Table<BuildData> {
         resizable!(leaf::row()),
         text::tinyshakespeare(),
         text::row(),
-        documents::DECLARATION.row,
+        declaration::added_row::<documents::DocumentReader>("documents"),
         csv::occupancy(),
         csv::susy(),
-        table::DECLARATION.row,
+        declaration::added_row::<table::TableReader>("table"),
         csv::row(),
         resizable!(npz::row()),
         folders::cinic10(),
@@ -242,7 +249,9 @@ pub struct ImageOptions {
 }
 
 /// A shuffled order of `len` samples, from a stream of this name.
-fn shuffled(len: usize, seed: u64, purpose: &str) -> Vec<u32> {
+#[doc(hidden)]
+#[must_use]
+pub fn shuffled(len: usize, seed: u64, purpose: &str) -> Vec<u32> {
     let mut order: Vec<u32> = (0..len as u32).collect();
     Stream::new(seed, purpose, 0, 0).shuffle(&mut order);
     order

@@ -2,25 +2,18 @@
 
 pub use super::cifar::{Images as CifarImages, PIXELS as CIFAR_PIXELS};
 pub use super::files::{Unpacked, open, wrong};
-pub use super::table::cell::date::{DAY_SECONDS, days};
-pub use super::table::cell::{Cell, Record};
-pub use super::table::error::{Result, TableError, listed, quoted};
-pub use super::table::read::format::{Source, Visit, VisitObject, head, unpacked};
+pub use super::table::error::{listed, quoted};
 
 use hcddl_domain::OptionError;
-use hcddl_domain::addition::Addition;
+use hcddl_domain::addition::{Addition, Source};
 use std::io::{self, Read};
 use std::path::Path;
 
 type Opened<T, E = OptionError> = Result<Box<T>, E>;
 type Decompress = fn(io::BufReader<std::fs::File>) -> Opened<dyn Read, io::Error>;
-type OpenWorkbook = fn(&Path, sheet: Option<&str>, columns: &[&str]) -> Opened<dyn Source, TableError>;
 
 /// A reader for each format that needs a large library.
 pub struct Readers {
-    /// Runs and models of 0.2.0 read durations as ticks, and round long integers.
-    pub parquet: fn(&Path, has_inexact_cells: bool) -> Opened<dyn Source, TableError>,
-    pub workbook: OpenWorkbook,
     pub image: fn(&Path, background: u8) -> Opened<dyn Image>,
     /// An image as it is stored, without orientation or background.
     pub floor_plan: fn(&Path) -> Opened<dyn Image>,
@@ -39,7 +32,7 @@ pub struct Readers {
 inventory::collect!(Readers);
 
 impl Addition for Readers {
-    const FEATURE: &'static str = "formats";
+    const SOURCE: Source = Source::Feature("formats");
 }
 
 impl Readers {

@@ -3,7 +3,7 @@
 mod fingerprint;
 mod resized;
 mod select;
-pub(crate) mod windows;
+pub mod windows;
 
 use super::{Places, Scale};
 use crate::batch::{Batch, IGNORE};
@@ -30,10 +30,12 @@ pub struct Samples {
     pub(crate) account: Option<std::sync::Arc<crate::dataset::account::Account>>,
     /// Set under differential privacy, and where records have groups.
     #[serde(skip)]
-    pub(crate) units: Option<crate::dataset::unit::Units>,
+    #[doc(hidden)]
+    pub units: Option<crate::dataset::unit::Units>,
     /// Each one's time, if they have one.
     #[serde(skip)]
-    pub(super) times: Vec<f64>,
+    #[doc(hidden)]
+    pub times: Vec<f64>,
     /// See [`Samples::block`].
     #[serde(skip)]
     pub(crate) blocks: Vec<u8>,

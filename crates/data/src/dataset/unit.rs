@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// The unit of each sample of a set.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Units {
+pub struct Units {
     pub keys: Vec<u64>,
     /// Whether DP-SGD counts, samples and clips whole units.
     pub are_private: bool,
@@ -35,13 +35,13 @@ impl Units {
 }
 
 /// The key of a group, from its name.
-pub(crate) fn group_key(name: &str) -> u64 {
+pub fn group_key(name: &str) -> u64 {
     of_bytes(name.as_bytes()).0 as u64
 }
 
 /// Gives records their keys.
 #[derive(Debug, Default)]
-pub(crate) struct RecordKeys(BTreeMap<u64, u64>);
+pub struct RecordKeys(BTreeMap<u64, u64>);
 
 impl RecordKeys {
     /// Equal records are numbered. Removing any of them is the same as removing the last, so the others keep their keys.
@@ -60,7 +60,8 @@ pub(crate) fn draw(key: u64, seed: u64, purpose: &str) -> f64 {
 
 impl Samples {
     /// Without keys, the samples stay as they are.
-    pub(crate) fn with_keys(mut self, keys: Vec<u64>) -> Self {
+    #[doc(hidden)]
+    pub fn with_keys(mut self, keys: Vec<u64>) -> Self {
         self.units = (!keys.is_empty()).then(|| Units { keys, ..Units::default() });
         self
     }
@@ -102,7 +103,8 @@ impl Samples {
         bytes
     }
 
-    pub(crate) fn indexes(&self) -> Vec<u32> {
+    #[doc(hidden)]
+    pub fn indexes(&self) -> Vec<u32> {
         (0..self.len() as u32).collect()
     }
 

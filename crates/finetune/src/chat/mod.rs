@@ -3,7 +3,7 @@
 mod json;
 
 use chrono::{NaiveDate, NaiveTime};
-use hcddl_learn::data::documents::{Chat, ChatTemplate, SpecialTokens, TemplateError};
+use hcddl_documents::{Chat, ChatTemplate, SpecialTokens, TemplateError};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{Environment, Error, ErrorKind, Value};

@@ -3,10 +3,10 @@
 use super::{BuildModel, DataShape, Network, Workspace};
 use crate::batch::Batch;
 use crate::data::Request;
-use crate::data::documents::Encoder;
+use crate::data::documents::TextCodec;
 use crate::data::raw::Signature;
 use crate::{Cost, Operations};
-use hcddl_domain::addition::Addition;
+use hcddl_domain::addition::{Addition, Source};
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::digest::Digest;
 use hcddl_domain::{Choice, OptionError, Options, Row, options};
@@ -37,7 +37,7 @@ pub struct Provider {
 inventory::collect!(Provider);
 
 impl Addition for Provider {
-    const FEATURE: &'static str = "pretrained";
+    const SOURCE: Source = Source::Feature("pretrained");
 }
 
 fn provider() -> Result<&'static Provider, OptionError> {
@@ -125,7 +125,7 @@ pub trait PretrainedModel: Passes + Costs + std::fmt::Debug + Send + Sync {
     fn order_classes(&self, loaded: &mut std::collections::BTreeMap<String, Vec<f32>>) -> Option<String>;
     /// The model and the dataset as a model file records them.
     fn recorded(&self, data: &Choice, behaviour: Behaviour) -> (Choice, Choice);
-    fn encoder(&self) -> Result<Encoder, OptionError>;
+    fn encoder(&self) -> Result<Box<dyn TextCodec>, OptionError>;
     fn export(&self, export: &Export<'_>) -> Result<Exported, OptionError>;
 }
 

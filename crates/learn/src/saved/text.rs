@@ -43,7 +43,7 @@ impl SavedModel {
     /// The input cannot be read or does not fit the model.
     pub fn encode(&self, input: &Path, visit: Visit<'_>) -> Result<Inputs, OptionError> {
         match self.text_model() {
-            Some((model, fields)) => fields.encode(input, &model.encoder()?, &self.signature.names.classes),
+            Some((model, fields)) => model.encoder()?.inputs(fields, input, &self.signature.names.classes),
             None => self.signature.encode(input, visit),
         }
     }
@@ -76,7 +76,7 @@ impl SavedModel {
         )?;
         let encoder = model.encoder()?;
         let (mut rows, mut warnings) = (Vec::new(), Vec::new());
-        let prompts = fields.prompts(input, &encoder, chat, model.positions(), &mut warnings)?;
+        let prompts = encoder.prompts(fields, input, chat, model.positions(), &mut warnings)?;
         warnings.iter().for_each(|warning| warn(warning));
         for prompt in prompts.into_iter().take_while(|_| go_on()) {
             let stop = encoder.stop_tokens();

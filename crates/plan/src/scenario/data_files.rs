@@ -2,6 +2,7 @@
 
 use hcddl_domain::Pick;
 use hcddl_learn::data::DataSet;
+use hcddl_learn::data::table::TableReader;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -45,10 +46,7 @@ const OWN_FILES: [&str; 5] = ["train", "test", "validation", "file", "directory"
 pub(super) fn own_files(data: &Pick<DataSet>, folder: &Path) -> Option<Pick<DataSet>> {
     map_own_files(data, |name| {
         let path = folder.join(name);
-        let has_matches = || {
-            hcddl_learn::data::table::split_pattern(&path).is_some()
-                && hcddl_learn::data::table::expand(&path).is_ok()
-        };
+        let has_matches = || TableReader::get().is_ok_and(|reader| (reader.names_tables)(&path));
         Some(
             (path.exists() || has_matches())
                 .then(|| std::path::absolute(path).ok())??

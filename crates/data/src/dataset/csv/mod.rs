@@ -5,6 +5,7 @@ mod scaling;
 mod table;
 
 use super::files::{find, given};
+use super::table::TableReader;
 use super::{BuildData, DataContext, DataSet};
 use columns::{Column, Wanted};
 use hcddl_domain::{Choice, OptionError, Row, Tables, options};
@@ -94,7 +95,7 @@ fn yes() -> bool {
 
 /// Points to the dataset `table` if that can read what this one refuses.
 fn suggest_table(mut error: OptionError, choice: &Choice, context: &DataContext) -> OptionError {
-    if let Some(format) = super::table::readable_as(choice, context) {
+    if let Some(format) = TableReader::get().ok().and_then(|reader| (reader.readable_as)(choice, context)) {
         error.hint = format!(
             "use `name: table`, which reads this file ({format}) and handles text, missing cells and the test split{}{}",
             if error.hint.is_empty() { "" } else { "; or " },

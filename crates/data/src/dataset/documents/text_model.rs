@@ -1,6 +1,6 @@
 //! The files of a model that turn text into tokens.
 
-use super::{SpecialTokens, refusal};
+use super::SpecialTokens;
 use crate::dataset::files::{read_text, wrong};
 use hcddl_domain::OptionError;
 use serde::{Deserialize, Serialize};
@@ -12,9 +12,9 @@ use std::path::Path;
 pub struct TextModel {
     pub tokenizer: String,
     pub chat_template: Option<String>,
-    pub(super) special_tokens: SpecialTokens,
-    pub(super) vocabulary: usize,
-    pub(super) end_token: Option<u32>,
+    pub special_tokens: SpecialTokens,
+    pub vocabulary: usize,
+    pub end_token: Option<u32>,
     /// The most tokens in a row.
     pub positions: Option<usize>,
     /// The day that the chat template sees.
@@ -53,7 +53,8 @@ impl TextModel {
         };
         let tokenizer = tokenizer.ok_or_else(|| {
             let message = format!("`{}` has no tokenizer.json", folder.display());
-            refusal("", message, "save the model's tokenizer there with `tokenizer.save_pretrained`")
+            let hint = "save the model's tokenizer there with `tokenizer.save_pretrained`".to_owned();
+            OptionError { hint, ..OptionError::new("", message, "") }
         })?;
         let special = |(name, token): (&String, &Value)| {
             let token = token.as_str().or(token["content"].as_str()).filter(|_| name.ends_with("_token"))?;

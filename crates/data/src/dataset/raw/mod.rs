@@ -4,11 +4,12 @@ mod arrays;
 mod images;
 mod text;
 
-use super::documents::Fields;
+use super::documents::{DocumentReader, Fields};
 use super::images::CROPS;
-use super::table::{Decoding, Encoded, TableSchema};
+use super::table::{Decoding, Encoded, TableReader, TableSchema};
 use super::{Abilities, DataSet, Features, Labels, Names, Samples, Scale};
 use crate::shape::{DataShape, Input};
+use hcddl_domain::addition::Addition;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError};
 use serde::{Deserialize, Serialize};
@@ -148,11 +149,13 @@ impl Signature {
             (_, "conllu" | "ud_english_ewt" | "text" | "tinyshakespeare", _) if names.is_empty() => {
                 return None;
             }
-            (.., Features::Tokens(_)) if abilities.is_tokenised => Preprocessing::Documents(Fields::of(
-                choice,
-                behaviour,
-                data.account().is_some_and(super::Account::has_chats),
-            )?),
+            (.., Features::Tokens(_)) if abilities.is_tokenised => {
+                Preprocessing::Documents((DocumentReader::linked("documents").ok()?.fields)(
+                    choice,
+                    behaviour,
+                    data.account().is_some_and(super::Account::has_chats),
+                )?)
+            }
             (_, "conllu" | "ud_english_ewt", _) => Preprocessing::Words,
             (_, "text" | "tinyshakespeare", _) => Preprocessing::Characters {
                 window: Some(number("window").map_or(super::text::WINDOW, |n| n as usize)),
@@ -262,8 +265,7 @@ impl Signature {
             ));
         };
         let inputs = |part| Inputs::of_table(schema, part);
-        schema
-            .encode_stream(name, input, &mut |part| visit(inputs(part)))
+        (TableReader::get()?.encode_stream)(schema, name, input, &mut |part| visit(inputs(part)))
             .map(inputs)
             .map_err(super::table::TableError::into_option_error)
     }
@@ -278,13 +280,16 @@ impl Signature {
         let unfit = |allowed: &str| Err(super::files::wrong(path, "is not what this model reads", allowed));
         match &self.preprocessing {
             Preprocessing::Table(_)
-                if is_array || is_image && (!path.is_dir() || super::table::expand(path).is_err()) =>
+                if is_array || is_image && (!path.is_dir() || !(TableReader::get()?.names_tables)(path)) =>
             {
                 unfit("a table with the columns of the training data")
             }
             Preprocessing::Table(schema) => {
                 let inputs = |part| Inputs::of_table(schema, part);
-                let last = schema.encode_in_parts(path, self.part_len(), &mut |part| visit(inputs(part)));
+                let last =
+                    (TableReader::get()?.encode_in_parts)(schema, path, self.part_len(), &mut |part| {
+                        visit(inputs(part))
+                    });
                 last.map(inputs).map_err(super::table::TableError::into_option_error)
             }
             Preprocessing::Words | Preprocessing::Characters { .. } if is_array || is_image => {

@@ -19,7 +19,7 @@ const MEASURED_VALUES: usize = 2_000_000;
 
 /// Steps without a gap.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Stretch {
+pub struct Stretch {
     /// Counted from 1970.
     pub first_tick: i64,
     pub values: Vec<f32>,
@@ -70,7 +70,7 @@ pub struct Forecast {
 }
 
 impl Windows {
-    pub(crate) fn new(how: &Windowing, is_by_class: bool) -> Self {
+    pub fn new(how: &Windowing, is_by_class: bool) -> Self {
         let (stretches, ends, labels, yesterday) = Default::default();
         Self { how: how.clone(), stretches, ends, labels, yesterday, is_by_class, refit: None }
     }
@@ -80,12 +80,7 @@ impl Windows {
     }
 
     /// Adds a stretch, and the last step and the label of each of its windows.
-    pub(crate) fn push(
-        &mut self,
-        source: Source,
-        stretch: Stretch,
-        windows: impl Iterator<Item = (usize, u16)>,
-    ) {
+    pub fn push(&mut self, source: Source, stretch: Stretch, windows: impl Iterator<Item = (usize, u16)>) {
         let start = self.steps();
         for (end, label) in windows {
             self.ends.push((start + end) as u32);
@@ -94,7 +89,11 @@ impl Windows {
         self.stretches.push(Placed { start, source, stretch: Arc::new(stretch) });
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub fn len(&self) -> usize {
         self.ends.len()
     }
 
@@ -211,7 +210,7 @@ impl Windows {
     }
 
     /// Looks up the forecast "same time yesterday", also among `earlier` steps.
-    pub(crate) fn look_back_a_day(&mut self, earlier: &Self) {
+    pub fn look_back_a_day(&mut self, earlier: &Self) {
         let (how, day) = (&self.how, (DAY + self.how.step_us / 2) / self.how.step_us);
         if !how.has_dates() || day < 2 {
             return;
@@ -276,7 +275,7 @@ impl Windows {
         self.refit.iter_mut().for_each(|refit| refit.set_site(site));
     }
 
-    pub(crate) fn append(&mut self, other: Self) {
+    pub fn append(&mut self, other: Self) {
         let offset = self.steps();
         self.stretches.extend(
             other.stretches.into_iter().map(|placed| Placed { start: offset + placed.start, ..placed }),
@@ -331,7 +330,8 @@ impl Windows {
 }
 
 impl Samples {
-    pub(crate) fn of_windows(windows: Windows) -> Self {
+    #[doc(hidden)]
+    pub fn of_windows(windows: Windows) -> Self {
         let shape = windows.how.shape(0);
         let targets = match windows.how.task {
             LogTask::Classes => Labels::Classes(windows.labels.clone()),

@@ -15,7 +15,8 @@ pub struct TableError {
 pub type Result<T, E = TableError> = std::result::Result<T, E>;
 
 impl TableError {
-    pub(super) fn new(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn new(key: &str, message: impl Into<String>, hint: impl Into<String>) -> Self {
         OptionError { hint: hint.into(), ..OptionError::new(key, message, "") }.into()
     }
 
@@ -36,16 +37,19 @@ impl TableError {
         Self::file(path, format!("cannot be read: {cause}"), "correct the file, or name another one")
     }
 
-    pub(super) fn quoting(self, content: impl fmt::Display) -> Self {
+    #[doc(hidden)]
+    pub fn quoting(self, content: impl fmt::Display) -> Self {
         Self { content: Some(text::in_line(&content.to_string())), ..self }
     }
 
-    pub(super) fn reworded(mut self, change: impl FnOnce(&str) -> String) -> Self {
+    #[doc(hidden)]
+    pub fn reworded(mut self, change: impl FnOnce(&str) -> String) -> Self {
         self.error.message = change(&self.error.message);
         self
     }
 
-    pub(super) fn at(mut self, key: &str) -> Self {
+    #[doc(hidden)]
+    pub fn at(mut self, key: &str) -> Self {
         key.clone_into(&mut self.error.key);
         self
     }
@@ -94,38 +98,5 @@ pub fn listed<T: AsRef<str>>(values: &[T], shown: usize) -> String {
     match values.len() - first.len() {
         0 => first.join(", "),
         more => format!("{} and {more} more", first.join(", ")),
-    }
-}
-
-/// The rows in which something happened.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Tally {
-    pub count: u64,
-    pub first_row: u64,
-    pub example: String,
-}
-
-impl Tally {
-    pub fn add(&mut self, row: u64, example: impl fmt::Display) {
-        if self.count == 0 {
-            (self.first_row, self.example) = (row, example.to_string());
-        }
-        self.count += 1;
-    }
-
-    pub fn add_several(&mut self, first_row: u64, count: u64) {
-        if self.count == 0 {
-            self.first_row = first_row;
-        }
-        self.count += count;
-    }
-
-    /// The rows in words, if there are any.
-    pub fn rows(&self) -> Option<String> {
-        match self.count {
-            0 => None,
-            1 => Some(format!("row {}", self.first_row)),
-            count => Some(format!("row {} and {} more", self.first_row, count - 1)),
-        }
     }
 }

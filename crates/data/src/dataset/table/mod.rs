@@ -1,135 +1,78 @@
-//! Tables as people have them, with inferred preprocessing.
+//! What runs and model files keep of a table: its schema, and what sites reveal to agree on one.
 //!
-//! It passes the stages `read`, `survey`, `agree` and `encode`, each of which uses only those before it. `log` extends all four.
-//!
-//! A file is streamed at least twice. [`TableData::open`] reduces it to a [`Summary`], [`agree()`] turns the summaries of all sites into a
-//! [`TableSchema`], and [`TableData::load`] encodes the rows. A central table is the case of one site.
-//!
-//! ```
-//! use hcddl_data::dataset::table::{TableData, TableOptions, agree};
-//! use hcddl_domain::Choice;
-//!
-//! let folder = tempfile::tempdir()?;
-//! let file = folder.path().join("pets.csv");
-//! std::fs::write(&file, "mass;coat;pet\n4,5;long;cat\n20,5;short;dog\n")?;
-//! let choice = Choice::from_value(&serde_json::json!({"name": "table", "train": file, "label": "pet"}))?;
-//! let options = TableOptions::from_choice(&choice)?;
-//! let summary = TableData::open(&options, 1)?.summary(1);
-//! let schema = agree(&[("home", &summary)], &options)?.schema;
-//! assert_eq!(schema.encode(&file)?.features, [-1.0, 1.0, 0.0, 1.0, 0.0, 1.0]);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
+//! `hcddl-tables` reads the files. A program that links it has the dataset `table`.
 
-mod agree;
-mod at_sites;
-pub(super) mod cell;
-mod encode;
-pub(super) mod error;
+mod agreement;
+mod encoded;
+#[doc(hidden)]
+pub mod error;
 #[doc(hidden)]
 pub mod log;
-mod options;
-pub(super) mod read;
-mod schema;
-mod site_column;
-mod survey;
+mod people;
+#[doc(hidden)]
+pub mod reading;
+#[doc(hidden)]
+pub mod schema;
+#[doc(hidden)]
+pub mod snapshot;
+#[doc(hidden)]
+pub mod summary;
+#[doc(hidden)]
+pub mod values;
 
-pub use agree::explain::Decision;
-pub use agree::{Agreement, agree};
-pub use cell::{FALSE_WORDS, TRUE_WORDS};
-pub use encode::apply::Encoded;
+pub use agreement::{Agreement, Decision};
+pub use encoded::Encoded;
 pub use error::TableError;
-pub use options::TableOptions;
-pub use read::folder::{files_in, tables_besides};
+pub use reading::{FALSE_WORDS, TRUE_WORDS};
 pub use schema::encoding::Encoding;
 pub use schema::{Feature, Kind, TableSchema, Target};
-pub use survey::TableData;
-pub use survey::summary::Summary;
+pub use summary::Summary;
 #[doc(hidden)]
-pub use {
-    encode::apply::Decoding,
-    encode::words::WORD_PATTERN,
-    read::folder::{expand, is_partition, split_pattern},
-    read::snapshot::Snapshot,
-    schema::encoding::InputName,
-    survey::inspect,
-};
+pub use {encoded::Decoding, schema::encoding::InputName, snapshot::Snapshot};
 
-pub(crate) use {survey::summary::Moments, survey::values::Values};
+pub(crate) use {summary::Moments, values::Values};
 
-use super::declaration::{Declaration, lacks};
-use super::files::given;
-use super::{Abilities, DataContext, DataSet, Request};
-use crate::disclosure::Gate;
-use hcddl_domain::{Choice, OptionError, Row};
-use std::path::{Path, PathBuf};
+use super::declaration::Declaration;
+use super::{DataContext, DataSet};
+use hcddl_domain::addition::{Addition, Source};
+use hcddl_domain::{Choice, OptionError};
+use std::io::BufRead;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The default of `min_count` at sites.
 pub const SITE_MIN_COUNT: u64 = 5;
 
-pub(super) static DECLARATION: Declaration = Declaration {
-    row: Row {
-        name: "table",
-        summary: "your own table or sensor log (CSV, Parquet, xlsx, JSON Lines), with inferred column types, imputation, scaling and a test split",
-        example: "{name: table, train: train.csv, label: class, skip: [id]}",
-        positional: &["train", "test"],
-        options: hcddl_domain::options::<TableOptions>,
-        build: |choice, _, context| read(&Request::new(choice), context),
-    },
-    abilities: |data| Abilities {
-        has_columns: true,
-        has_windows: log::has_windows(data),
-        fixes_rows: true,
-        splits_records: true,
-        takes_names_from_files: true,
-        missing_schema: lacks(data, "schema").then_some("schema"),
-        ..Abilities::default()
-    },
-    read,
-    at_sites: |request| Ok(Box::new(at_sites::TableSites(TableOptions::of_request(request)?))),
-};
+type Visit<'a> = &'a mut dyn FnMut(Encoded) -> bool;
+type EncodeStream =
+    fn(&TableSchema, name: &Path, Box<dyn BufRead + Send>, Visit<'_>) -> error::Result<Encoded>;
 
-fn read(request: &Request, context: &DataContext) -> Result<DataSet, OptionError> {
-    open(request, context).and_then(|table| load(&table)).map_err(TableError::into_option_error)
+/// The dataset `table`, and what else needs to read a table.
+#[doc(hidden)]
+pub struct TableReader {
+    pub dataset: Declaration,
+    /// The format of the training file, if this dataset can load the options of another.
+    pub readable_as: fn(&Choice, &DataContext) -> Option<String>,
+    /// Whether a path is a folder of tables, or a pattern that matches files.
+    pub names_tables: fn(&Path) -> bool,
+    /// Hands over each full part of so many rows until `visit` declines, and returns the rest with the warnings.
+    pub encode_in_parts: fn(&TableSchema, &Path, rows: usize, Visit<'_>) -> error::Result<Encoded>,
+    /// Hands over each line as it arrives, with any new warnings.
+    pub encode_stream: EncodeStream,
 }
 
-fn open(request: &Request, context: &DataContext) -> Result<TableData, TableError> {
-    let mut options = TableOptions::of_request(request)?;
-    if options.train.as_os_str().is_empty() {
-        return Err(OptionError::new("", "`train` is not set", "the file to train on, or `sites`").into());
+inventory::collect!(TableReader);
+
+impl Addition for TableReader {
+    const SOURCE: Source = Source::Crate("hcddl-tables");
+}
+
+impl TableReader {
+    /// # Errors
+    /// The program does not link `hcddl-tables`.
+    pub fn get() -> Result<&'static Self, OptionError> {
+        Self::linked("tables")
     }
-    options.min_count.get_or_insert(1);
-    // A rotation may have left no file of that name.
-    let rotated =
-        |error| if options.needs.snapshots.is_empty() { Err(error) } else { Ok(options.train.clone()) };
-    options.train = locate("train", &options.train, context).or_else(rotated)?;
-    options.test = options.test.map(|path| locate("test", &path, context)).transpose()?;
-    TableData::open(&options, context.seed)
-}
-
-fn locate(key: &str, path: &Path, context: &DataContext) -> Result<PathBuf, OptionError> {
-    given(key, path, context).or_else(|error| {
-        let (base, rest) = split_pattern(path).ok_or(error)?;
-        // Only the matches are noted, so that a study does not ship the rest of their folder.
-        let pattern = super::located::unnoted(|| given(key, base, context))?.join(rest);
-        expand(&pattern).iter().flatten().for_each(|file| super::located::note(file));
-        Ok(pattern)
-    })
-}
-
-fn load(table: &TableData) -> Result<DataSet, TableError> {
-    let options = &table.options;
-    let Agreement { schema, decisions, warnings } =
-        agree(&[("", &table.summary(options.min_count.unwrap_or(1)))], options)?;
-    let mut data = table.load_quoting(&schema, encode::Quoting::Cells, &Gate::default())?;
-    data.notes.extend(warnings);
-    Ok(data.with_table(schema, decisions))
-}
-
-/// The format of the training file, if this dataset can load the choice.
-pub(super) fn readable_as(choice: &Choice, context: &DataContext) -> Option<String> {
-    let table = open(&Request::new(choice), context).ok()?;
-    load(&table).ok().map(|_| table.parts[0].file.describe())
 }
 
 /// How samples were made from a table.
@@ -169,7 +112,8 @@ impl DataSet {
         self.train.origin.as_ref().map_or(&[], |origin| &origin.snapshots)
     }
 
-    pub(crate) fn with_snapshots(mut self, snapshots: Vec<Snapshot>) -> Self {
+    #[doc(hidden)]
+    pub fn with_snapshots(mut self, snapshots: Vec<Snapshot>) -> Self {
         if let Some(origin) = &mut self.train.origin {
             Arc::make_mut(origin).snapshots = snapshots;
         }

@@ -1,11 +1,11 @@
 //! The preprocessing that turns a row into a model's inputs. Model files store it, so its fields keep their names.
 
-mod draft;
-pub(crate) mod encoding;
+pub mod encoding;
+mod prediction;
 
 use super::error::{Result, TableError, quoted};
 use super::log::{LogTask, Windowing};
-use super::options::{Reading, Scalar, as_text, as_texts};
+use super::reading::{Reading, Scalar, as_text, as_texts};
 use crate::dataset::Windows;
 use crate::dataset::{DataSet, Features, Labels, Names, Samples};
 use crate::shape::{DataShape, Output};
@@ -14,11 +14,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) const CLASSES_MAX: usize = 1 << 16;
+pub const CLASSES_MAX: usize = 1 << 16;
 
 /// The features and outputs of a table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct TableSchema {
     /// The columns that the model reads, in the order of its inputs.
     pub features: Vec<Feature>,
@@ -34,20 +35,25 @@ pub struct TableSchema {
     pub targets: Vec<Target>,
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub(super) reading: Reading,
+    #[doc(hidden)]
+    pub reading: Reading,
     /// Bins, hashed words and embeddings, by the name of their feature.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) encodings: BTreeMap<String, Encoding>,
+    #[doc(hidden)]
+    pub encodings: BTreeMap<String, Encoding>,
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub(super) class_weights: Vec<f32>,
+    #[doc(hidden)]
+    pub class_weights: Vec<f32>,
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub(super) windowing: Option<Box<Windowing>>,
+    #[doc(hidden)]
+    pub windowing: Option<Box<Windowing>>,
     /// Apart from the windowing, which pushed data stores by position.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub(super) adaptation: Option<Box<super::log::Adaptation>>,
+    #[doc(hidden)]
+    pub adaptation: Option<Box<super::log::Adaptation>>,
 }
 
 /// The type of a column.
@@ -67,7 +73,8 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub(super) fn name(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
         match self {
             Self::Numeric => "numeric",
             Self::Boolean => "boolean",
@@ -130,11 +137,15 @@ pub struct Target {
     pub std: f64,
 }
 
+pub fn scaled(value: f64, mean: f64, std: f64) -> f32 {
+    (((value - mean) / std) as f32).clamp(f32::MIN, f32::MAX)
+}
+
 fn one() -> f64 {
     1.0
 }
 
-pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -191,7 +202,8 @@ impl Feature {
 
 impl TableSchema {
     /// A schema without outputs. `unnamed_columns` is the number of columns of a file without a header.
-    pub(crate) fn of_features(
+    #[doc(hidden)]
+    pub fn of_features(
         features: Vec<Feature>,
         separator: Option<char>,
         unnamed_columns: Option<usize>,
@@ -227,6 +239,13 @@ impl TableSchema {
         }
     }
 
+    /// The factor on the training loss of each class; empty if they count alike.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn class_weights(&self) -> &[f32] {
+        &self.class_weights
+    }
+
     /// The names of the classes.
     #[must_use]
     pub fn names(&self) -> Names {
@@ -236,7 +255,7 @@ impl TableSchema {
     /// The values that mark a missing cell in any column. A number among them also matches its other notations.
     #[must_use]
     pub fn missing_words(&self) -> Vec<String> {
-        super::cell::MISSING_WORDS
+        super::reading::MISSING_WORDS
             .into_iter()
             .map(str::to_owned)
             .chain(self.reading.missing.clone())
@@ -254,7 +273,8 @@ impl TableSchema {
             .with_table(self.clone(), Vec::new())
     }
 
-    pub(super) fn samples(&self, features: Vec<f32>, classes: Vec<u16>, values: Vec<f32>) -> Samples {
+    #[doc(hidden)]
+    pub fn samples(&self, features: Vec<f32>, classes: Vec<u16>, values: Vec<f32>) -> Samples {
         let labels = match self.targets.len() {
             0 => Labels::Classes(classes),
             len => Labels::Values { values, len },
@@ -263,19 +283,22 @@ impl TableSchema {
     }
 
     /// The label column, or the target columns.
-    pub(super) fn outputs(&self) -> impl Iterator<Item = &String> {
+    #[doc(hidden)]
+    pub fn outputs(&self) -> impl Iterator<Item = &String> {
         self.label.iter().chain(self.targets.iter().map(|target| &target.name))
     }
 
     /// Likewise, or the column that scores a detector of anomalies.
-    pub(super) fn labels(&self) -> impl Iterator<Item = &String> {
+    #[doc(hidden)]
+    pub fn labels(&self) -> impl Iterator<Item = &String> {
         self.outputs().chain(self.windowing().and_then(|how| {
             if let LogTask::Anomalies { label, .. } = &how.task { label.as_ref() } else { None }
         }))
     }
 
     /// The columns that a prediction needs.
-    pub(super) fn required(&self) -> impl Iterator<Item = String> {
+    #[doc(hidden)]
+    pub fn required(&self) -> impl Iterator<Item = String> {
         self.features
             .iter()
             .map(|feature| &feature.name)
@@ -284,7 +307,8 @@ impl TableSchema {
     }
 
     /// `key` is the option that a problem would come from.
-    pub(super) fn validate(&self, key: &str) -> Result<()> {
+    #[doc(hidden)]
+    pub fn validate(&self, key: &str) -> Result<()> {
         let column = |name: &str, problem: &str| format!("the column {} {problem}", quoted(name));
         let names = self.features.iter().map(|feature| &feature.name).chain(self.outputs());
         let has_classes = (2..=CLASSES_MAX).contains(&self.classes.len());

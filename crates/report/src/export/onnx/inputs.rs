@@ -3,8 +3,9 @@
 use super::graph::{Element, Graph, Value, int, text};
 use hcddl_learn::data::Scale;
 use hcddl_learn::data::raw::{Preprocessing, Signature};
-use hcddl_learn::data::table::{Encoding, FALSE_WORDS, Feature, Kind, TRUE_WORDS, TableSchema, WORD_PATTERN};
+use hcddl_learn::data::table::{Encoding, FALSE_WORDS, Feature, Kind, TRUE_WORDS, TableSchema};
 use hcddl_learn::model::{DataShape, Input};
+use hcddl_tables::WORD_PATTERN;
 use std::collections::BTreeMap;
 
 /// Adds the inputs and returns what the first layer reads.

@@ -57,7 +57,7 @@ impl Windows {
     }
 
     /// Drops the windows that read or forecast a glitch, unless most do. Returns the channels that had any.
-    pub(crate) fn drop_glitches(&mut self) -> Vec<usize> {
+    pub fn drop_glitches(&mut self) -> Vec<usize> {
         let mut stretches = Vec::from_iter(&self.stretches);
         stretches.sort_by_key(|placed| placed.source);
         let (mut steps, mut channels) = (Vec::new(), Vec::new());

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 impl Windows {
     /// Draws the stand-ins from `all`, so that those of any part of a device's windows are spread over its whole log.
-    pub(crate) fn set_refit(&mut self, all: &Self) {
+    pub fn set_refit(&mut self, all: &Self) {
         let mut devices = BTreeMap::<Source, Vec<u32>>::new();
         (0..all.len()).for_each(|index| devices.entry(all.source(index)).or_default().push(index as u32));
         let stand_in = |index: usize| {

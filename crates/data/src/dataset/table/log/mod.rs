@@ -1,30 +1,11 @@
-//! A table as a sensor log, whose samples are windows of time.
-//!
-//! `clock` gives each row its time, `order` sorts the rows, and `resample` puts them on a grid of equal steps. Training (`load`) and
-//! prediction (`apply`) share these three, and `windowing` turns a window of the grid into a model's inputs for both.
+//! What a model of a sensor log computes with: its windows, their scales, and how it adapts to a device.
 
-mod adapt;
-mod agree;
-mod apply;
-mod clock;
-mod load;
-mod moment;
-mod options;
-mod order;
-mod outline;
-mod phase;
-mod resample;
+pub mod adapt;
 mod scales;
-mod survey;
-mod timeline;
-mod windowing;
+pub mod windowing;
 
-pub(super) use adapt::Adaptation;
-pub use adapt::{Drift, Standstill, Steered, Steering};
-pub(super) use options::{Length, Scaling, has_windows};
-pub use outline::{Outline, outline};
-pub(super) use survey::{LogSummary, Surveyed, open};
-pub use windowing::{Layout, LogTask, Scale, Windowing};
+pub use adapt::{Adaptation, Drift, Standstill, Steered, Steering};
+pub use windowing::{Layout, LogTask, Scale, TimeFormat, Windowing};
 
 /// Times are microseconds since 1970.
 pub const SECOND: i64 = 1_000_000;

@@ -3,7 +3,7 @@
 use super::windowing::{Layout, Scale, Windowing};
 use crate::dataset::table::error::quoted;
 use crate::dataset::table::schema::{Kind, TableSchema};
-use crate::dataset::table::survey::summary::Moments;
+use crate::dataset::table::summary::Moments;
 use std::collections::BTreeSet;
 
 /// The deviations of a forecast's inputs. Other columns get less, since a short log lets any that drifts pass for a cause.

@@ -1,13 +1,14 @@
 //! How a window of a log becomes a model's inputs and targets. Model files store it, so its fields keep their names.
 
-use super::clock::TimeFormat;
-use super::options::STEPS_MAX;
+use super::duration;
+use crate::dataset::table::reading::Zone;
 use crate::dataset::table::schema::TableSchema;
-use crate::dataset::table::survey::summary::Moments;
+use crate::dataset::table::summary::Moments;
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};
 
+pub const STEPS_MAX: usize = 1 << 20;
 /// A column is named at an alarm if it has this share of the largest contribution.
 const NOTABLE: f64 = 0.33;
 const COLUMNS_NAMED: usize = 3;
@@ -49,6 +50,18 @@ pub struct Scale {
     pub std: Vec<f32>,
 }
 
+/// How the rows of a log say when and where they were recorded.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct TimeFormat {
+    /// Without any, each row is one unit.
+    pub columns: Vec<String>,
+    pub devices: Vec<String>,
+    /// The microseconds of a counter's unit. Its times are no dates, and start again with the device.
+    pub counter: Option<f64>,
+    pub zone: Option<Zone>,
+    pub day_first: Option<bool>,
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Windowing {
     pub task: LogTask,
@@ -63,12 +76,12 @@ pub struct Windowing {
     pub periods_us: Vec<i64>,
     /// One for all sites, or one for each.
     pub scales: Vec<Scale>,
-    pub(crate) scales_sites: bool,
-    pub(in super::super) time: TimeFormat,
+    pub scales_sites: bool,
+    pub time: TimeFormat,
     /// The column that names each row's site.
-    pub(super) owner: Option<String>,
+    pub owner: Option<String>,
     /// The columns of sensors and values.
-    pub(super) long: Option<[String; 2]>,
+    pub long: Option<[String; 2]>,
 }
 
 impl Windowing {
@@ -92,7 +105,32 @@ impl Windowing {
         if let LogTask::Forecast { horizon, .. } = self.task { horizon } else { 0 }
     }
 
-    pub(super) fn tick(&self, time: i64) -> i64 {
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let time = |steps: i64| duration(steps.saturating_mul(self.step_us));
+        let task = match &self.task {
+            LogTask::Forecast { horizon, coverage, .. } => format!(
+                "forecast {} ahead, with an interval for a share of {coverage}",
+                time(*horizon as i64)
+            ),
+            LogTask::Classes => "labelled by their last row".to_owned(),
+            LogTask::Anomalies { false_alarm_rate, .. } => {
+                format!("an alarm for a share of {false_alarm_rate} of the validation windows")
+            }
+        };
+        let cycles: Vec<String> = self.periods_us.iter().map(|period| duration(*period)).collect();
+        let cycles =
+            if cycles.is_empty() { String::new() } else { format!("; cycles of {}", cycles.join(", ")) };
+        let scaled = if self.scales_sites && self.scales.len() > 1 { "; scaled for each site" } else { "" };
+        format!(
+            "{} steps of {}, which start again after more than {} without a reading; {task}{cycles}{scaled}",
+            self.window,
+            time(1),
+            time(self.max_gap)
+        )
+    }
+
+    pub fn tick(&self, time: i64) -> i64 {
         (time + self.step_us / 2).div_euclid(self.step_us)
     }
 
@@ -121,7 +159,7 @@ impl Windowing {
         self.channels + if self.layout == Layout::Steps { 2 * self.periods_us.len() } else { 0 }
     }
 
-    pub(crate) fn shape(&self, classes: usize) -> DataShape {
+    pub fn shape(&self, classes: usize) -> DataShape {
         let flat = self.kinds().count() * self.channels + 2 * self.periods_us.len();
         let input = match self.layout {
             Layout::Steps => Input::Values { channels: 1, height: self.window, width: self.row_stride() },
@@ -135,7 +173,7 @@ impl Windowing {
         DataShape { input, sequence: false, output }
     }
 
-    pub(crate) fn unscaled(&self) -> Scale {
+    pub fn unscaled(&self) -> Scale {
         let len = self.scaled_inputs() + self.targets().len();
         Scale { site: String::new(), mean: vec![0.0; len], std: vec![1.0; len] }
     }
@@ -146,7 +184,7 @@ impl Windowing {
     }
 
     /// The inputs of the `steps` that end at `tick`.
-    pub(crate) fn inputs(&self, steps: &[f32], tick: i64, scale: &Scale, to: &mut [f32]) {
+    pub fn inputs(&self, steps: &[f32], tick: i64, scale: &Scale, to: &mut [f32]) {
         let (width, stride, cycles) =
             (self.channels, self.row_stride(), to.len() - 2 * self.periods_us.len());
         let last = &steps[steps.len() - width..];
@@ -170,7 +208,7 @@ impl Windowing {
     }
 
     /// Adds unscaled inputs and targets to the moments from which a scale is made.
-    pub(crate) fn measure(&self, inputs: &[f32], targets: &[f32], to: &mut [Moments]) {
+    pub fn measure(&self, inputs: &[f32], targets: &[f32], to: &mut [Moments]) {
         let rows = self
             .kinds()
             .zip(inputs.chunks(self.row_stride()))
@@ -252,7 +290,7 @@ impl TableSchema {
     }
 
     /// Whether the windows of a schema from elsewhere fit its features.
-    pub(crate) fn has_valid_windows(&self) -> bool {
+    pub fn has_valid_windows(&self) -> bool {
         let Some(how) = self.windowing() else { return true };
         let is_plain =
             self.features.iter().all(|feature| self.encoding(feature).width(feature) == feature.width());

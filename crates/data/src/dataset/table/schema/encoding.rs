@@ -4,8 +4,8 @@ use super::{Feature, Kind, TableSchema, is_default};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(crate) const BINS_MAX: usize = 128;
-pub(crate) const WORDS_MAX: usize = 1 << 16;
+pub const BINS_MAX: usize = 128;
+pub const WORDS_MAX: usize = 1 << 16;
 
 /// How a feature is encoded besides its scaling. Bins and words follow its other inputs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -31,7 +31,8 @@ pub struct Encoding {
     /// Whether a numeric column held only 0 and 1, so that `T` and `yes` mean 1. Unknown for a written schema.
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(skip)]
-    pub(crate) is_binary: Option<bool>,
+    #[doc(hidden)]
+    pub is_binary: Option<bool>,
 }
 
 static PLAIN: Encoding =
@@ -52,12 +53,14 @@ impl Encoding {
         self.bins.windows(2).zip(0..).map(ramp)
     }
 
-    pub(crate) fn width(&self, feature: &Feature) -> usize {
+    #[doc(hidden)]
+    pub fn width(&self, feature: &Feature) -> usize {
         let own = if self.embedded { 1 + usize::from(feature.indicator) } else { feature.width() };
         (own + self.bins.len().saturating_sub(1)).saturating_add(self.words)
     }
 
-    pub(crate) fn problem(&self, feature: &Feature) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn problem(&self, feature: &Feature) -> Option<&'static str> {
         let (is_categorical, has_categories) =
             (feature.kind == Kind::Categorical, !feature.categories.is_empty());
         let problems = [
@@ -97,7 +100,8 @@ impl TableSchema {
         self.encodings.get(&feature.name).unwrap_or(&PLAIN)
     }
 
-    pub(crate) fn push(&mut self, feature: Feature, encoding: Encoding) {
+    #[doc(hidden)]
+    pub fn push(&mut self, feature: Feature, encoding: Encoding) {
         self.encodings.extend((encoding != PLAIN).then(|| (feature.name.clone(), encoding)));
         self.features.push(feature);
     }

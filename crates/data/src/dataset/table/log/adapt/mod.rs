@@ -22,7 +22,7 @@ const ELAPSED_MAX: i64 = 64;
 
 /// What adapting needs besides the scales. Model files store it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Adaptation {
+pub struct Adaptation {
     /// By the site of a scale, the most steps that each channel stood still in training; 0 where that says nothing.
     pub standstills: BTreeMap<String, Vec<u32>>,
 }

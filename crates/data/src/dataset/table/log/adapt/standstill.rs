@@ -1,9 +1,9 @@
 //! Notices sensors that hang. A window is too short to tell that from a calm moment.
 
 use super::ELAPSED_MAX;
-use crate::dataset::table::encode::scaled;
 use crate::dataset::table::log::Scale;
 use crate::dataset::table::schema::TableSchema;
+use crate::dataset::table::schema::scaled;
 
 /// A sensor hangs after so many times its longest standstill in training.
 const FACTOR: i64 = 6;
