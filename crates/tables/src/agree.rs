@@ -61,7 +61,7 @@ pub fn agree(sites: &[(&str, &Summary)], options: &TableOptions) -> Result<Agree
         });
         agreement.schema.reading.columns =
             layouts.next().filter(|first| layouts.all(|other| other == *first)).unwrap_or_default();
-        agreement.schema.reading.columns.retain(|name| Some(name) != options.site_column.as_ref());
+        agreement.schema.reading.columns.retain(|name| Some(name) != options.roles.site_column.as_ref());
     }
     if agreement.schema.site_feature().is_some_and(|feature| feature.categories.len() < sites.len()) {
         let text = "some sites have no level of their own under `dataset.site_column`: their folders have the same name, or too few rows";
@@ -94,12 +94,13 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
     };
     let outputs =
         options.outputs().iter().map(|name| assign("", name, Role::Output)).collect::<Result<_>>()?;
-    if let Some(owner) = options.owner.as_ref().filter(|_| !options.reads_owner()) {
+    if let Some(owner) = options.roles.owner.as_ref().filter(|_| !options.reads_owner()) {
         assign("owner", &owner.text(), Role::Unused("the owner of each row"))?;
     }
-    let owner = options.owner.as_ref().map(Scalar::text);
-    let skipped = texts(options.skip.as_ref());
+    let owner = options.roles.owner.as_ref().map(Scalar::text);
+    let skipped = texts(options.roles.skip.as_ref());
     if let Some(group) = options
+        .roles
         .group
         .as_ref()
         .map(Scalar::text)
@@ -110,14 +111,14 @@ fn roles(columns: &[Merged<'_>], options: &TableOptions) -> Result<(Vec<Role>, V
     for name in skipped {
         assign("skip", &name, Role::Unused("left out: listed under `skip`"))?;
     }
-    for (name, column) in &options.columns {
+    for (name, column) in &options.agree.columns {
         assign("columns", name, Role::Feature(Some(column.settings())))?;
     }
     let implied = [
-        (texts(options.time.as_ref()), Role::Time),
-        (texts(options.forecast.as_ref()), Role::Feature(Some(ColumnSettings::default()))),
+        (texts(options.roles.time.as_ref()), Role::Time),
+        (texts(options.log.forecast.as_ref()), Role::Feature(Some(ColumnSettings::default()))),
         (
-            options.label.iter().map(Scalar::text).collect(),
+            options.roles.label.iter().map(Scalar::text).collect(),
             Role::Unused("the known anomalies, for evaluation only"),
         ),
     ];
@@ -193,8 +194,8 @@ impl Agree for Agreement {
     fn complete(&mut self, options: &TableOptions) -> Result<()> {
         let schema = &mut self.schema;
         if schema.outputs().next().is_none() {
-            schema.label = options.label.as_ref().map(Scalar::text);
-            schema.targets = texts(options.target.as_ref())
+            schema.label = options.roles.label.as_ref().map(Scalar::text);
+            schema.targets = texts(options.roles.target.as_ref())
                 .into_iter()
                 .map(|name| Target { name, mean: 0.0, std: 1.0 })
                 .collect();
@@ -206,7 +207,7 @@ impl Agree for Agreement {
                 "use the same columns in both",
             ));
         }
-        let skipped = texts(options.skip.as_ref());
+        let skipped = texts(options.roles.skip.as_ref());
         for feature in &mut schema.features {
             if skipped.contains(&feature.name) {
                 return Err(TableError::new(
@@ -216,14 +217,15 @@ impl Agree for Agreement {
                 ));
             }
             feature.day_first =
-                feature.day_first.or(options.day_first.filter(|_| feature.kind == Kind::Date));
+                feature.day_first.or(options.read.day_first.filter(|_| feature.kind == Kind::Date));
         }
         let explained = |feature: &Feature| {
             Decision::column(&feature.name, explain::feature(feature, schema.encoding(feature), 0))
         };
         self.decisions.extend(schema.features.iter().map(explained));
-        for (key, _) in
-            [("bins", options.bins), ("words", options.words)].iter().filter(|(_, count)| count.is_some())
+        for (key, _) in [("bins", options.agree.bins), ("words", options.agree.words)]
+            .iter()
+            .filter(|(_, count)| count.is_some())
         {
             self.warnings.push(format!(
                 "`dataset.{key}` has no effect on a written schema; write them under `schema.encodings`"
@@ -244,7 +246,7 @@ impl Agree for Agreement {
         let min_count = sites.iter().map(|site| site.summary.min_count).max().unwrap_or(1);
         for at in outputs {
             columns[at].require_everywhere()?;
-            match options.label {
+            match options.roles.label {
                 Some(_) => self.add_label(&columns[at], options, min_count)?,
                 None => self.add_target(&columns[at], options),
             }
@@ -336,8 +338,11 @@ impl Agree for Agreement {
 
     fn add_target(&mut self, column: &Merged<'_>, options: &TableOptions) {
         let moments = column.moments();
-        let (mean, std) =
-            if options.standardise == Some(false) { (0.0, 1.0) } else { (moments.mean, moments.scale()) };
+        let (mean, std) = if options.agree.standardise == Some(false) {
+            (0.0, 1.0)
+        } else {
+            (moments.mean, moments.scale())
+        };
         let known = options
             .needs
             .inherited
@@ -394,7 +399,7 @@ impl Agree for Agreement {
         let content = column.content()?;
         let is_text = matches!(content, Content::Identifier | Content::Mixed) && column.is_prose();
         if let Some(words) =
-            settings.and_then(|settings| settings.words).or(options.words.filter(|_| is_text))
+            settings.and_then(|settings| settings.words).or(options.agree.words.filter(|_| is_text))
         {
             let mut encoding = Encoding::default();
             encoding.words = words;
@@ -420,7 +425,7 @@ impl Agree for Agreement {
                 ));
             }
             Content::Empty => return Ok("left out: it is empty".to_owned()),
-            Content::Values(_) if min_count <= 1 && !options.anomalies => {
+            Content::Values(_) if min_count <= 1 && !options.log.anomalies => {
                 return Ok("left out: it is constant".to_owned());
             }
             Content::Values(_) => "it is constant, or its values are too rare to reveal",

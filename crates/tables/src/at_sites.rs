@@ -25,11 +25,11 @@ impl SiteFormat for TableSites {
         cx: &SiteContext<'_>,
     ) -> Result<Box<dyn Site>, OptionError> {
         let mut options = self.0.clone();
-        options.site = Some(hcddl_data::dataset::at_sites::name_of(folder));
+        options.at_site.site = Some(hcddl_data::dataset::at_sites::name_of(folder));
         options.needs.snapshots = Vec::from_iter(snapshot.cloned());
         options.test = options.test.map(|test| folder.join(test));
         if options.train.as_os_str().is_empty() {
-            options.searched = Some(folder.to_owned());
+            options.at_site.searched = Some(folder.to_owned());
             let (train, test) = files_in(folder).map_err(|cause| error(cause, cx))?;
             let former = former_table(folder)
                 .filter(|_| options.needs.behaviour.has(Legacy::PlainFolders) && train == folder);
@@ -83,7 +83,7 @@ impl Site for TableSite {
         let gate = cx.gate().at_least(if cx.is_redacting { self.min_count } else { 0 });
         let mut loaded =
             self.data.load_through(&agreement.schema, &gate).map_err(|cause| error(cause, cx))?;
-        if self.data.options.searched.is_some() {
+        if self.data.options.at_site.searched.is_some() {
             loaded.notes.extend(self.data.unread_tables());
         }
         Ok(loaded)

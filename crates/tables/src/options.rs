@@ -1,138 +1,78 @@
 //! What a scenario may say about a table.
 
+mod stages;
+
 pub(crate) use hcddl_data::dataset::table::reading::{Format, Reading, Scalar};
 
-use super::cell::number::Decimal;
-use super::log::{Length, Scaling};
+use super::log::LogOptions;
 use super::schema::encoding::{BINS_MAX, WORDS_MAX};
 use super::schema::{Kind, TableSchema};
 use hcddl_data::dataset::{DataSet, ModelNeeds, Request};
 use hcddl_domain::behaviour::Legacy;
-use hcddl_domain::units::Duration;
-use hcddl_domain::{Choice, OptionError};
+use hcddl_domain::{Choice, OptionError, option_names, options};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
+use stages::{AgreeOptions, AtSite, HoldoutOptions, ReadOptions, Roles};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Options of the `table` dataset.
-#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
+#[derive(Clone, Debug, Default, JsonSchema)]
+#[schemars(deny_unknown_fields, default)]
 pub struct TableOptions {
     /// The file to train on: CSV, Parquet, a workbook or JSON Lines. A folder or a pattern such as `logs/*.csv` names several.
     pub train: PathBuf,
     /// A separate file of test rows.
     pub test: Option<PathBuf>,
-    /// Without `test`, the fraction of each class to hold out, chosen with the data seed. Default: 0.2.
-    pub(super) test_fraction: Option<f64>,
-    /// Number of rows at the end of the training file to hold out instead, as for a time series.
-    pub(super) test_rows: Option<u64>,
-    /// The column of class labels: its name, or its number from 0.
-    pub(super) label: Option<Scalar>,
-    /// The column or columns of regression targets, instead of `label`.
-    pub(super) target: Option<Scalars>,
-    /// The column that identifies each row's owner, for `partition: natural`. It is also an input if `columns` lists it.
-    pub(super) owner: Option<Scalar>,
-    /// With `sites`, adds an input of this name that holds the name of each site's folder, so that a site can have its own level.
-    pub(super) site_column: Option<String>,
-    /// The column that names the person or thing that a row is about. Whole groups are held out for testing and validation,
-    /// and DP-SGD protects each group as one unit.
-    pub(super) group: Option<Scalar>,
-    /// The column with each row's date, or a number that grows with time. The latest rows are held out for testing and
-    /// validation; with `group`, the groups that begin last. A log with windows may list several: a date and a time of day, or the year,
-    /// month, day, hour, minute and second.
-    pub(super) time: Option<Scalars>,
-    /// Whether the order of the rows stands for `time`.
-    pub(super) ordered: bool,
-    /// The column or columns of a log to predict one `horizon` ahead.
-    pub(super) forecast: Option<Scalars>,
-    /// How far ahead to forecast: a time such as `30min`, or a number of steps.
-    pub(super) horizon: Option<Length>,
-    /// The share of true values that a forecast's interval should hold. Default: 0.9.
-    pub(super) coverage: Option<f64>,
-    /// Whether to learn what is normal in a log, and score each window. A `label` then only evaluates the scores.
-    pub(super) anomalies: bool,
-    /// The share of validation windows that raise an alarm. Default: 0.01.
-    pub(super) false_alarm_rate: Option<f64>,
-    /// The time, or the number of steps, that a prediction reads. With `label`, it makes the table a log.
-    pub(super) window: Option<Length>,
-    /// With `window`: each file is a recording, in a folder that names its class. `train` is the folder of these folders, or a
-    /// pattern for files other than `*/*.csv`. Whole recordings are held out.
-    pub(super) class_folders: bool,
-    /// The time between the steps that a log is resampled to. Default: the usual time between its rows.
-    pub(super) step: Option<Duration>,
-    /// The longest time without a reading that a window may span. Default: five times the usual one, or more if that varies.
-    pub(super) max_gap: Option<Duration>,
-    /// Trains and tests on one in so many windows. Default: 1.
-    pub(super) stride: Option<usize>,
-    /// Whose rows scale a log's values. Default: `site` for anomalies, and `shared` otherwise.
-    pub(super) scaling: Option<Scaling>,
-    /// Whether forecasts, intervals and alarms follow a log's drift, and training leaves out its glitches. Default: true.
-    pub(super) adapt: Option<bool>,
-    /// Reads a log's `time` as a counter with this unit, such as `1ms`. Default: dates or Unix times, or else seconds.
-    pub(super) time_unit: Option<Duration>,
-    /// In a log with a row for each time and sensor, the column that names the sensor. Default: recognised.
-    pub(super) sensor: Option<Scalar>,
-    /// The column with that sensor's reading.
-    pub(super) value: Option<Scalar>,
-    /// The largest share of torn or damaged lines that are skipped. Default: 0.01, or one line of at least 20.
-    pub(super) bad_lines: Option<f64>,
-    /// Columns to leave out.
-    pub(super) skip: Option<Scalars>,
-    /// Overrides by column: a type, or a mapping such as `{type: numeric, fill: 0}`. These columns are never left out.
-    pub(super) columns: BTreeMap<String, Override>,
-    /// The classes, in the order of the model's outputs. Default: the labels of the training rows, sorted.
-    pub(super) classes: Vec<Scalar>,
-    /// The one of two classes that F1 and the decision threshold refer to. It becomes the second. Default: the second.
-    pub(super) positive: Option<Scalar>,
-    /// Factors on the training loss: a mapping from classes, `balanced` (inverse frequencies) or `sqrt` (their square roots).
-    pub(super) class_weights: Option<ClassWeights>,
-    /// Encodes each numeric column by up to so many piecewise-linear quantile bins, beside a clipped value that is scaled by
-    /// median and interquartile range.
-    pub(super) bins: Option<usize>,
-    /// Hashes the words of each column of free text to so many inputs. Default: free text is left out.
-    pub(super) words: Option<usize>,
-    /// Labels to replace, such as `{kitten: cat}`.
-    pub(super) relabel: BTreeMap<String, Scalar>,
-    /// Values that mark a missing cell, besides the usual ones such as `NA` and `?`.
-    pub(super) missing: Option<Scalars>,
     /// Categories, classes and means of fewer training rows, or groups with `group`, are withheld. Default: 5 at each site, and 1 without sites.
     pub min_count: Option<u64>,
-    /// Whether to scale numeric features and targets to mean 0 and standard deviation 1. Default: true.
-    pub(super) standardise: Option<bool>,
-    /// Whether a row names the columns. Default: detected.
-    pub(super) header: Option<bool>,
-    /// Number of lines above the table. Default: detected.
-    pub(super) skip_rows: Option<u64>,
-    /// The column separator of CSV. Default: detected.
-    pub(super) separator: Option<char>,
-    /// The decimal mark of numbers such as `1,234`. Default: detected.
-    pub(super) decimal: Option<Decimal>,
-    /// The text encoding, such as `latin1`. Default: UTF-8, UTF-16 or Windows-1252, detected.
-    pub(super) encoding: Option<String>,
-    /// The name of the workbook's sheet. Default: the first that has the label column.
-    pub(super) sheet: Option<Scalar>,
-    /// Whether `01/02/2024` is 1 February, in files whose other dates do not show the order.
-    pub(super) day_first: Option<bool>,
     /// The features, classes and scaling, written out. Nothing is then derived from the rows.
     pub schema: Option<TableSchema>,
-    /// Says that `schema` or `class_weights` came from the rows, so that a private run lists them as public.
-    pub(super) drafted_from_data: bool,
-    #[serde(skip)]
-    pub(super) isolates_rows: bool,
-    #[serde(skip)]
-    pub(super) forbids_long: bool,
-    /// Whether a site's own rules apply.
-    #[serde(skip)]
-    pub(super) is_confined: bool,
-    /// The folder of a site, if its tables were chosen by their names.
-    #[serde(skip)]
-    pub(crate) searched: Option<PathBuf>,
-    /// The value of `site_column`.
-    #[serde(skip)]
-    pub(crate) site: Option<String>,
-    #[serde(skip)]
+    #[schemars(flatten)]
+    pub(crate) roles: Roles,
+    #[schemars(flatten)]
+    pub(crate) holdout: HoldoutOptions,
+    #[schemars(flatten)]
+    pub(crate) agree: AgreeOptions,
+    #[schemars(flatten)]
+    pub(crate) read: ReadOptions,
+    #[schemars(flatten)]
+    pub(crate) log: LogOptions,
+    #[schemars(skip)]
+    pub(crate) at_site: AtSite,
+    #[schemars(skip)]
+    pub(crate) isolates_rows: bool,
+    #[schemars(skip)]
     pub(crate) needs: ModelNeeds,
+}
+
+/// The options that belong to no stage.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct General {
+    train: PathBuf,
+    test: Option<PathBuf>,
+    min_count: Option<u64>,
+    schema: Option<TableSchema>,
+}
+
+/// Removes the options of one stage from `rest`, and adds their names to `known`.
+fn take<T: DeserializeOwned + JsonSchema>(
+    rest: &mut Choice,
+    known: &mut Vec<String>,
+) -> Result<T, OptionError> {
+    let names = option_names(options::<T>);
+    let own = names.iter().filter_map(|name| rest.options.shift_remove_entry(name)).collect();
+    known.extend(names);
+    Choice { options: own, ..Choice::default() }.options()
+}
+
+impl<'de> Deserialize<'de> for TableOptions {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let choice = Choice { options: Deserialize::deserialize(from)?, ..Choice::default() };
+        Self::parse(choice).map_err(serde::de::Error::custom)
+    }
 }
 
 /// A rule, or a weight for each named class.
@@ -228,6 +168,22 @@ impl Override {
 }
 
 impl TableOptions {
+    /// `serde(flatten)` would accept unknown keys, and lose the key of an invalid value.
+    fn parse(mut rest: Choice) -> Result<Self, OptionError> {
+        let mut known = Vec::new();
+        let staged = Self {
+            roles: take(&mut rest, &mut known)?,
+            holdout: take(&mut rest, &mut known)?,
+            agree: take(&mut rest, &mut known)?,
+            read: take(&mut rest, &mut known)?,
+            log: take(&mut rest, &mut known)?,
+            ..Self::default()
+        };
+        let General { train, test, min_count, schema } =
+            rest.options().map_err(|error| error.or_options(&known))?;
+        Ok(Self { train, test, min_count, schema, ..staged })
+    }
+
     /// Reads a scenario's choice, ignoring the options that every dataset has.
     ///
     /// # Errors
@@ -248,13 +204,13 @@ impl TableOptions {
             // Folders may have numbers for names.
             columns.entry(column).or_insert("categorical".into());
         }
-        let mut options = Self { isolates_rows, needs, ..own.options()? };
-        if let (None, None, Some(schema)) = (&options.label, &options.target, &options.schema) {
-            options.label = schema.label.clone().map(Scalar::Text);
+        let mut options = Self { isolates_rows, needs, ..Self::parse(own)? };
+        if let (None, None, Some(schema)) = (&options.roles.label, &options.roles.target, &options.schema) {
+            options.roles.label = schema.label.clone().map(Scalar::Text);
             let targets = schema.targets.iter().map(|target| Scalar::Text(target.name.clone()));
-            options.target = Some(Scalars::Several(targets.collect()));
+            options.roles.target = Some(Scalars::Several(targets.collect()));
         }
-        if options.class_folders {
+        if options.log.class_folders {
             options.label_by_folders()?;
         }
         options.validate()?;
@@ -263,7 +219,7 @@ impl TableOptions {
 
     fn validate(&self) -> Result<(), OptionError> {
         self.validate_log()?;
-        if !self.is_log() && self.label.is_some() != texts(self.target.as_ref()).is_empty() {
+        if !self.is_log() && self.roles.label.is_some() != texts(self.roles.target.as_ref()).is_empty() {
             let allowed = "`label` for classification, or `target` for regression";
             return Err(OptionError::new(
                 "label",
@@ -272,23 +228,28 @@ impl TableOptions {
             ));
         }
         let (test, fraction) =
-            (("test", self.test.is_some()), ("test_fraction", self.test_fraction.is_some()));
-        let (rows, schema) = (("test_rows", self.test_rows.is_some()), ("schema", self.schema.is_some()));
-        let (target, classes) = (("target", self.label.is_none()), ("classes", !self.classes.is_empty()));
+            (("test", self.test.is_some()), ("test_fraction", self.holdout.test_fraction.is_some()));
+        let (rows, schema) =
+            (("test_rows", self.holdout.test_rows.is_some()), ("schema", self.schema.is_some()));
+        let (target, classes) =
+            (("target", self.roles.label.is_none()), ("classes", !self.agree.classes.is_empty()));
         let conflicts = [
             (fraction, test),
             (rows, test),
             (rows, fraction),
-            (rows, ("group", self.group.is_some())),
-            (rows, ("time", self.time.is_some() && !self.is_log())),
-            (("ordered", self.ordered), ("time", self.time.is_some())),
-            (("bins", self.bins.is_some()), ("standardise: false", self.standardise == Some(false))),
-            (("positive", self.positive.is_some()), target),
-            (("class_weights", self.class_weights.is_some()), target),
+            (rows, ("group", self.roles.group.is_some())),
+            (rows, ("time", self.roles.time.is_some() && !self.is_log())),
+            (("ordered", self.roles.ordered), ("time", self.roles.time.is_some())),
+            (
+                ("bins", self.agree.bins.is_some()),
+                ("standardise: false", self.agree.standardise == Some(false)),
+            ),
+            (("positive", self.agree.positive.is_some()), target),
+            (("class_weights", self.agree.class_weights.is_some()), target),
             (classes, target),
-            (("relabel", !self.relabel.is_empty()), target),
-            (("columns", !self.columns.is_empty()), schema),
-            (("standardise", self.standardise.is_some()), schema),
+            (("relabel", !self.read.relabel.is_empty()), target),
+            (("columns", !self.agree.columns.is_empty()), schema),
+            (("standardise", self.agree.standardise.is_some()), schema),
             (
                 classes,
                 ("schema.classes", self.schema.as_ref().is_some_and(|schema| !schema.classes.is_empty())),
@@ -301,13 +262,15 @@ impl TableOptions {
                 "one of them",
             ));
         }
-        let (fraction, separator) = (self.fraction(), self.separator.unwrap_or(','));
+        let (fraction, separator) = (self.fraction(), self.read.separator.unwrap_or(','));
         OptionError::check((0.0..=0.9).contains(&fraction), "test_fraction", fraction, "0 to 0.9")?;
-        for (key, count, most) in [("bins", self.bins, BINS_MAX), ("words", self.words, WORDS_MAX)] {
+        for (key, count, most) in
+            [("bins", self.agree.bins, BINS_MAX), ("words", self.agree.words, WORDS_MAX)]
+        {
             let count = count.unwrap_or(1);
             OptionError::check((1..=most).contains(&count), key, count, &format!("1 to {most}"))?;
         }
-        let bad_lines = self.bad_lines.unwrap_or(0.0);
+        let bad_lines = self.read.bad_lines.unwrap_or(0.0);
         OptionError::check((0.0..1.0).contains(&bad_lines), "bad_lines", bad_lines, "0 to below 1")?;
         OptionError::check(self.min_count != Some(0), "min_count", 0, "1 or more")?;
         OptionError::check(separator.is_ascii(), "separator", separator, "one ASCII character")
@@ -318,20 +281,22 @@ impl TableOptions {
     }
 
     pub(super) fn reads_owner(&self) -> bool {
-        !self.is_log() && self.owner.as_ref().is_some_and(|owner| self.columns.contains_key(&owner.text()))
+        !self.is_log()
+            && self.roles.owner.as_ref().is_some_and(|owner| self.agree.columns.contains_key(&owner.text()))
     }
 
     pub(super) fn has_units(&self) -> bool {
-        self.isolates_rows || self.group.is_some()
+        self.isolates_rows || self.roles.group.is_some()
     }
 
     /// Whether a floor counts people and readings.
     pub(crate) fn counts_support(&self) -> bool {
-        self.is_confined || self.min_count != Some(1) && !self.needs.behaviour.has(Legacy::FloorsCountRows)
+        self.at_site.is_confined
+            || self.min_count != Some(1) && !self.needs.behaviour.has(Legacy::FloorsCountRows)
     }
 
     pub(super) fn counts_people(&self) -> bool {
-        self.group.is_some() && self.counts_support()
+        self.roles.group.is_some() && self.counts_support()
     }
 
     pub(super) fn counted(&self) -> &'static str {
@@ -339,47 +304,48 @@ impl TableOptions {
     }
 
     pub(super) fn has_times(&self) -> bool {
-        self.time.is_some() || self.ordered
+        self.roles.time.is_some() || self.roles.ordered
     }
 
     pub(super) fn fraction(&self) -> f64 {
-        self.test_fraction.unwrap_or(0.2)
+        self.holdout.test_fraction.unwrap_or(0.2)
     }
 
     /// The label column, or the target columns.
     pub(super) fn outputs(&self) -> Vec<String> {
-        self.label
+        self.roles
+            .label
             .as_ref()
-            .filter(|_| !self.anomalies)
-            .map_or_else(|| texts(self.target.as_ref()), |label| vec![label.text()])
+            .filter(|_| !self.log.anomalies)
+            .map_or_else(|| texts(self.roles.target.as_ref()), |label| vec![label.text()])
     }
 
     /// The columns by which the header is found.
     pub(super) fn wanted(&self) -> Vec<String> {
-        let mut time = texts(self.time.as_ref().filter(|_| self.is_log()));
+        let mut time = texts(self.roles.time.as_ref().filter(|_| self.is_log()));
         // A repeated header looks like data, and InfluxDB repeats it.
         time.extend((self.is_log() && !self.has_times()).then(|| "_time".to_owned()));
         // In a long layout, the name of a sensor is a cell.
-        let forecast = texts(self.forecast.as_ref().filter(|_| self.ordered));
+        let forecast = texts(self.log.forecast.as_ref().filter(|_| self.roles.ordered));
         [self.outputs(), time, forecast].concat()
     }
 
     /// The classes that the scenario lists.
     pub(super) fn listed_classes(&self) -> Vec<String> {
         let of_schema = self.schema.iter().flat_map(|schema| schema.classes.clone());
-        self.classes.iter().map(Scalar::text).chain(of_schema).collect()
+        self.agree.classes.iter().map(Scalar::text).chain(of_schema).collect()
     }
 
     pub(super) fn reading(&self) -> Reading {
-        let Self { header, skip_rows, separator, decimal, .. } = *self;
-        let (encoding, sheet) = (self.encoding.clone(), self.sheet.as_ref().map(Scalar::text));
+        let ReadOptions { header, skip_rows, separator, decimal, .. } = self.read;
+        let (encoding, sheet) = (self.read.encoding.clone(), self.read.sheet.as_ref().map(Scalar::text));
         let has_inexact_cells = self.needs.behaviour.has(Legacy::InexactCells);
         let mut reading =
             self.needs.inherited.as_ref().map(|schema| schema.reading.clone()).unwrap_or_default();
-        let missing = texts(self.missing.as_ref());
+        let missing = texts(self.read.missing.as_ref());
         reading.missing.retain(|marker| !missing.contains(marker));
         reading.missing.extend(missing);
-        reading.relabel.extend(self.relabel.iter().map(|(from, to)| (from.clone(), to.text())));
+        reading.relabel.extend(self.read.relabel.iter().map(|(from, to)| (from.clone(), to.text())));
         Reading {
             format: Format {
                 header,
@@ -388,23 +354,24 @@ impl TableOptions {
                 decimal,
                 encoding,
                 sheet,
-                bad_lines: self.bad_lines,
+                bad_lines: self.read.bad_lines,
                 is_input: false,
                 is_log: false,
                 has_inexact_cells,
                 is_lossy: self.is_lossy(),
-                has_class_folders: self.class_folders,
+                has_class_folders: self.log.class_folders,
             },
-            site_column: self.site_column.clone(),
+            site_column: self.roles.site_column.clone(),
             is_exact: !has_inexact_cells,
             is_complete: !self.is_lossy(),
-            merged_tags: texts(self.skip.as_ref().filter(|_| self.is_log() && !self.is_lossy())),
+            merged_tags: texts(self.roles.skip.as_ref().filter(|_| self.is_log() && !self.is_lossy())),
             identifiers: self
+                .roles
                 .group
                 .iter()
-                .chain(self.owner.iter().filter(|_| self.is_log()))
+                .chain(self.roles.owner.iter().filter(|_| self.is_log()))
                 .map(Scalar::text)
-                .chain(texts(self.time.as_ref()))
+                .chain(texts(self.roles.time.as_ref()))
                 .collect(),
             ..reading
         }

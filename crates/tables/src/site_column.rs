@@ -7,9 +7,9 @@ use super::schema::TableSchema;
 
 impl TableOptions {
     pub(super) fn with_site_column(&self, file: TableFile, format: &Format) -> Result<TableFile> {
-        let Some(column) = &self.site_column else { return Ok(file) };
+        let Some(column) = &self.roles.site_column else { return Ok(file) };
         let refuse = |message: &str, hint: &str| Err(TableError::new("site_column", message, hint));
-        match &self.site {
+        match &self.at_site.site {
             None => refuse("`site_column` needs a folder for each site", "set `sites`, or use `owner`"),
             Some(_) if !file.has_names() => {
                 refuse("`site_column` needs tables with a header", "add one, or remove it")

@@ -81,7 +81,7 @@ impl TableOptions {
 
     pub(super) fn open(&self, split: Split, header: Option<bool>, wanted: &[String]) -> Result<TableFile> {
         let format =
-            Format { header: header.or(self.header), is_log: self.is_log(), ..self.reading().format };
+            Format { header: header.or(self.read.header), is_log: self.is_log(), ..self.reading().format };
         let file = TableFile::of_files(
             self.path(split),
             &self.files(split)?,
@@ -152,17 +152,21 @@ impl TableData {
             }
         };
         let (train_rows, test_rows) = (self.rows(Split::Train), self.rows(Split::Test));
-        let origin = match (self.parts.get(1), self.options.test_rows) {
+        let origin = match (self.parts.get(1), self.options.holdout.test_rows) {
             (Some(test), _) => format!("from {}", quoted(&test.file.name())),
             (None, Some(_)) => "from the end".to_owned(),
             (None, None) if log.as_ref().is_some_and(Surveyed::is_split_by_class) => {
                 "held out as the latest of each class".to_owned()
             }
-            (None, None) if self.options.has_times() && (log.is_none() || self.options.group.is_none()) => {
+            (None, None)
+                if self.options.has_times() && (log.is_none() || self.options.roles.group.is_none()) =>
+            {
                 "held out as the latest".to_owned()
             }
-            (None, None) if self.options.group.is_some() => "held out at random, in whole groups".to_owned(),
-            (None, None) if self.options.label.is_some() && !self.options.has_units() => {
+            (None, None) if self.options.roles.group.is_some() => {
+                "held out at random, in whole groups".to_owned()
+            }
+            (None, None) if self.options.roles.label.is_some() && !self.options.has_units() => {
                 "held out at random, stratified by class".to_owned()
             }
             (None, None) => "held out at random".to_owned(),
@@ -177,7 +181,7 @@ impl TableData {
             ),
             is_split_at_random: self.parts.len() == 1
                 && test_rows > 0
-                && self.options.test_rows.is_none()
+                && self.options.holdout.test_rows.is_none()
                 && !self.options.has_times()
                 && !self.options.has_units(),
             has_names: file.has_names(),
@@ -279,12 +283,13 @@ impl Part {
     pub fn of_file(file: TableFile, options: &TableOptions) -> Result<Self> {
         let find =
             |key: &str, name: &str| file.columns.column(name).ok_or_else(|| file.no_column(name).at(key));
-        let key = if options.label.is_some() { "label" } else { "target" };
-        texts(options.forecast.as_ref()).iter().try_for_each(|name| find("forecast", name).map(drop))?;
+        let key = if options.roles.label.is_some() { "label" } else { "target" };
+        texts(options.log.forecast.as_ref()).iter().try_for_each(|name| find("forecast", name).map(drop))?;
         let outputs = options.outputs().iter().map(|name| find(key, name)).collect::<Result<_>>()?;
-        let owner = options.owner.as_ref().map(Scalar::text).map(|name| find("owner", &name)).transpose()?;
-        let group = options.group.as_ref().map(|name| find("group", &name.text())).transpose()?;
-        let time = texts(options.time.as_ref()).first().map(|name| find("time", name)).transpose()?;
+        let owner =
+            options.roles.owner.as_ref().map(Scalar::text).map(|name| find("owner", &name)).transpose()?;
+        let group = options.roles.group.as_ref().map(|name| find("group", &name.text())).transpose()?;
+        let time = texts(options.roles.time.as_ref()).first().map(|name| find("time", name)).transpose()?;
         Self::new(file, outputs, [owner, group, time], options)
     }
 
@@ -318,13 +323,13 @@ impl Part {
         let file = &self.file;
         let new = |at: usize, kind: Option<Kind>, is_kept: bool| {
             let notation = Notation {
-                day_first: file.notations[at].day_first.or(options.day_first),
+                day_first: file.notations[at].day_first.or(options.read.day_first),
                 ..file.notations[at]
             };
             options.schema.is_none().then(|| Profile::new(notation, kind, is_kept, options))
         };
         let mut profiles: Vec<_> = (0..file.notations.len()).map(|at| new(at, None, false)).collect();
-        for (name, column) in &options.columns {
+        for (name, column) in &options.agree.columns {
             if let Some(at) = file.columns.column(name) {
                 profiles[at] =
                     new(at, column.settings().kind, true).filter(|_| column.settings().words.is_none());
@@ -340,21 +345,24 @@ impl Part {
                     new(at, Some(feature.kind), true).filter(|_| schema.encoding(feature).words == 0);
             }
         }
-        for at in texts(options.forecast.as_ref()).iter().filter_map(|name| file.columns.column(name)) {
+        for at in texts(options.log.forecast.as_ref()).iter().filter_map(|name| file.columns.column(name)) {
             profiles[at] = new(at, Some(Kind::Numeric), true);
         }
-        let label = options.label.iter().map(Scalar::text).collect();
-        for at in
-            [texts(options.skip.as_ref()), texts(options.time.as_ref().filter(|_| options.is_log())), label]
-                .concat()
-                .iter()
-                .filter_map(|name| file.columns.column(name))
-                .chain(self.owner.filter(|_| !options.reads_owner()))
-                .chain(self.group)
+        let label = options.roles.label.iter().map(Scalar::text).collect();
+        for at in [
+            texts(options.roles.skip.as_ref()),
+            texts(options.roles.time.as_ref().filter(|_| options.is_log())),
+            label,
+        ]
+        .concat()
+        .iter()
+        .filter_map(|name| file.columns.column(name))
+        .chain(self.owner.filter(|_| !options.reads_owner()))
+        .chain(self.group)
         {
             profiles[at] = None;
         }
-        let kind = if options.label.is_some() { Kind::Categorical } else { Kind::Numeric };
+        let kind = if options.roles.label.is_some() { Kind::Categorical } else { Kind::Numeric };
         self.outputs.iter().for_each(|at| profiles[*at] = new(*at, Some(kind), true));
         profiles
     }
@@ -373,7 +381,7 @@ impl Part {
         let (mut times, mut owners, mut owner_names, mut buffer) =
             (Vec::new(), Vec::new(), Counter::default(), String::new());
         let (mut untimed, mut time_error) = (Tally::default(), None);
-        let label_at = options.label.as_ref().map(|_| self.outputs[0]);
+        let label_at = options.roles.label.as_ref().map(|_| self.outputs[0]);
         self.file.rows(|record| {
             let person =
                 options.counts_people().then(|| self.unit_of(record, &missing, &mut records).ok()).flatten();
@@ -383,7 +391,7 @@ impl Part {
             };
             // A line that was torn within its first cell has the right number of cells.
             let time = (class.is_some() && options.has_times())
-                .then(|| self.time_of(record, &missing, options.day_first));
+                .then(|| self.time_of(record, &missing, options.read.day_first));
             if let Some(Err(error)) = time {
                 untimed.add(record.row, "");
                 time_error.get_or_insert(error);

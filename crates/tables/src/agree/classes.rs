@@ -28,7 +28,7 @@ impl Classes for TableSchema {
     fn arrange_classes(&mut self, options: &TableOptions, levels: &[Level]) -> Result<()> {
         // A model that has gained a third class has macro averages.
         let has_grown = self.classes.len() > 2 && options.needs.inherited.is_some();
-        if let Some(positive) = options.positive.as_ref().filter(|_| !has_grown) {
+        if let Some(positive) = options.agree.positive.as_ref().filter(|_| !has_grown) {
             if self.classes.len() != 2 {
                 let message =
                     format!("only one of two classes can be positive, and there are {}", self.classes.len());
@@ -38,7 +38,7 @@ impl Classes for TableSchema {
             self.classes.swap(at, 1);
         }
         let (key, mut weights) = ("class_weights", vec![1.0; self.classes.len()]);
-        match &options.class_weights {
+        match &options.agree.class_weights {
             None => weights.clear(),
             Some(ClassWeights::ByName(written)) => {
                 for (name, weight) in written {

@@ -182,7 +182,7 @@ impl<'a> Merged<'a> {
     ) -> (Feature, Encoding) {
         let (mut feature, moments) = (Feature::new(self.name.to_owned(), kind), self.moments());
         let chosen = settings.cloned().unwrap_or_default();
-        if kind == Kind::Date || kind == Kind::Numeric && options.standardise != Some(false) {
+        if kind == Kind::Date || kind == Kind::Numeric && options.agree.standardise != Some(false) {
             (feature.mean, feature.std) = (moments.mean, moments.scale());
         }
         let (mut encoding, mut centre) = (Encoding::default(), moments.mean);
@@ -190,7 +190,7 @@ impl<'a> Merged<'a> {
         if kind == Kind::Numeric && !options.needs.behaviour.has(Legacy::InexactCells) {
             let is_measured = self.parts.iter().any(|(_, column)| column.is_measured);
             encoding.is_binary = Some(!is_measured);
-            if let Some(bins) = options.bins {
+            if let Some(bins) = options.agree.bins {
                 self.add_bins(if is_measured { bins } else { 0 }, &mut feature, &mut encoding);
                 centre = feature.mean;
             }
@@ -203,7 +203,7 @@ impl<'a> Merged<'a> {
             // Evenly spread dates cover about 3.5 standard deviations; a cycle helps once they span it.
             let helps = |period: &f64| 4.0 * moments.std() > *period && (*period > 1.0 || has_times);
             feature.periods = [YEAR_DAYS, 7.0, 1.0].into_iter().filter(helps).collect();
-            if options.bins.is_some() {
+            if options.agree.bins.is_some() {
                 // Harmonics resolve a cycle as bins resolve a number.
                 feature.periods = feature
                     .periods
@@ -211,7 +211,7 @@ impl<'a> Merged<'a> {
                     .flat_map(|period| [1.0, 2.0, 3.0].map(|waves| period / waves))
                     .collect();
             }
-            feature.day_first = options.day_first.or(self.shared(|column| column.day_first));
+            feature.day_first = options.read.day_first.or(self.shared(|column| column.day_first));
         }
         let categories: Vec<String> = match chosen.categories {
             Some(categories) => categories.iter().map(Scalar::text).collect(),

@@ -37,8 +37,8 @@ impl TableData {
 
     fn enter_files(&self, account: &mut Account) {
         let options = &self.options;
-        let classes = options.train.ancestors().nth(2).filter(|_| options.class_folders);
-        let root = options.searched.as_deref().or(classes).unwrap_or(&options.train);
+        let classes = options.train.ancestors().nth(2).filter(|_| options.log.class_folders);
+        let root = options.at_site.searched.as_deref().or(classes).unwrap_or(&options.train);
         let used = BTreeSet::from_iter(self.parts.iter().flat_map(|part| part.file.paths.iter().cloned()));
         let mut found =
             BTreeSet::from_iter(options.test.as_deref().into_iter().chain([root]).flat_map(considered));
@@ -65,10 +65,10 @@ impl TableData {
     fn enter_columns(&self, account: &mut Account, part: &Part, schema: &TableSchema, is_test: bool) {
         let file = &part.file;
         let find = |name: &String| file.columns.column(name);
-        let times = texts(self.options.time.as_ref());
+        let times = texts(self.options.roles.time.as_ref());
         let named = schema.features.iter().map(|feature| &feature.name).chain(schema.labels()).chain(&times);
         let used = BTreeSet::from_iter(named.filter_map(find).chain(part.owner).chain(part.group));
-        let skipped = BTreeSet::from_iter(texts(self.options.skip.as_ref()).iter().filter_map(find));
+        let skipped = BTreeSet::from_iter(texts(self.options.roles.skip.as_ref()).iter().filter_map(find));
         let first_series = file.source.first_series().unwrap_or(usize::MAX);
         if !is_test {
             file.source.enter_fields(account);

@@ -64,7 +64,7 @@ impl TableData {
         gate: &Gate,
     ) -> Result<DataSet> {
         schema.validate("schema")?;
-        if schema.label.is_some() != (self.options.label.is_some() && !self.options.anomalies)
+        if schema.label.is_some() != (self.options.roles.label.is_some() && !self.options.log.anomalies)
             || schema.windowing.is_some() != self.options.is_log()
             || schema.outputs().count() != self.parts[0].outputs.len()
         {

@@ -77,13 +77,13 @@ impl AgreeOnLog for Agreement {
     }
 
     fn task(&self, options: &TableOptions, step: i64) -> Result<LogTask> {
-        if options.anomalies {
+        if options.log.anomalies {
             return Ok(LogTask::Anomalies {
-                false_alarm_rate: options.false_alarm_rate.unwrap_or(0.01),
-                label: options.label.as_ref().map(Scalar::text),
+                false_alarm_rate: options.log.false_alarm_rate.unwrap_or(0.01),
+                label: options.roles.label.as_ref().map(Scalar::text),
             });
         }
-        let Some(horizon) = options.horizon else { return Ok(LogTask::Classes) };
+        let Some(horizon) = options.log.horizon else { return Ok(LogTask::Classes) };
         let (features, channels) = (&self.schema.features, self.schema.channel_features());
         let target = |name: String| {
             let at = Lookup::new(features.iter().map(|feature| &feature.name))
@@ -99,9 +99,9 @@ impl AgreeOnLog for Agreement {
             Ok((features[at].name.clone(), channels.partition_point(|feature| *feature < at)))
         };
         Ok(LogTask::Forecast {
-            targets: texts(options.forecast.as_ref()).into_iter().map(target).collect::<Result<_>>()?,
+            targets: texts(options.log.forecast.as_ref()).into_iter().map(target).collect::<Result<_>>()?,
             horizon: horizon.steps("horizon", step, 0.02)?,
-            coverage: options.coverage.unwrap_or(0.9),
+            coverage: options.log.coverage.unwrap_or(0.9),
         })
     }
 
@@ -115,7 +115,7 @@ impl AgreeOnLog for Agreement {
             logs.iter().map(|log| of(log)).fold(1, i64::max)
         });
         let step =
-            options.step.map(micros).or(known.map(|how| how.step_us)).unwrap_or(most(|log| log.step_us));
+            options.log.step.map(micros).or(known.map(|how| how.step_us)).unwrap_or(most(|log| log.step_us));
         let task = self.task(options, step)?;
         let mut how = Windowing {
             layout: match task {
@@ -126,6 +126,7 @@ impl AgreeOnLog for Agreement {
             step_us: step,
             window: 0,
             max_gap: options
+                .log
                 .max_gap
                 .map_or((most(|log| log.max_gap_us) / step).max(2), |time| micros(time) / step)
                 .clamp(1, STEPS_MAX as i64),
@@ -138,14 +139,14 @@ impl AgreeOnLog for Agreement {
             scales: Vec::new(),
             scales_sites: options.scales_sites(),
             time: first.time.clone(),
-            owner: options.owner.as_ref().map(Scalar::text),
+            owner: options.roles.owner.as_ref().map(Scalar::text),
             long: logs.iter().find_map(|log| log.long.clone()),
             task,
         };
         how.time.zone.take_if(|zone| logs.iter().any(|log| log.time.zone != Some(*zone)));
-        let usual =
-            known.map_or(default_window(options.horizon.map(|_| how.horizon()), step), |known| known.window);
-        how.window = options.window.map_or(Ok(usual), |window| window.steps("window", step, 1.0))?;
+        let usual = known
+            .map_or(default_window(options.log.horizon.map(|_| how.horizon()), step), |known| known.window);
+        how.window = options.log.window.map_or(Ok(usual), |window| window.steps("window", step, 1.0))?;
         OptionError::check(
             how.window > 1,
             "window",

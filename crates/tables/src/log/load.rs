@@ -113,7 +113,7 @@ impl TableData {
             notes.push(file.about("the classes change too rarely for one cut in time, so the end of each is held out; the score may not hold for a new recording"));
         }
         let [mut train, mut test] = [Split::Train, Split::Test]
-            .map(|split| loader.windows(split, options.stride.unwrap_or(1), is_by_class));
+            .map(|split| loader.windows(split, options.log.stride.unwrap_or(1), is_by_class));
         let too_few = |split: Split, name: &str, count: usize| {
             let (span, longest) = (how.window + how.horizon(), loader.longest[split as usize]);
             format!(

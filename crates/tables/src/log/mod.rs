@@ -17,6 +17,6 @@ mod survey;
 mod timeline;
 
 pub use hcddl_data::dataset::table::log::*;
-pub(super) use options::{Length, Scaling, has_windows};
+pub(super) use options::{LogOptions, has_windows};
 pub use outline::{Outline, outline};
 pub(super) use survey::{Surveyed, open};

@@ -3,7 +3,7 @@
 pub(super) use super::windowing::STEPS_MAX;
 
 use super::duration;
-use crate::options::{Scalar, TableOptions, texts};
+use crate::options::{Scalar, Scalars, TableOptions, texts};
 use crate::read::format::parts::{CLASS, RECORDING};
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::units::Duration;
@@ -11,6 +11,43 @@ use hcddl_domain::{Choice, OptionError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+/// What makes the table a log, and how its rows form windows.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct LogOptions {
+    /// The column or columns of a log to predict one `horizon` ahead.
+    pub forecast: Option<Scalars>,
+    /// How far ahead to forecast: a time such as `30min`, or a number of steps.
+    pub horizon: Option<Length>,
+    /// The share of true values that a forecast's interval should hold. Default: 0.9.
+    pub coverage: Option<f64>,
+    /// Whether to learn what is normal in a log, and score each window. A `label` then only evaluates the scores.
+    pub anomalies: bool,
+    /// The share of validation windows that raise an alarm. Default: 0.01.
+    pub false_alarm_rate: Option<f64>,
+    /// The time, or the number of steps, that a prediction reads. With `label`, it makes the table a log.
+    pub window: Option<Length>,
+    /// With `window`: each file is a recording, in a folder that names its class. `train` is the folder of these folders, or a
+    /// pattern for files other than `*/*.csv`. Whole recordings are held out.
+    pub class_folders: bool,
+    /// The time between the steps that a log is resampled to. Default: the usual time between its rows.
+    pub step: Option<Duration>,
+    /// The longest time without a reading that a window may span. Default: five times the usual one, or more if that varies.
+    pub max_gap: Option<Duration>,
+    /// Trains and tests on one in so many windows. Default: 1.
+    pub stride: Option<usize>,
+    /// Whose rows scale a log's values. Default: `site` for anomalies, and `shared` otherwise.
+    pub scaling: Option<Scaling>,
+    /// Whether forecasts, intervals and alarms follow a log's drift, and training leaves out its glitches. Default: true.
+    pub adapt: Option<bool>,
+    /// Reads a log's `time` as a counter with this unit, such as `1ms`. Default: dates or Unix times, or else seconds.
+    pub time_unit: Option<Duration>,
+    /// In a log with a row for each time and sensor, the column that names the sensor. Default: recognised.
+    pub sensor: Option<Scalar>,
+    /// The column with that sensor's reading.
+    pub value: Option<Scalar>,
+}
 
 /// A length of time, or a number of steps.
 #[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
@@ -78,26 +115,26 @@ fn refuse(key: &str, message: String, hint: &str) -> Result<(), OptionError> {
 
 impl TableOptions {
     pub(crate) fn is_log(&self) -> bool {
-        self.forecast.is_some() || self.anomalies || self.window.is_some()
+        self.log.forecast.is_some() || self.log.anomalies || self.log.window.is_some()
     }
 
     pub(in super::super) fn scales_sites(&self) -> bool {
-        self.scaling.map_or(self.anomalies, |scaling| scaling == Scaling::Site)
+        self.log.scaling.map_or(self.log.anomalies, |scaling| scaling == Scaling::Site)
     }
 
     pub(super) fn adapts(&self) -> bool {
-        (self.forecast.is_some() || self.anomalies)
-            && self.adapt.unwrap_or(!self.needs.behaviour.has(Legacy::FrozenLogModels))
+        (self.log.forecast.is_some() || self.log.anomalies)
+            && self.log.adapt.unwrap_or(!self.needs.behaviour.has(Legacy::FrozenLogModels))
     }
 
     /// The columns that tell the devices and subjects of one file apart.
     pub(super) fn device_columns(&self) -> Vec<String> {
-        [&self.owner, &self.group].into_iter().flatten().map(|name| name.text()).collect()
+        [&self.roles.owner, &self.roles.group].into_iter().flatten().map(|name| name.text()).collect()
     }
 
     pub(in super::super) fn label_by_folders(&mut self) -> Result<(), OptionError> {
         for (key, option, column) in
-            [("label", &mut self.label, CLASS), ("group", &mut self.group, RECORDING)]
+            [("label", &mut self.roles.label, CLASS), ("group", &mut self.roles.group, RECORDING)]
         {
             if option.get_or_insert(Scalar::Text(column.to_owned())).text() != column {
                 return refuse(
@@ -117,28 +154,39 @@ impl TableOptions {
 
     /// Refuses each option of logs that would have no effect.
     pub(in super::super) fn validate_log(&self) -> Result<(), OptionError> {
-        let (log, forecast) =
-            ((self.is_log(), "`forecast`, `anomalies` or `window`"), (self.forecast.is_some(), "`forecast`"));
-        let has_task = !texts(self.forecast.as_ref()).is_empty() || self.anomalies || self.label.is_some();
+        let (log, forecast) = (
+            (self.is_log(), "`forecast`, `anomalies` or `window`"),
+            (self.log.forecast.is_some(), "`forecast`"),
+        );
+        let has_task =
+            !texts(self.log.forecast.as_ref()).is_empty() || self.log.anomalies || self.roles.label.is_some();
         let needs = [
-            ("horizon", self.horizon.is_some(), forecast),
-            ("coverage", self.coverage.is_some(), forecast),
-            ("forecast", forecast.0, (self.horizon.is_some(), "a `horizon`, such as 30min")),
-            ("false_alarm_rate", self.false_alarm_rate.is_some(), (self.anomalies, "`anomalies: true`")),
+            ("horizon", self.log.horizon.is_some(), forecast),
+            ("coverage", self.log.coverage.is_some(), forecast),
+            ("forecast", forecast.0, (self.log.horizon.is_some(), "a `horizon`, such as 30min")),
+            (
+                "false_alarm_rate",
+                self.log.false_alarm_rate.is_some(),
+                (self.log.anomalies, "`anomalies: true`"),
+            ),
             ("window", log.0, (has_task, "`label`, `forecast` or `anomalies`")),
-            ("class_folders", self.class_folders, (self.window.is_some(), "`window`")),
-            ("adapt", self.adapt.is_some(), (forecast.0 || self.anomalies, "`forecast` or `anomalies`")),
-            ("step", self.step.is_some(), log),
-            ("max_gap", self.max_gap.is_some(), log),
-            ("stride", self.stride.is_some(), log),
-            ("scaling", self.scaling.is_some(), log),
-            ("time_unit", self.time_unit.is_some(), log),
-            ("sensor", self.sensor.is_some(), log),
-            ("sensor", self.sensor.is_some(), (self.value.is_some(), "`value`")),
-            ("value", self.value.is_some(), (self.sensor.is_some(), "`sensor`")),
+            ("class_folders", self.log.class_folders, (self.log.window.is_some(), "`window`")),
+            (
+                "adapt",
+                self.log.adapt.is_some(),
+                (forecast.0 || self.log.anomalies, "`forecast` or `anomalies`"),
+            ),
+            ("step", self.log.step.is_some(), log),
+            ("max_gap", self.log.max_gap.is_some(), log),
+            ("stride", self.log.stride.is_some(), log),
+            ("scaling", self.log.scaling.is_some(), log),
+            ("time_unit", self.log.time_unit.is_some(), log),
+            ("sensor", self.log.sensor.is_some(), log),
+            ("sensor", self.log.sensor.is_some(), (self.log.value.is_some(), "`value`")),
+            ("value", self.log.value.is_some(), (self.log.sensor.is_some(), "`sensor`")),
             (
                 "time",
-                self.time.is_some() && texts(self.time.as_ref()).len() != 1,
+                self.roles.time.is_some() && texts(self.roles.time.as_ref()).len() != 1,
                 (log.0, "one column, unless the table is a log with windows"),
             ),
         ];
@@ -151,8 +199,8 @@ impl TableOptions {
     }
 
     fn validate_windows(&self) -> Result<(), OptionError> {
-        let has_classes = self.forecast.is_none() && !self.anomalies;
-        let is_detailed = self.columns.values().map(|column| column.settings()).any(|own| {
+        let has_classes = self.log.forecast.is_none() && !self.log.anomalies;
+        let is_detailed = self.agree.columns.values().map(|column| column.settings()).any(|own| {
             own.fill.or(own.mean).or(own.std).is_some()
                 || own.indicator.or(own.trend).is_some()
                 || own.periods.is_some()
@@ -160,20 +208,20 @@ impl TableOptions {
         });
         let unfit = [
             ("schema", self.schema.is_some()),
-            ("target", self.target.is_some()),
-            ("site_column", self.site_column.is_some()),
-            ("bins", self.bins.is_some()),
-            ("words", self.words.is_some()),
-            ("standardise", self.standardise.is_some()),
-            ("anomalies", self.anomalies && self.forecast.is_some()),
-            ("label", self.label.is_some() && self.forecast.is_some()),
-            ("classes", !self.classes.is_empty() && !has_classes),
-            ("positive", self.positive.is_some() && !has_classes),
-            ("class_weights", self.class_weights.is_some() && !has_classes),
+            ("target", self.roles.target.is_some()),
+            ("site_column", self.roles.site_column.is_some()),
+            ("bins", self.agree.bins.is_some()),
+            ("words", self.agree.words.is_some()),
+            ("standardise", self.agree.standardise.is_some()),
+            ("anomalies", self.log.anomalies && self.log.forecast.is_some()),
+            ("label", self.roles.label.is_some() && self.log.forecast.is_some()),
+            ("classes", !self.agree.classes.is_empty() && !has_classes),
+            ("positive", self.agree.positive.is_some() && !has_classes),
+            ("class_weights", self.agree.class_weights.is_some() && !has_classes),
         ];
         let task = if has_classes {
             "window"
-        } else if self.forecast.is_some() {
+        } else if self.log.forecast.is_some() {
             "forecast"
         } else {
             "anomalies"
@@ -188,15 +236,18 @@ impl TableOptions {
                 "remove its other settings",
             );
         }
-        for (key, share) in [("coverage", self.coverage), ("false_alarm_rate", self.false_alarm_rate)] {
+        for (key, share) in [("coverage", self.log.coverage), ("false_alarm_rate", self.log.false_alarm_rate)]
+        {
             let share = share.unwrap_or(0.5);
             OptionError::check(share > 0.0 && share < 1.0, key, share, "above 0 and below 1")?;
         }
-        for (key, time, least) in
-            [("step", self.step, 1000), ("max_gap", self.max_gap, 1000), ("time_unit", self.time_unit, 1)]
-        {
+        for (key, time, least) in [
+            ("step", self.log.step, 1000),
+            ("max_gap", self.log.max_gap, 1000),
+            ("time_unit", self.log.time_unit, 1),
+        ] {
             time.map_or(Ok(()), |time| OptionError::check(time.0.0 >= least, key, time, "a time above 0"))?;
         }
-        OptionError::check(self.stride != Some(0), "stride", 0, "1 or more")
+        OptionError::check(self.log.stride != Some(0), "stride", 0, "1 or more")
     }
 }

@@ -53,10 +53,10 @@ pub struct Outline {
 
 /// The columns of the time, of which the user may have named only one.
 fn time_columns(file: &TableFile, options: &TableOptions) -> Result<Vec<String>> {
-    let (names, written) = (&file.header.names, texts(options.time.as_ref()));
+    let (names, written) = (&file.header.names, texts(options.roles.time.as_ref()));
     let find = |name: &&str| file.columns.find(name);
     let first = match &written[..] {
-        [] if !options.ordered => TIME_NAMES.iter().find_map(find),
+        [] if !options.roles.ordered => TIME_NAMES.iter().find_map(find),
         [name] if file.columns.column(name).is_none() => {
             return Ok(name.split(',').map(|name| name.trim().to_owned()).collect());
         }
@@ -121,9 +121,9 @@ impl Outline {
                 open()?,
                 [
                     options.wanted(),
-                    texts(options.forecast.as_ref()),
+                    texts(options.log.forecast.as_ref()),
                     long.into_iter().flatten().collect(),
-                    options.columns.keys().cloned().collect(),
+                    options.agree.columns.keys().cloned().collect(),
                 ]
                 .concat(),
             );
@@ -141,13 +141,13 @@ impl Outline {
     }
 
     fn apply(&self, options: &TableOptions) -> TableOptions {
-        TableOptions {
-            time: (!self.time.is_empty())
-                .then(|| Scalars::Several(self.time.iter().cloned().map(Scalar::Text).collect())),
-            owner: self.owner.clone().map(Scalar::Text).or(options.owner.clone()),
-            group: self.group.clone().map(Scalar::Text).or(options.group.clone()),
-            ..options.clone()
-        }
+        let mut options = options.clone();
+        let roles = &mut options.roles;
+        roles.time = (!self.time.is_empty())
+            .then(|| Scalars::Several(self.time.iter().cloned().map(Scalar::Text).collect()));
+        roles.owner = self.owner.clone().map(Scalar::Text).or(roles.owner.take());
+        roles.group = self.group.clone().map(Scalar::Text).or(roles.group.take());
+        options
     }
 }
 
@@ -164,16 +164,16 @@ pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
         let part = Part::of_file(widen(own.open(Split::Train, None, &own.wanted())?, &own)?.0, &own)?;
         let timeline = Timeline::read(&part, &own)?;
         let named = [
-            texts(own.forecast.as_ref()),
-            texts(own.skip.as_ref()),
-            own.label.iter().map(Scalar::text).collect(),
+            texts(own.log.forecast.as_ref()),
+            texts(own.roles.skip.as_ref()),
+            own.roles.label.iter().map(Scalar::text).collect(),
         ]
         .concat();
         has_columns &=
-            named.iter().chain(own.columns.keys()).all(|name| part.file.columns.find(name).is_some());
+            named.iter().chain(own.agree.columns.keys()).all(|name| part.file.columns.find(name).is_some());
         warnings.extend_from_slice(&timeline.warnings);
         let (usual, max_gap) = timeline.spacing(&part, &own)?;
-        let covered = timeline.coverage(own.max_gap.map_or(max_gap, micros));
+        let covered = timeline.coverage(own.log.max_gap.map_or(max_gap, micros));
         (step, time, stretches, devices) = (
             step.max(usual),
             time.saturating_add(covered.0),
@@ -182,17 +182,17 @@ pub fn outline(sites: &[TableOptions]) -> Result<Outline> {
         );
     }
     let is_long = time / step >= LONG_ROWS && has_columns;
-    if let Some(Length::Time(horizon)) = options.horizon.filter(|_| !found.time.is_empty()) {
+    if let Some(Length::Time(horizon)) = options.log.horizon.filter(|_| !found.time.is_empty()) {
         let horizon = micros(horizon);
         let fits = |coarser: &i64| {
             *coarser >= step && horizon % coarser == 0 && horizon / coarser <= HORIZON_STEPS_MAX
         };
         step = [step].into_iter().chain(round_steps()).find(fits).unwrap_or(step);
     }
-    found.step_us = options.step.map_or(step, micros);
+    found.step_us = options.log.step.map_or(step, micros);
     let (steps, horizon) = (
         time / found.step_us,
-        options.horizon.map(|horizon| horizon.steps("horizon", found.step_us, 0.02)).transpose()?,
+        options.log.horizon.map(|horizon| horizon.steps("horizon", found.step_us, 0.02)).transpose()?,
     );
     // A window and its horizon must fit well into the validation rows, and between two gaps.
     let room = (steps as usize / devices / 12)

@@ -42,10 +42,10 @@ impl TableOptions {
     /// The columns of a long layout that are no sensors.
     fn kept_columns(&self) -> Vec<String> {
         [
-            texts(self.time.as_ref()),
+            texts(self.roles.time.as_ref()),
             self.device_columns(),
-            self.label.iter().map(Scalar::text).collect(),
-            texts(self.skip.as_ref()),
+            self.roles.label.iter().map(Scalar::text).collect(),
+            texts(self.roles.skip.as_ref()),
         ]
         .concat()
     }
@@ -53,7 +53,7 @@ impl TableOptions {
     /// The tag of a long layout that seems to name devices, unless the user has named one of their series.
     pub(super) fn device_tag(&self, file: TableFile) -> Option<String> {
         let layout =
-            self.long_layout(&file).filter(|_| !texts(self.forecast.as_ref()).concat().contains('['))?;
+            self.long_layout(&file).filter(|_| !texts(self.log.forecast.as_ref()).concat().contains('['))?;
         let asked = long::Widening {
             layout: &layout,
             kept: &self.kept_columns(),
@@ -66,13 +66,14 @@ impl TableOptions {
     /// The columns of sensors and values, if a log has the long layout.
     pub(super) fn long_layout(&self, file: &TableFile) -> Option<[String; 2]> {
         let written = self
+            .log
             .sensor
             .as_ref()
-            .zip(self.value.as_ref())
+            .zip(self.log.value.as_ref())
             .map(|(sensor, value)| [sensor.text(), value.text()]);
-        let is_wide = texts(self.forecast.as_ref())
+        let is_wide = texts(self.log.forecast.as_ref())
             .iter()
-            .chain(self.columns.keys())
+            .chain(self.agree.columns.keys())
             .any(|name| file.columns.find(name).is_some());
         written.or_else(|| if is_wide { None } else { long::recognise(file, &self.kept_columns(), true) })
     }
@@ -83,13 +84,13 @@ pub(super) fn widen(file: TableFile, options: &TableOptions) -> Result<(TableFil
     let Some(layout) = options.long_layout(&file) else { return Ok((file, None)) };
     let why =
         "a long layout would reveal the cells that name its sensors, and `columns` cannot select among them";
-    Refusal::unless(!options.forbids_long, "allow_layout_options", why)
+    Refusal::unless(!options.at_site.forbids_long, "allow_layout_options", why)
         .map_err(Refusal::into_option_error)?;
     let asked = long::Widening {
         layout: &layout,
         kept: &options.kept_columns(),
         devices: &options.device_columns(),
-        known: texts(options.forecast.as_ref()),
+        known: texts(options.log.forecast.as_ref()),
     };
     Ok((file.widened(asked, &options.reading().format)?, Some(layout)))
 }

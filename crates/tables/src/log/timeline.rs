@@ -91,13 +91,13 @@ fn unit_of(name: &str) -> f64 {
 impl Timeline {
     /// The times are dates, unless most of them are not.
     pub fn read(part: &Part, options: &TableOptions) -> Result<Self> {
-        let columns = texts(options.time.as_ref());
-        if columns.is_empty() && !options.ordered {
+        let columns = texts(options.roles.time.as_ref());
+        if columns.is_empty() && !options.roles.ordered {
             let hint = "name its column, or set `ordered: true` if the rows are evenly spaced";
             return Err(TableError::new("time", "windows need the `time` of each row", hint));
         }
-        let unnamed = columns.is_empty().then(|| options.step.map_or(SECOND, micros) as f64);
-        let counter = unnamed.or(options.time_unit.map(|unit| unit.0.0 as f64 / 1e3));
+        let unnamed = columns.is_empty().then(|| options.log.step.map_or(SECOND, micros) as f64);
+        let counter = unnamed.or(options.log.time_unit.map(|unit| unit.0.0 as f64 / 1e3));
         Self::read_as(
             part,
             TimeFormat {
@@ -105,7 +105,7 @@ impl Timeline {
                 devices: options.device_columns(),
                 counter,
                 zone: None,
-                day_first: options.day_first,
+                day_first: options.read.day_first,
             },
         )
     }
@@ -222,7 +222,7 @@ impl Timeline {
         // A forecast cannot be compared with rows that are further apart than its horizon.
         let is_usable = |(slow, _): &(i64, i64)| {
             !options.is_lossy()
-                && !matches!(options.horizon, Some(Length::Time(horizon)) if micros(horizon) % slow != 0)
+                && !matches!(options.log.horizon, Some(Length::Time(horizon)) if micros(horizon) % slow != 0)
         };
         Ok(match self.slow_period(max_gap).filter(is_usable) {
             Some((slow, time)) => (if time > self.coverage(max_gap).0 { slow } else { step }, 3 * slow),
@@ -274,7 +274,7 @@ impl Timeline {
         if options.test.is_some() {
             return Ok(cuts);
         }
-        if options.group.is_some() {
+        if options.roles.group.is_some() {
             let held = drawn(&self.group_keys(), options.fraction(), (seed, "table holdout"), true);
             cuts.starts
                 .extend((0..held.len()).filter(|device| held[*device]).map(|device| ((device, 0), i64::MIN)));
@@ -286,7 +286,7 @@ impl Timeline {
             self.labels.len() > 1 && episodes < EPISODES_MIN * self.labels.len() * self.series.len();
         // Where the label is one of a long layout's sensors, the other rows have none.
         let is_sensor = self.labels.position("").is_some() && self.series.len() > self.devices.len();
-        if is_rare && !is_sensor && options.test_rows.is_none() {
+        if is_rare && !is_sensor && options.holdout.test_rows.is_none() {
             cuts.labels = self.labels.clone();
         }
         let mut times = BTreeMap::<(usize, usize), Vec<i64>>::new();
@@ -302,12 +302,12 @@ impl Timeline {
             // At mixed rates, a fifth of the rows may be a hundredth of the time.
             let steps = || own.chunk_by(|a, b| a / step == b / step);
             if !options.is_lossy()
-                && options.test_rows.is_none()
+                && options.holdout.test_rows.is_none()
                 && steps().any(|rows| rows.len() > 5 * self.series.len() / self.devices.len())
             {
                 own = steps().map(|rows| rows[0]).collect();
             }
-            let (len, rows) = (own.len() as u64, options.test_rows);
+            let (len, rows) = (own.len() as u64, options.holdout.test_rows);
             rows.map_or(Ok(()), |rows| {
                 OptionError::check(
                     (1..len).contains(&rows),

@@ -66,10 +66,11 @@ impl TableFile {
         let decimal = options.reading().format.decimal.unwrap_or(Decimal::Point);
         let features =
             schema.features.iter().map(|feature| (feature.name.clone(), feature.kind, feature.day_first));
-        let targets = texts(options.target.as_ref()).into_iter().map(|name| (name, Kind::Numeric, None));
+        let targets =
+            texts(options.roles.target.as_ref()).into_iter().map(|name| (name, Kind::Numeric, None));
         for (name, kind, day_first) in features.chain(targets) {
             let Some(at) = self.columns.column(&name) else { continue };
-            let (found, day_first) = (self.notations[at], day_first.or(options.day_first));
+            let (found, day_first) = (self.notations[at], day_first.or(options.read.day_first));
             let (what, hint) = match kind {
                 Kind::Numeric if found.decimal != decimal => ("decimal commas", "set `decimal: ','`"),
                 Kind::Date if day_first.is_none() && found.day_first == Some(false) => {

@@ -39,7 +39,7 @@ impl Holdout {
         if options.test.is_some() || fraction == 0.0 {
             return Ok(Self::Nothing);
         }
-        if options.test_rows.is_none() && !options.has_units() && !options.has_times() {
+        if options.holdout.test_rows.is_none() && !options.has_units() && !options.has_times() {
             return Ok(Self::Stratified {
                 fraction,
                 stream: Stream::new(seed, PURPOSE, 0, 0),
@@ -48,7 +48,7 @@ impl Holdout {
         }
         part.survey(options, Self::Everything, &mut [])?;
         let all = part.rows(Split::Test);
-        if let Some(rows) = options.test_rows {
+        if let Some(rows) = options.holdout.test_rows {
             OptionError::check(
                 (1..all).contains(&rows),
                 "test_rows",

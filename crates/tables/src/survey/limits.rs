@@ -107,15 +107,15 @@ impl Confine for Limits {
         let written = options.min_count.unwrap_or(self.gate.min_count());
         let why = format!("`dataset.min_count` is {written}, and must be at least {}", self.gate.min_count());
         Refusal::unless(written >= self.gate.min_count(), "min_count", &why)?;
-        options.is_confined = true;
-        options.forbids_long = !self.allows_layout || self.columns.is_some();
+        options.at_site.is_confined = true;
+        options.at_site.forbids_long = !self.allows_layout || self.columns.is_some();
         if options.is_log() {
             options.min_count = Some(written.max(crate::SITE_MIN_COUNT));
         }
         let (mut used, format) = (options.wanted(), options.reading().format);
         let wanted: Vec<&str> = used.iter().map(String::as_str).collect();
-        let asked = options.group.as_ref().map(Scalar::text);
-        options.group = self.group_for(asked.clone(), options.isolates_rows)?.map(Scalar::Text);
+        let asked = options.roles.group.as_ref().map(Scalar::text);
+        options.roles.group = self.group_for(asked.clone(), options.isolates_rows)?.map(Scalar::Text);
         // Exactly the files that will be read: another one that cannot be opened must not switch the checks off.
         let files = |split| options.files(split).unwrap_or_default();
         let Some(file) = self.open(&options.train, &files(Split::Train), &format, &wanted)? else {
@@ -131,12 +131,14 @@ impl Confine for Limits {
                 &wanted,
             )?;
         }
-        used.extend([&options.owner, &options.label].into_iter().flatten().map(Scalar::text));
-        used.extend([&options.time, &options.forecast].into_iter().flat_map(|names| texts(names.as_ref())));
-        self.check_use(&file, used.iter().chain(options.columns.keys()))?;
+        used.extend([&options.roles.owner, &options.roles.label].into_iter().flatten().map(Scalar::text));
+        used.extend(
+            [&options.roles.time, &options.log.forecast].into_iter().flat_map(|names| texts(names.as_ref())),
+        );
+        self.check_use(&file, used.iter().chain(options.agree.columns.keys()))?;
         let forbidden = file.header.names.iter().filter(|name| self.forbids(name)).cloned();
-        options.skip = Some(Scalars::Several(
-            texts(options.skip.as_ref()).into_iter().chain(forbidden).map(Scalar::Text).collect(),
+        options.roles.skip = Some(Scalars::Several(
+            texts(options.roles.skip.as_ref()).into_iter().chain(forbidden).map(Scalar::Text).collect(),
         ));
         Ok(())
     }

@@ -49,7 +49,7 @@ pub(crate) struct Profile {
 impl Profile {
     pub fn new(notation: Notation, kind: Option<Kind>, is_kept: bool, options: &TableOptions) -> Self {
         let (is_exact, all) =
-            (!options.needs.behaviour.has(Legacy::InexactCells), options.bins.map(|_| Vec::new()));
+            (!options.needs.behaviour.has(Legacy::InexactCells), options.agree.bins.map(|_| Vec::new()));
         let suffix = (options.is_log() && !options.is_lossy() && kind != Some(Kind::Categorical))
             .then(Suffix::default);
         Self { notation, kind, is_kept, is_exact, suffix, all, ..Self::default() }

@@ -138,7 +138,7 @@ impl Sample {
     fn personal(&self, options: &TableOptions, dependence: Option<&Dependence>) -> Vec<String> {
         let recognised =
             if let Some(Dependence::Group(name)) = dependence { Some(name.clone()) } else { None };
-        let name = options.group.as_ref().map(|name| name.text()).or(recognised);
+        let name = options.roles.group.as_ref().map(|name| name.text()).or(recognised);
         let group = self.columns.iter().find(|column| Some(&column.name) == name.as_ref());
         let is_own = |column: &Column, group: &Column| {
             column.kind == Kind::Text
@@ -156,7 +156,7 @@ impl Sample {
                 && column.distinct >= VALUES_MIN
                 && column.kind != Kind::Fraction
                 && Some(&column.name) != name.as_ref()
-                && !options.columns.contains_key(&column.name)
+                && !options.agree.columns.contains_key(&column.name)
                 && (is_personal_name(&column.name) || group.is_some_and(|group| is_own(column, group)))
         };
         self.columns.iter().filter(is_personal).map(|column| column.name.clone()).collect()

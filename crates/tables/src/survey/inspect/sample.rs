@@ -52,8 +52,9 @@ fn read_cells(part: &Part, options: &TableOptions) -> Result<Vec<Cells>> {
             let cell: Cell<'_> = record.cell(at);
             let (key, number) = (cell.key(&mut buffer), cell.number(notation.decimal));
             let is_present = !missing.has_key(key);
-            let value =
-                number.or_else(|| cell.date(notation.day_first.or(options.day_first))).filter(|_| is_present);
+            let value = number
+                .or_else(|| cell.date(notation.day_first.or(options.read.day_first)))
+                .filter(|_| is_present);
             cells.has_gaps |= !is_present;
             cells.has_texts |= value.is_none();
             if cells.values.len() * notations.len() < CELLS_MAX {
@@ -177,8 +178,10 @@ impl Sample {
             .map(|row| row as usize)
             .collect();
         let (random, names) = (super::consecutive(&shuffled), &part.file.header.names);
-        let skipped: BTreeSet<usize> =
-            texts(options.skip.as_ref()).iter().filter_map(|name| part.file.columns.column(name)).collect();
+        let skipped: BTreeSet<usize> = texts(options.roles.skip.as_ref())
+            .iter()
+            .filter_map(|name| part.file.columns.column(name))
+            .collect();
         let tested = |at: usize| Some(&test_cells.as_ref()?[test.as_ref()?.file.columns.find(&names[at])?]);
         let column = |at: usize, is_label| Column {
             is_feature: !skipped.contains(&at),
@@ -189,7 +192,7 @@ impl Sample {
         };
         Ok(Self {
             columns: (0..names.len()).filter(is_input).map(|at| column(at, false)).collect(),
-            output: column(part.outputs[0], options.label.is_some()),
+            output: column(part.outputs[0], options.roles.label.is_some()),
             owner: part.owner.filter(|at| tested(*at).is_some() == test.is_some()).map(|at| column(at, true)),
             has_test_file: test.is_some(),
             is_whole: shuffled.len() * names.len() < CELLS_MAX,
