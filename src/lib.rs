@@ -89,8 +89,6 @@ pub use hcddl_deploy::deploy;
 #[cfg(doc)]
 pub use hcddl_domain as domain;
 #[cfg(doc)]
-pub use hcddl_plan::scenario;
-#[cfg(doc)]
 pub use hcddl_protocol::node;
 #[cfg(doc)]
 pub use hcddl_report as report;
@@ -113,8 +111,21 @@ pub mod learn {
     }
 }
 
+/// Loads and validates scenarios. [`mod@scenario::file`] mirrors what was written, and [`plan`] is what was meant.
+#[cfg(doc)]
+pub mod scenario {
+    pub use hcddl_import as compat;
+    pub use hcddl_plan::scenario::*;
+
+    /// From a file or a text to what a scenario says, with the files that it names.
+    pub mod load {
+        pub use hcddl_import::addition::given;
+        pub use hcddl_plan::scenario::load::*;
+    }
+}
+
 // Linking them adds their components to every registry.
-use {hcddl_documents as _, hcddl_finetune as _, hcddl_formats as _, hcddl_tables as _};
+use {hcddl_documents as _, hcddl_finetune as _, hcddl_formats as _, hcddl_import as _, hcddl_tables as _};
 
 // For the program's own tests, benchmarks and examples, and for programs written against release ee39709.
 #[doc(hidden)]

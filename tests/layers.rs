@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates, from what knows nothing of the others to what knows all of them, and the modules of each in the same
 /// order.
-const LAYERS: [(&str, &[&str]); 27] = [
+const LAYERS: [(&str, &[&str]); 28] = [
     ("crates/files", &["atomic", "bytes", "columns", "lock", "volatile"]),
     ("crates/download", &[]),
     (
@@ -136,6 +136,7 @@ const LAYERS: [(&str, &[&str]); 27] = [
             "laws",
         ],
     ),
+    ("crates/import", &[]),
     ("crates/runtime", &["run", "record"]),
     ("crates/sim", &["many", "sim", "simulate", "study", "explore", "eavesdrop"]),
     ("crates/test", &[]),
@@ -153,7 +154,8 @@ const LAYERS: [(&str, &[&str]); 27] = [
     (".", &["fetch", "app", "cli", "deprecated"]),
 ];
 
-const ADDITIONS: [&str; 4] = ["hcddl-tables", "hcddl-documents", "hcddl-formats", "hcddl-finetune"];
+const ADDITIONS: [&str; 5] =
+    ["hcddl-tables", "hcddl-documents", "hcddl-import", "hcddl-formats", "hcddl-finetune"];
 
 /// Under no rule: the crate itself, the program and its allocator, the fuzz targets' entrances.
 const OUTSIDE: [&str; 4] = ["lib", "main", "allocator", "fuzzing"];

@@ -1,8 +1,9 @@
 //! Converts other frameworks' configurations into scenarios.
 
 use crate::app::{Context, Usage};
-use hcddl_plan::scenario::compat::{self, Became, Given};
-use hcddl_plan::scenario::{self, data_files, load};
+use hcddl_import::addition::given;
+use hcddl_import::{Became, Given};
+use hcddl_plan::scenario::{self, data_files};
 use hcddl_runtime::record::rundir::file_name;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,8 +14,8 @@ pub fn convert(
     files: &[PathBuf],
     absolute_paths: bool,
 ) -> anyhow::Result<Vec<(String, String)>> {
-    let given: Result<Vec<Given>, _> = files.iter().map(|path| load::given(path)).collect();
-    let mut import = compat::import(given?)?;
+    let given: Result<Vec<Given>, _> = files.iter().map(|path| given(path)).collect();
+    let mut import = hcddl_import::import(given?)?;
     if absolute_paths {
         // It is read from the scenario's folder, which may be another one.
         for meant in &mut import.meant {

@@ -5,7 +5,7 @@ pub use hcddl_plan::scenario::*;
 pub use hcddl_yaml as yaml;
 
 pub mod compat {
-    pub use hcddl_plan::scenario::compat::*;
+    pub use hcddl_import::*;
 
     #[deprecated(since = "0.2.0", note = "use `system_of`")]
     #[must_use]
@@ -23,6 +23,7 @@ pub mod file {
 }
 
 pub mod load {
+    pub use hcddl_import::addition::given;
     pub use hcddl_plan::scenario::data_files::{data_dir, fetch_dir};
     pub use hcddl_plan::scenario::load::*;
 }

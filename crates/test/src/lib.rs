@@ -67,7 +67,7 @@ pub mod policy {
 use hcddl_finetune as _;
 #[cfg(feature = "formats")]
 use hcddl_formats as _;
-use {hcddl_documents as _, hcddl_tables as _};
+use {hcddl_documents as _, hcddl_import as _, hcddl_tables as _};
 
 /// Runs a scenario file, as `hcddl test` does.
 ///

@@ -176,6 +176,9 @@ pub fn deployment(
 
 #[cfg(test)]
 mod tests {
+    // One scenario is a configuration of the original HCDDL.
+    use hcddl_import as _;
+
     use super::*;
     use crate::deploy::inventory::{Format, Inventory};
     use hcddl_plan::registry::Registry;

@@ -1,8 +1,8 @@
 //! From a file or a text to what a scenario says, with the files that it names.
 
-use super::compat::{self, Given};
 use super::data_files::{data_dir, forget_data_dir, own_files, sites_dir};
 use super::file::ScenarioFile;
+use super::importer::{Imported, importer};
 use super::measured::fedscale::Pickles;
 use super::{Source, Written, aliases, laid_in, schema};
 use crate::plan::schedule::ScheduleFile;
@@ -47,9 +47,9 @@ impl Base {
     /// # Errors
     /// [`UserError`] when it cannot be read or is not YAML.
     pub fn read(path: &Path) -> Result<Self, UserError> {
+        let (source, value) = read_value(path)?;
+        let foreign = (importer().recognises)(&value);
         if path == Path::new("-") {
-            let (source, value) = compat::read("standard input", &read_stdin()?)?;
-            let foreign = compat::system_of(&value).is_some();
             return Ok(Self {
                 source,
                 value,
@@ -60,10 +60,8 @@ impl Base {
                 pickles: Arc::default(),
             });
         }
-        let (source, value) = compat::read(&path.display().to_string(), &read(path)?)?;
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         let name = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-        let foreign = compat::system_of(&value).is_some();
         Ok(Self { source, value, folder, name, foreign, notes: Vec::new(), pickles: Arc::default() })
     }
 
@@ -72,23 +70,17 @@ impl Base {
     /// # Errors
     /// [`UserError`] for unknown keys and what that system itself would not accept.
     pub fn parts(&self) -> Result<Option<Vec<Self>>, UserError> {
-        let Some(system) = compat::system_of(&self.value) else { return Ok(None) };
-        let import = compat::all(system, &self.source, self.value.clone())?;
-        let part = |meant: &compat::Meant| {
-            let mut source = self.source.clone();
-            import.place(&meant.name, &mut source);
-            let (value, notes) = (meant.scenario.clone(), meant.notes.clone());
-            Self {
-                source,
-                value,
-                folder: self.folder.clone(),
-                name: Some(meant.name.clone()),
-                foreign: true,
-                notes,
-                pickles: Arc::default(),
-            }
+        let all = (importer().all)(&self.source, &self.value)?;
+        let part = |Imported { name, source, scenario, notes }| Self {
+            source,
+            value: scenario,
+            folder: self.folder.clone(),
+            name: Some(name),
+            foreign: true,
+            notes,
+            pickles: Arc::default(),
         };
-        Ok((import.meant.len() > 1).then(|| import.meant.iter().map(part).collect()))
+        Ok((all.len() > 1).then(|| all.into_iter().map(part).collect()))
     }
 
     /// A scenario that is part of another file; paths in it start from `folder`.
@@ -190,7 +182,7 @@ impl Base {
 /// # Errors
 /// [`UserError`] with file, line and path for anything that is not understood.
 pub fn parse(file: &str, text: &str, sets: &[String]) -> Result<Written, UserError> {
-    let (source, value) = compat::read(file, text)?;
+    let (source, value) = (importer().read)(file, text)?;
     interpret(source, value, |source, value| source.apply_sets(value, sets), |_, _| Ok(()))
 }
 
@@ -222,14 +214,11 @@ fn elsewhere(mut error: UserError) -> UserError {
 /// names.
 fn interpret(
     mut source: Source,
-    mut value: Value,
+    value: Value,
     change: impl FnOnce(&mut Source, &mut Value) -> Result<(), UserError>,
     prepare: impl FnOnce(&Source, &mut Value) -> Result<(), UserError>,
 ) -> Result<Written, UserError> {
-    let mut notes = Vec::new();
-    if let Some(system) = compat::system_of(&value) {
-        (value, notes) = compat::convert(system, &mut source, value)?;
-    }
+    let (mut value, notes) = (importer().convert)(&mut source, value)?;
     change(&mut source, &mut value)?;
     if is_topology(&value) {
         let next_step = format!("write a scenario with `topology: {}` and a `model`", source.file);
@@ -308,16 +297,13 @@ fn unread_topology(written: &Written, folder: &Path) -> Result<(), UserError> {
     Err(written.source.error("topology", message, allowed, next))
 }
 
-/// A file of another system, `-` for the standard input.
-///
-/// # Errors
-/// [`UserError`] when it cannot be read, or its notation is broken.
-pub fn given(path: &Path) -> Result<Given, UserError> {
-    let (source, value) = match path == Path::new("-") {
-        true => compat::read("standard input", &read_stdin()?)?,
-        false => compat::read(&path.display().to_string(), &read(path)?)?,
-    };
-    Ok(Given { source, value })
+/// A file's places and its value, in whichever notation it has; `-` is the standard input.
+#[doc(hidden)]
+pub fn read_value(path: &Path) -> Result<(Source, Value), UserError> {
+    match path == Path::new("-") {
+        true => (importer().read)("standard input", &read_stdin()?),
+        false => (importer().read)(&path.display().to_string(), &read(path)?),
+    }
 }
 
 thread_local! {

@@ -7,7 +7,6 @@ mod added;
 pub mod aliases;
 mod assignment;
 mod columns;
-pub mod compat;
 pub mod data_files;
 #[doc(hidden)]
 pub mod defaults;
@@ -21,6 +20,8 @@ mod every;
 pub mod file;
 mod flower;
 mod graphs;
+#[doc(hidden)]
+pub mod importer;
 mod laid_in;
 mod learner;
 pub mod load;

@@ -2,8 +2,11 @@
 //!
 //! A file is known by its keys. The system's `read` asks a [`Reading`] for each setting and says with the same call what
 //! becomes of it; whatever it has not asked for is unknown. `hcddl sim` runs such a file as if it were the scenario,
-//! and refuses unknown settings; `hcddl import` prints the scenario and tells about every one.
+//! and refuses unknown settings; `hcddl import` prints the scenario and tells about every one. A program has this
+//! if it links the crate, as with `use hcddl_import as _`.
 
+#[doc(hidden)]
+pub mod addition;
 mod dinno;
 mod fedml;
 mod flower;
@@ -17,8 +20,8 @@ mod render;
 pub use notation::read;
 pub use reading::{Became, Given, Reading, Setting};
 
-use super::Source;
 use hcddl_domain::error::UserError;
+use hcddl_plan::scenario::Source;
 use serde_json::Value;
 
 /// A system whose configurations are read.

@@ -1,9 +1,9 @@
 //! The settings of a configuration, and what becomes of each.
 
 use super::{Import, Meant};
-use crate::scenario::Source;
 use hcddl_domain::error::UserError;
 use hcddl_domain::table::nearest;
+use hcddl_plan::scenario::Source;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};

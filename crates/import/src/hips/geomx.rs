@@ -4,8 +4,7 @@ use super::{Names, Reading, calls, discard, flag, hfa, option, parties, shard};
 use hcddl_domain::error::UserError;
 use serde_json::{Value, json};
 
-pub(in crate::scenario::compat) const PROGRAMS: [&str; 5] =
-    ["cnn", "cnn_fp16", "cnn_bsc", "cnn_mpq", "cnn_hfa"];
+pub(crate) const PROGRAMS: [&str; 5] = ["cnn", "cnn_fp16", "cnn_bsc", "cnn_mpq", "cnn_hfa"];
 const SWITCHES: [&str; 4] = ["ENABLE_DGT", "ENABLE_P3", "ENABLE_INTER_TS", "ENABLE_INTRA_TS"];
 
 const LEARNING_RATE: Names = Names(["lr", "learning_rate"], "LEARNING_RATE");

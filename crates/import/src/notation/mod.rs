@@ -3,8 +3,8 @@
 
 mod shell;
 
-use crate::scenario::Source;
 use hcddl_domain::error::UserError;
+use hcddl_plan::scenario::Source;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Every system: what its files mean, and that each setting has its fate.
 
 use super::*;
-use crate::registry::Registry;
+use hcddl_plan::registry::Registry;
 
 fn given(file: &str, text: &str) -> Given {
     let (source, value) = read(file, text).unwrap();
@@ -16,8 +16,9 @@ fn imported(files: &[(&str, &str)], unknown: &[&str]) -> (Import, String) {
     for meant in &import.meant {
         let text = import.yaml(meant);
         let written =
-            crate::scenario::parse("made.yml", &text, &[]).unwrap_or_else(|e| panic!("{e}\n{text}"));
-        crate::scenario::resolve(&written, &Registry::default()).unwrap_or_else(|e| panic!("{e}\n{text}"));
+            hcddl_plan::scenario::parse("made.yml", &text, &[]).unwrap_or_else(|e| panic!("{e}\n{text}"));
+        hcddl_plan::scenario::resolve(&written, &Registry::default())
+            .unwrap_or_else(|e| panic!("{e}\n{text}"));
     }
     let yaml = import.yaml(&import.meant[0]);
     (import, yaml)
@@ -192,8 +193,8 @@ fn flower() {
 #[test]
 fn mistakes_name_their_place() {
     let sim = |file: &str, text: &str| -> String {
-        let written = crate::scenario::parse(file, text, &[]);
-        let plan = written.and_then(|written| crate::scenario::resolve(&written, &Registry::default()));
+        let written = hcddl_plan::scenario::parse(file, text, &[]);
+        let plan = written.and_then(|written| hcddl_plan::scenario::resolve(&written, &Registry::default()));
         plan.map(|_| String::new()).unwrap_or_else(|error| error.to_string())
     };
     let fedml = |from: &str, to: &str| sim("fedml_config.yaml", &FEDML.replace(from, to));
@@ -279,7 +280,7 @@ fn damaged_files_have_an_answer() {
     ] {
         for at in (0..text.len()).filter(|at| text.is_char_boundary(*at) && text.is_char_boundary(*at + 1)) {
             for damaged in [text[..at].to_owned(), format!("{}{}", &text[..at], &text[at + 1..])] {
-                _ = crate::scenario::parse(file, &damaged, &[]);
+                _ = hcddl_plan::scenario::parse(file, &damaged, &[]);
             }
         }
     }

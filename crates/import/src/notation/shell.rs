@@ -3,7 +3,7 @@
 //! filled in; nothing is run.
 
 use super::{Lines, Problem, scalar};
-use crate::scenario::compat::fedml::launch;
+use crate::fedml::launch;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -120,7 +120,7 @@ impl Script {
         if is_alone && !self.calls.is_empty() {
             map.insert("main".to_owned(), Map::new().into());
         }
-        let is_method = |name: &str| crate::scenario::compat::hips::geomx::PROGRAMS.contains(&name);
+        let is_method = |name: &str| crate::hips::geomx::PROGRAMS.contains(&name);
         for (name, options) in
             self.calls.into_iter().filter(|(name, options)| !options.is_empty() || is_method(name))
         {
