@@ -263,6 +263,8 @@ fn the_example_of_every_row_is_its_default() {
             .map(|c| (row.build)(&c, &crate::model::parts(), &shape).unwrap());
         assert_eq!(format!("{:?}", built[0]), format!("{:?}", built[1]));
     }
+    // Linking them adds their rows.
+    use {hcddl_documents as _, hcddl_tables as _};
     // Blank data has no default shape.
     for row in tables.data.rows().iter().filter(|row| row.name != "blank") {
         let built = [example(row.example), Choice::named(row.name)]
