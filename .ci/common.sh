@@ -54,5 +54,9 @@ slow_lab=(lab::matrix:: lab::spares:: lab::rendered:: ::secure_aggregation_goes_
 slow_data=(::fashion_mnist_is_the_same ::every_published_study_resolves ::every_ready_study_resolves
     ::the_configuration_of_the_original_hcddl)
 
-# Likewise the tests that are marked as slow, by their names.
-mapfile -t slow_tests < <(grep -rh -A1 --include='*.rs' '#\[ignore = "slow' crates src tests | sed -n 's/.*fn \(\w*\).*/::\1/p')
+# The names of the tests that are ignored for a reason that starts with this word.
+marked() { grep -rh -A1 --include='*.rs' "#\[ignore = \"$1" crates src tests | sed -n 's/.*fn \(\w*\).*/\1/p'; }
+# Likewise the tests that are marked as slow.
+mapfile -t slow_tests < <(marked slow | sed 's/^/::/')
+# The gate runs a sample of these, and .ci/full their whole sweeps.
+mapfile -t gate_tests < <(marked gate)

@@ -14,7 +14,7 @@ on() {
 }
 for cpu in cortex-a72 cortex-a76; do
     on aarch64-unknown-linux-gnu aarch64-linux-gnu $cpu --package hcddl-kernels --lib
-    on aarch64-unknown-linux-gnu aarch64-linux-gnu $cpu --package hcddl-pretrained --test models one_digest
+    on aarch64-unknown-linux-gnu aarch64-linux-gnu $cpu --package hcddl-pretrained --test models one_digest -- --include-ignored
 done
 for cpu in cortex-a7 cortex-a9; do
     on armv7-unknown-linux-gnueabihf arm-linux-gnueabihf $cpu --package hcddl-kernels --lib

@@ -239,6 +239,7 @@ const WIFI5: f64 = 90e6 / 8.0;
 
 /// A cell carries what its medium carries, whoever talks to whom; from station to station that is half of it.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_cell_of_wifi_is_one_medium() {
     for contention in sweep::sample(
         2,

@@ -209,6 +209,7 @@ fn asynchronous_runs_are_executed_again_to_the_same_bits() {
 /// The nodes delay what they receive, and hold back what they compute, as the scenario says; the weights of a
 /// synchronous run stay those of its simulation, and the logs hold all that an execution again needs.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn injections_are_applied_by_the_nodes() {
     let text = |injections: &str, rounds: u64, policy: &str| {
         format!(
@@ -301,6 +302,7 @@ impl Run {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn servers_tell_their_figures() {
     use std::io::{Read, Write};
     let port = hcddl::transport::free_ports(1).unwrap()[0];
@@ -324,6 +326,7 @@ fn servers_tell_their_figures() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_killed_worker_comes_back() {
     for pause in [0, 1500] {
         let run = slow("tiers: {global: {policy: async}}", "flat(3)", 400);
@@ -334,6 +337,7 @@ fn a_killed_worker_comes_back() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_killed_local_server_comes_back() {
     let tiers = "tiers: {local: {policy: async}, global: {policy: async}}";
     let run = slow(tiers, "{name: tree, fanout: [2, 2]}", 600);
@@ -358,6 +362,7 @@ fn a_killed_root_goes_on_from_its_checkpoint() {
 
 /// One of several servers that hold the model: the others wait for it, and it goes on with its part.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_killed_server_of_a_part_comes_back() {
     for policy in ["async", "sync"] {
         let tiers = format!("tiers: {{global: {{policy: {policy}, whole_below: 1}}}}");
@@ -382,6 +387,7 @@ fn a_process_that_dies_between_an_input_and_its_commit_can_be_replayed() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn the_loss_of_a_worker_for_good_ends_as_the_policy_says() {
     let run = slow("tiers: {global: {policy: async}}", "flat(3)", 300);
     let mut children: Vec<(String, Child)> =
@@ -399,6 +405,7 @@ fn the_loss_of_a_worker_for_good_ends_as_the_policy_says() {
 
 /// The masks of who is killed in the middle of a round are taken out of the sum by those who are left.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn secure_aggregation_bears_killed_workers() {
     let run = slow("tiers: {global: {policy: fedavg, secure: {threshold: 0.6}}}", "flat(6)", 60);
     let mut children: Vec<(String, Child)> =

@@ -56,6 +56,7 @@ fn is_hcddl(path: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_scenario_is_the_same_over_runs_threads_and_runners() {
     for path in sampled_scenarios() {
         if is_hcddl(&path) {

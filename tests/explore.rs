@@ -163,6 +163,7 @@ fn a_panic_is_found() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn real_policies_break_no_law() {
     let policies: Vec<_> = sweep::sample(6, hcddl::policy::trials().concat()).collect();
     let worlds = [
@@ -200,6 +201,7 @@ fn real_policies_break_no_law() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn real_trees_and_peers_break_no_law() {
     let tiers = [
         ("sync", "sync", ""),
@@ -285,6 +287,7 @@ fn breaks(text: &str, schedules: usize) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_same_results_whatever_the_threads() {
     let case = Case::new(&flat(4, 40, "policy: async", ""), Registry::default());
     let csv = |threads| {

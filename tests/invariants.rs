@@ -28,6 +28,7 @@ fn model(text: &str) -> Vec<f32> {
 /// the sum of all staleness is the sum of these n - 1 versions. The mean lacks n(n - 1)/2T of n - 1 when they are
 /// the last ones, and more by the age of what the slowest workers hold; that also vanishes as 1/T.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn mean_staleness_is_the_number_of_the_others_whatever_the_delays() {
     let delays = [
         "constant(5ms)",
@@ -195,6 +196,7 @@ fn local_work_that_is_fedavg_to_the_bit() {
 /// With unlike functions FedAvg ends beside the minimum of their sum; SCAFFOLD, FedDyn and Mime do not, nor does FedNova when
 /// some make more steps, which FedAvg favours.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn corrections_find_the_minimum_of_the_whole() {
     let distance = |tier: &str| {
         let text = flat(4, 600, tier).replace("steps: 1", "steps: 5").replace("lr: 0.1", "lr: 0.05");

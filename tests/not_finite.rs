@@ -96,6 +96,7 @@ fn worlds() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn skipped_jobs_leave_the_model_whole_and_hold_up_nobody() {
     for world in worlds() {
         // Every third batch of node 2, which trains in every one of these.

@@ -65,6 +65,7 @@ const LOST: &str = "devices: {workers: fixed(20ms), servers: fixed(1ms)}\nnetwor
     {at: 1s, restart: global}, {at: 1100ms, link_down: [worker1, global]}, {at: 1400ms, link_up: [worker1, global]}]}\n";
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn runs_with_pieces_survive_faults() {
     for policy in sweep::sample(3, ["sync", "async", "fedavg", "ssp(1)"]) {
         for servers in [1, 3] {

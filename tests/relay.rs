@@ -44,6 +44,7 @@ fn updates_are_added_up_on_their_way() {
 
 /// Ways are unlike: the other room's workers are slow to reach, but for one of them.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn fast_ways_are_found() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/two_rooms.yml");
     let text = std::fs::read_to_string(path).unwrap();

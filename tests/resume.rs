@@ -134,6 +134,7 @@ fn episodes_continue() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn lies_and_privacy_continue() {
     let text = "topology: flat(4)\nmodel: softmax\ntraining: {rounds: 800, privacy: {noise: 0.5}}\n\
         tiers: {global: {policy: sync, fold: {name: private, clip: 1.0, noise: 0.01, quantile: 0.5}}}\n\
@@ -169,6 +170,7 @@ fn injections_continue() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn traces_continue() {
     let text = "topology: flat(6)\nmodel: {name: mlp, hidden: [64]}\ndata: digits\n\
         training: {rounds: 800, max_time: 1h}\nevaluation: {every: 50}\ntiers: {global: {policy: async}}\n\

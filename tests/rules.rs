@@ -89,6 +89,7 @@ fn every_setting_about_delays_and_fates_has_an_entry() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_setting_about_delays_and_fates_changes_the_order_of_events() {
     for (key, _, without, with) in entries() {
         let digest = |entry: &str| quadratic(&scenario(entry)).run().summary.trace_digest;

@@ -50,6 +50,7 @@ fn runs_go_on_without_who_is_lost() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn lost_messages_are_sent_again() {
     for seed in 1..=5 {
         let case = quadratic(&format!(

@@ -35,6 +35,7 @@ fn flat(servers: u64) -> String {
 
 /// Whoever holds what: a value is folded by the same rule from the same updates in the same order.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn in_rounds_the_weights_are_those_of_one_server() {
     let found = of_all();
     assert!(found.len() > 5, "{found:?}");
@@ -131,6 +132,7 @@ fn a_server_that_is_lost_keeps_its_part() {
 
 /// Two servers that lose each other for a while have the weights of servers that did not.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn servers_that_were_apart_miss_nothing() {
     // How long children train that ask depends on the time.
     for policy in of_all().into_iter().filter(|policy| !composition(policy).local.asks) {
@@ -226,6 +228,7 @@ fn what_is_ready_travels_while_the_rest_is_computed() {
 
 /// Peers that exchange some layers while they compute others have the weights of those that do not, up to the order of sums.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn all_reduces_in_buckets_change_no_weights() {
     let algorithms = [
         ("ring_all_reduce", "ring(4)"),

@@ -27,6 +27,7 @@ fn reports_chance(first_column: &str, rows: &[String], key: &str) {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_log_with_times_reports_chance() {
     let rows =
         blocks(|block, row| format!("2024-03-{:02} {:02}:{:02}:00,", 1 + block / 24, block % 24, 4 * row));
@@ -34,11 +35,13 @@ fn a_log_with_times_reports_chance() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_log_without_times_reports_chance() {
     reports_chance("", &blocks(|_, _| String::new()), "ordered");
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn scattered_visits_of_subjects_report_chance() {
     let (mut rows, mut stream) = (blocks(|block, _| format!("P{block:03},")), Stream::new(1, "order", 0, 0));
     rows.sort_by_cached_key(|_| stream.word());
@@ -109,6 +112,7 @@ fn outliers_leave_the_interval_of_a_good_regression_above_zero() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn sites_with_enough_rows_of_their_own_are_promised_no_gain() {
     let (farms, mut stream) = (Farms::new(), Stream::new(1, "gain", 0, 0));
     for file in ["east/train", "east/test", "west/train", "west/test"] {

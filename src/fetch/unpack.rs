@@ -164,6 +164,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn a_bomb_is_given_up() {
         const BYTES: u64 = 200 << 20;
         let bomb = gzipped_tar(&[("zeros", BYTES)]);

@@ -11,6 +11,7 @@ const POLICIES: [&str; 8] =
     ["sync", "async", "ssp(3)", "fedavg", "fedasync", "fedbuff(2)", "fedbuff(4)", "{name: sync, backup: 1}"];
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_default_names_the_winner_of_evaluating_every_commit() {
     let mut clear = 0;
     let mut undecided = 0;

@@ -160,6 +160,7 @@ fn ctrl_c_stops_fetches_and_cleans() {
 
 /// Without restarts the others outlive the root; `--resume` starts it again beside them.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_root_that_was_killed_is_started_again() {
     let site = Site::new(10_000);
     let scenario = fs::read_to_string(site.path("s.yml")).unwrap();
@@ -191,6 +192,7 @@ fn a_root_that_was_killed_is_started_again() {
 /// A node that a signal holds says nothing itself. Who follows the run says so, and nobody waits for it when the others
 /// have ended.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_node_that_a_signal_holds_is_shown_and_not_waited_for() {
     let site = Site::new(25);
     let child = site.start();
@@ -211,6 +213,7 @@ fn a_node_that_a_signal_holds_is_shown_and_not_waited_for() {
 
 /// A supervisor that a signal holds is silent, not gone: who asks gets an answer once it goes on.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_silent_supervisor_is_not_taken_for_a_dead_one() {
     let site = Site::new(90);
     let child = site.start();
@@ -350,6 +353,7 @@ fn devices_that_register_themselves_take_part() {
 
 /// Peers have nobody above them who keeps their models: each goes on from its own.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn peers_that_were_stopped_go_on_from_where_they_were() {
     for algorithm in ["dsgt(0.05)", "gossip"] {
         let site = Site::new(0);
@@ -383,6 +387,7 @@ fn peers_that_were_stopped_go_on_from_where_they_were() {
 
 /// `stop` ends a run whatever state its supervisor is in.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_supervisor_that_hangs_is_stopped_all_the_same() {
     let site = Site::new(10_000);
     site.detach();

@@ -47,6 +47,7 @@ fn assert_as_simulated(run: &Run) -> Summary {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn trees_and_secure_aggregation_give_the_simulated_results() {
     for rest in [
         "topology: {name: tree, fanout: [2, 2]}",
@@ -80,6 +81,7 @@ fn peers_give_the_simulated_scores_of_their_own_models() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_target_stops_the_run_at_the_simulated_version() {
     let (run, _data) =
         sites("topology: flat(4)\ntraining: {rounds: 500, target_accuracy: 0.8}\nevaluation: {every: 2}");
@@ -90,6 +92,7 @@ fn a_target_stops_the_run_at_the_simulated_version() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_resumed_root_evaluates_and_names_the_site_that_is_gone() {
     let (run, _data) = sites(
         "topology: flat(4)\ntraining: {rounds: 60}\ndevices: {default: fixed(20ms)}\n\
@@ -110,6 +113,7 @@ fn a_resumed_root_evaluates_and_names_the_site_that_is_gone() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_run_that_resumes_after_its_last_commit_only_evaluates() {
     let (run, _data) = sites("topology: flat(4)\ntraining: {rounds: 5}\ndeploy: {checkpoint_every: 5}");
     run.wait(run.start_all());

@@ -86,6 +86,7 @@ fn acts_as_the_program() {
 
 /// Whatever a worker sends, the run has its commits, a model that has learnt, and the worker's name in the log.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_worker_that_lies_is_told_and_spoils_nothing() {
     for policy in ["async", "sync"] {
         let text = format!(

@@ -65,6 +65,7 @@ fn a_late_device_takes_a_vacant_place_and_the_run_is_resumed() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn devices_train_on_their_own_folders_and_resume_only_on_the_same_data() {
     let fleet = Fleet::new("data: local, placement: {global: pi1, worker1: pi1, worker2: pi2}");
     let fill = |site: &str, kinds| write(&fleet.site.path(site).join("rows.csv"), table(40, kinds, "long"));
@@ -87,6 +88,7 @@ fn devices_train_on_their_own_folders_and_resume_only_on_the_same_data() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn devices_fine_tune_a_pushed_model_and_resume() {
     let fleet = Fleet::new("data: local, placement: {global: pi1, worker1: pi1, worker2: pi2}");
     crate::finetune::write_model(&fleet.site.path("base"), hcddl_pretrained::Family::Llama);
@@ -124,6 +126,7 @@ fn revoked_tokens_are_refused() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_restricted_device_refuses_runs_that_break_its_terms() {
     for (terms, run, why) in [
         ("", "--node-program /bin/true", "no other programs"),

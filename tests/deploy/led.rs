@@ -21,6 +21,7 @@ impl Run {
 
 /// What a real run did decides the order, and the models of the scenario the time, or the other way round.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_run_leads_a_simulation() {
     let text = "name: led\ntopology: flat(3)\nmodel: softmax\ntraining: {rounds: 60, batch: 8}\n\
                 tiers: {global: {policy: async}}\nnetwork: {lan: {latency: 5ms, rate: 10mbit}}\n\

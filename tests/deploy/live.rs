@@ -113,6 +113,7 @@ fn a_study_shows_its_runs_in_progress() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_deployment_shows_curves_hosts_and_a_worker_that_comes_back() {
     let site = Site::new("");
     let mirrored = || rows(&site, "live/metrics.csv");

@@ -43,6 +43,7 @@ fn column(dir: &Path, file: &str, name: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn all_nodes_are_on_one_timeline() {
     let run =
         slow("tiers: {global: {policy: sync}, local: {policy: sync}}", "{name: tree, fanout: [2, 2]}", 40);
@@ -82,6 +83,7 @@ fn all_nodes_are_on_one_timeline() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_life_that_was_killed_and_the_next_one_are_on_it() {
     let run = slow("tiers: {global: {policy: async}}", "flat(2)", 300);
     run.strike("worker2", ("global", 60), std::time::Duration::from_millis(1500));
@@ -193,6 +195,7 @@ fn each_peer_has_the_scores_of_its_simulation() {
 
 /// Short runs on the devices tell the simulator what they are like.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_profile_is_measured_by_short_runs() {
     let dir = tempfile::tempdir().unwrap();
     let scenario = "name: small\ntopology: flat(2)\nmodel: softmax\ntraining: {rounds: 500, batch: 8}\n\

@@ -21,6 +21,7 @@ fn read(run: &Run, name: &str) -> String {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn two_deployments_differ_unless_their_noise_is_seeded() {
     // Noise of 0 or 1e-60 changes no f32, which leaves the sampling as the only difference.
     for (privacy, tier) in sweep::sample(
@@ -62,7 +63,12 @@ fn start_spy(run: &Run, node: &str) -> Child {
     let open =
         |name: String| fs::File::options().create(true).append(true).open(run.dir.path().join(name)).unwrap();
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "deploy::privacy::no_noise_or_mask_repeats_across_a_kill", "--nocapture"])
+        .args([
+            "--exact",
+            "deploy::privacy::no_noise_or_mask_repeats_across_a_kill",
+            "--ignored",
+            "--nocapture",
+        ])
         .env(SPY[0], run.dir.path())
         .env(SPY[1], node)
         .stdout(open("spy.txt".to_owned()))
@@ -72,6 +78,7 @@ fn start_spy(run: &Run, node: &str) -> Child {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn no_noise_or_mask_repeats_across_a_kill() {
     if let [Some(dir), Some(node)] = SPY.map(std::env::var_os) {
         let registry = Registry {
@@ -123,6 +130,7 @@ fn kill_and_resume(text: &str, victim: &str, noise: &str) {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_killed_node_is_counted_and_does_not_restart_without_its_ledger() {
     let run = Run::new(
         "topology: flat(1)\nmodel: softmax\ntraining: {rounds: 100000, batch: 8, privacy: {noise: 1}}\n\

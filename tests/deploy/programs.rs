@@ -96,6 +96,7 @@ fn source(site: &Site, version: &str, script: &str) {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn the_command_that_the_error_names_builds_the_missing_program() {
     let site = host("armv7l", 32, 4096);
     assert!(site.expect(1, CHECK).contains("`hcddl deploy build armv7`"));
@@ -129,6 +130,7 @@ fn the_command_that_the_error_names_builds_the_missing_program() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_joined_device_runs_the_pushed_program_whatever_it_joined_with() {
     let site = host("armv7l", 32, 4096);
     write(&site, "home/.hcddl/bin/armv7/hcddl", working().replace("unset HCDDL_PROGRAM", ""));

@@ -79,6 +79,7 @@ fn write_samples(folder: &Path, scale: u32) {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn after_ctrl_c_a_run_is_resumed_on_the_same_data_only() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

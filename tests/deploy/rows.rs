@@ -69,6 +69,7 @@ fn messages_that_are_longer_than_the_model_are_deployed() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn every_policy_is_deployed() {
     let text = |name: &str| {
         format!(
@@ -106,6 +107,7 @@ fn lies_and_privacy_are_deployed() {
 
 /// Networks that workers and servers share, and models that several servers hold.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn parts_are_deployed() {
     let split = |how: &str| {
         format!(
@@ -146,6 +148,7 @@ fn parts_are_deployed() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn every_peer_algorithm_is_deployed() {
     let registry = Registry::default();
     let text = |name: &str, topology: &str| {
@@ -179,6 +182,7 @@ const MOVING: &str = "{name: moving, radius: 1.5, tracks: [[[0, 0, 0]], [[0, 1, 
                       [[0, 3, 0], [20, 0, 1], [40, 3, 0]]]}";
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn links_come_and_go() {
     all(["dsgt(0.1)", "dinno", "d_psgd"]
         .map(|algorithm| {
@@ -191,6 +195,7 @@ fn links_come_and_go() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_killed_peer_comes_back_to_a_moving_graph() {
     let run = slow_peers("dsgt(0.1)", MOVING, 150);
     run.strike("peer2", ("peer1", 30), Duration::from_millis(1500));

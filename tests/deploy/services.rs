@@ -18,6 +18,7 @@ fn boot(site: &Site, home: &str) -> Background {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn units_alone_finish_a_run_whose_hub_was_killed() {
     let ports = hcddl::transport::free_ports(2).unwrap();
     let site = Site::new(&format!("port: {}", ports[1]));

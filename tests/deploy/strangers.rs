@@ -44,6 +44,7 @@ fn overheard(port: u16, words: &[u8]) -> Vec<u8> {
 /// Invariant: a process listens where its children dial it and nowhere else; whoever comes without a certificate gets
 /// nothing, fills no log, and is not noticed by the run.
 #[test]
+#[ignore = "gate: a real deployment"]
 fn strangers_on_the_same_machine_get_nothing_from_any_port() {
     let tiers = "tiers: {local: {policy: async}, global: {policy: async}}";
     let run = slow(tiers, "{name: tree, fanout: [2, 2]}", 400);

@@ -13,6 +13,7 @@ use std::os::unix::fs::PermissionsExt;
 const BASE: &str = "run/local";
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn crashed_nodes_and_supervisors_come_back() {
     let site = Site::new("");
     let controller = site.spawn("controller", "deploy s.yml --local --out run");
@@ -65,6 +66,7 @@ fn fetched_version(site: &Site, dir: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn watching_and_fetching_leave_a_run_alone() {
     let site = Site::new("checkpoint_interval: 1h");
     let controller = site.spawn("controller", "deploy s.yml --local --out run");
@@ -107,6 +109,7 @@ fn default_checkpoints_stay_below_a_gigabyte_a_day() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_host_comes_back_without_a_controller_until_it_is_cleaned() {
     const OWN: &str = "0 3 * * * backup\n";
     for kind in ["cron", "systemd"] {

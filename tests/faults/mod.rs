@@ -124,6 +124,7 @@ const SURVIVED: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_policy_survives_every_fault() {
     for policy in sweep::sample(16, policies()) {
         for (_, faults) in SURVIVED {

@@ -4,6 +4,7 @@ use hcddl_pretrained::Family;
 const SITES: [&str; 2] = ["sites=sites", "deploy.data=local"];
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_deployment_has_the_weights_and_the_loss_of_its_simulation() {
     let tree = ["topology={name: tree, fanout: [1, 2]}", "tiers.local.policy=fedavg"];
     for (family, sets) in [
@@ -44,6 +45,7 @@ fn only_hosts_that_run_the_model_get_its_weights() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn messages_from_a_site_quote_no_text() {
     let project = Project::new(Family::Llama);
     project.run("deploy check s.yml --local", &SITES, true, "site `west` has 11 training");

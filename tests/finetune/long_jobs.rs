@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_job_of_days_shows_its_steps_and_ends_on_ctrl_c() {
     for command in ["sim", "deploy --local"] {
         let project = Project::new(Family::Llama);

@@ -38,6 +38,7 @@ fn an_export_replaces_only_another_export() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn exports_continue_with_their_classes_also_when_deployed() {
     let project = Project::new(Family::Bert);
     let data = ["data.train=pets.jsonl", "data.classes=[dog, cat]"];

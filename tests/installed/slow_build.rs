@@ -39,6 +39,7 @@ fn a_short_run_names_the_build_only_if_its_times_are_measured() {
 
 #[cfg(debug_assertions)]
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_long_simulation_names_the_build_while_it_runs() {
     let dir = with_scenario();
     let log = dir.path().join("log");

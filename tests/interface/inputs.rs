@@ -60,6 +60,7 @@ fn is_unknown(line: &str) -> bool {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn scenario_keys_are_accepted() {
     assert_accepted(recorded("keys.txt").concat().lines(), |line| {
         match (is_unknown(line), is_unknown(&format!("{line}_misspelt"))) {

@@ -1,5 +1,5 @@
-//! What users wrote against a release keeps working: Rust programs, command lines and scenarios.
-//! `python/tests/test_releases.py` does the same for Python.
+//! The Rust names and examples of every release still compile. That takes long, so they are a program of their own, which the gate
+//! runs with `cargo test --test interface`.
 //!
 //! `add_release.py` writes `releases/`. When a test here fails or does not compile, add an alias to the product;
 //! do not edit the recorded files.
@@ -44,8 +44,6 @@ macro_rules! test_example {
     };
 }
 
-mod deprecated;
-mod inputs;
 #[rustfmt::skip]
 #[allow(deprecated, unused, clippy::all)]
 mod releases;

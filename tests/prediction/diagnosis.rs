@@ -62,6 +62,7 @@ fn planted(kind: &str, stream: &mut Stream) -> (String, String, Vec<String>) {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_planted_bottleneck_is_found_in_nine_of_ten_scenarios_of_each_kind() {
     let seeds = sweep::size(2, 20);
     for kind in ["device", "uplink", "downlink", "server", "wan", "straggler"] {
@@ -93,6 +94,7 @@ const PLANTS: [(&str, &str, Option<&str>); 8] = [
 ];
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_planted_bottleneck_is_found_in_nine_of_ten_trees_of_each_mix() {
     let families = [("sync", ["sync", "fedavg", "fedavgm"]), ("async", ["async", "fedasync", "fedbuff(2)"])];
     let count = sweep::size(3, 5 * PLANTS.len());

@@ -77,6 +77,7 @@ fn a_search_for_the_worst_site_shows_sites_and_what_plain_tuning_gains() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_winner_uses_the_data_of_every_site_unless_that_is_waived() {
     let farms = regression();
     write(&farms.path("space.yml"), "axes: {tiers.global.policy: [{name: fedavg, wait_for: 1}]}");

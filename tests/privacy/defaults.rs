@@ -108,6 +108,7 @@ fn init_writes_a_private_scenario_that_finds_the_rare_class() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn noise_reaches_no_target() {
     let farms = clinics();
     for (metric, bound) in [("accuracy", 0.85), ("auroc", 0.9)] {

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 const SCENARIO: &str = "topology: flat(3)\nmodel: softmax\ntraining: {rounds: 5, privacy: {noise: 2}}";
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn three_runs_state_the_epsilon_of_dp_accounting() {
     let references: Value = include_str!("references.json").parse().unwrap();
     for accountant in ["rdp", "pld"] {

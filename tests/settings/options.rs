@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// `cargo test` takes one in so many changes.
+/// The gate takes one in so many changes.
 const STRIDE: usize = 13;
 
 #[derive(Deserialize)]
@@ -160,6 +160,7 @@ impl Trial<'_> {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_option_has_an_effect_or_is_reported() {
     let judge = Judge::new();
     let input: Input = read("options.yml");

@@ -41,6 +41,7 @@ fn scenario(judge: &Judge, seed: u64) -> Vec<Verdict<'_>> {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_change_has_an_effect_or_is_reported() {
     let judge = Judge::new();
     let count = judge.catalogue.scenarios;

@@ -2,6 +2,7 @@ use super::{Farms, PRIVATE, SCHEMA};
 use std::fs;
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn local_and_pushed_sites_have_the_results_of_their_simulation() {
     let peers = ["--set=topology=complete(2)", "--set=tiers={}"];
     for (farms, sets) in [
@@ -26,6 +27,7 @@ fn local_and_pushed_sites_have_the_results_of_their_simulation() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn replay_needs_a_copy_of_every_site() {
     let farms = Farms::new();
     farms.train("deploy", "run", &["--local"]);
@@ -41,6 +43,7 @@ fn replay_needs_a_copy_of_every_site() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn check_names_the_site_file_and_column_of_a_mismatch() {
     let check = ["deploy", "check", "s.yml", "--local"];
     Farms::new().run(&check, true, &["site `west` has 40 training and 8 test samples"]);

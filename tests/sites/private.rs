@@ -91,6 +91,7 @@ fn with_little_noise_every_metric_is_near_the_exact_one() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn deployed_sites_spend_what_their_simulation_does() {
     let peers = ["--set=topology=complete(2)", "--set=tiers={}"];
     for more in [&[][..], &["--set=deploy.data=push"], &peers] {

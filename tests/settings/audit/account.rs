@@ -138,6 +138,7 @@ fn images(files: &mut Files<'_>) -> &'static str {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_part_of_the_files_changes_the_samples_or_is_named() {
     for (seed, make) in
         (0..sweep::size(1, 10)).flat_map(|seed| [table, log, records, images].map(|make| (seed, make)))

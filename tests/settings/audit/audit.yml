@@ -1,6 +1,6 @@
 # Input of the audit across features, read at run time. The notation is that of ../settings.yml, whose groups it draws from.
 
-# In a full sweep, and in `cargo test`.
+# In a full sweep, and in the gate.
 scenarios: 220
 quick: 48
 # One scenario in so many is also deployed on this machine. The number shares no factor with that of the shapes.

@@ -33,6 +33,7 @@ use hcddl::plan::Plan;
 use hcddl_sim::many::{caught, in_order};
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::ops::Range;
 use std::path::PathBuf;
 
 /// Gets a scenario that `check` accepts, and its simulation. Returns whether it applied.
@@ -145,28 +146,49 @@ impl<'a> Case<'a> {
 }
 
 #[test]
+fn the_first_scenarios_keep_all_invariants() {
+    for (file, invariants, seeds) in [
+        ("audit/audit.yml", INVARIANTS, 0..4),
+        ("audit/private.yml", INVARIANTS, 1..2),
+        ("audit/logs.yml", OF_LOGS, 1..2),
+        ("audit/text.yml", OF_TEXT, 1..2),
+    ] {
+        assert!(audit_seeds(file, &read(file), invariants, seeds) > 0, "{file}: no scenario finished");
+    }
+}
+
+#[test]
+#[ignore = "gate: takes many seconds"]
 fn every_scenario_is_refused_or_keeps_all_invariants() {
     audit("audit/audit.yml", INVARIANTS);
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_private_scenario_is_refused_or_keeps_all_invariants() {
     audit("audit/private.yml", INVARIANTS);
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_scenario_with_a_log_is_refused_or_keeps_all_invariants() {
     audit("audit/logs.yml", OF_LOGS);
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_scenario_with_a_pretrained_model_is_refused_or_keeps_all_invariants() {
     audit("audit/text.yml", OF_TEXT);
 }
 
 fn audit(file: &str, invariants: Invariants) {
-    let (audit, catalogue): (Audit, Catalogue) = (read(file), read("settings.yml"));
-    let (registry, seeds) = (Registry::default(), seeds("AUDIT_SEEDS", audit.quick, audit.scenarios));
+    let audit: Audit = read(file);
+    audit_seeds(file, &audit, invariants, seeds("AUDIT_SEEDS", audit.quick, audit.scenarios));
+}
+
+/// Returns the number of scenarios that finished.
+fn audit_seeds(file: &str, audit: &Audit, invariants: Invariants, seeds: Range<u64>) -> u64 {
+    let (registry, catalogue): (_, Catalogue) = (Registry::default(), read("settings.yml"));
     let run = |index: usize| {
         let case = audit.draw(&catalogue, seeds.start + index as u64);
         caught(|| case.audit(&Context::new(&registry), invariants))
@@ -208,4 +230,5 @@ fn audit(file: &str, invariants: Invariants) {
         }
         assert!(2 * counts["finished"] > total, "most scenarios must finish");
     }
+    count("finished")
 }

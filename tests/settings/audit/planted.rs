@@ -161,21 +161,25 @@ fn check_variants(data: Data, quick: usize) {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_person_in_a_table_stays_at_the_site() {
     check_variants(Data::Table, 1);
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_reading_in_a_log_stays_at_the_site() {
     check_variants(Data::Log, 0);
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_person_in_a_log_stays_at_the_site() {
     check_variants(Data::LogOfPeople, 2);
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
 fn a_person_in_text_stays_at_the_site() {
     check_variants(Data::Text, 0);
 }

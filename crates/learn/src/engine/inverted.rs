@@ -106,6 +106,7 @@ mod tests {
 
     /// One sample and four together, from the update alone.
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn samples_come_out_of_updates() {
         let (whole, part) = (UpdateKind::Gradient, UpdateKind::Delta);
         for (batch, kind, least) in [(1, whole, 25.0), (1, UpdateKind::Model, 25.0), (4, part, 12.0)] {

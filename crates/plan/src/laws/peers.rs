@@ -257,6 +257,7 @@ fn who_says_so_has_one_model_and_the_mean_if_it_averages() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_saved_peer_continues() {
     each_world(|what, plan, choice, len, seed| {
         let mut straight = World::new(plan, choice, len, seed);

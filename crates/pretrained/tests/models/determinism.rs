@@ -20,6 +20,7 @@ pub fn digest(case: &Case, compute: Compute) -> u64 {
 
 /// The digests are pinned, so that this test compares architectures too.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn one_digest_on_every_instruction_set_and_thread_count_with_and_without_recomputation() {
     let digests = FAMILIES.map(|family| {
         [Tuning::Lora(lora(&[])), Tuning::All].map(|tuning| {

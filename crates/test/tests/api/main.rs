@@ -161,6 +161,7 @@ fn a_component_of_the_full_product_is_refused_with_the_way_to_add_it() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn no_built_in_policy_is_accused() {
     let policies = hcddl_protocol::policy::trials().concat();
     let accusations: Vec<String> = (policies.iter().step_by(hcddl_domain::sweep::size(12, 1)))

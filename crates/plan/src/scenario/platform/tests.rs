@@ -88,6 +88,7 @@ fn what_is_not_supported_is_told_with_its_line() {
 
 /// Each line is counted once: a file as long as those of real platforms is read in a moment, not in hours.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_long_file_is_read_and_its_last_line_is_told() {
     const HOSTS: usize = 200_000;
     let hosts: String = (0..HOSTS).map(|i| format!("<host id=\"host-{i}\" speed=\"1Gf\"/>\n")).collect();
