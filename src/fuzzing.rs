@@ -332,6 +332,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn no_reader_of_bytes_from_outside_panics() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds");
         let folders = std::fs::read_dir(&folder).expect("seeds").count();

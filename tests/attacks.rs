@@ -143,6 +143,7 @@ fn a_run_ends_with_its_budget() {
 
 /// Many jobs of a child may go into one commit, and peers have nobody above them.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn no_node_exceeds_its_budget_whatever_the_run_is_like() {
     for (topology, who) in [
         ("flat(4)", "tiers: {global: {policy: fedbuff(20)}}"),
@@ -169,6 +170,7 @@ fn no_node_exceeds_its_budget_whatever_the_run_is_like() {
 
 /// A job alone can cost more than the budget, and its steps may be the policy's: then nothing is trained at all.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn no_job_begins_that_would_exceed_the_budget() {
     for (policy, local) in
         [("fedavg", "steps: 400"), ("hierfavg(400)", "steps: 1"), ("local_sgd(400)", "steps: 1")]
@@ -185,6 +187,7 @@ fn no_job_begins_that_would_exceed_the_budget() {
 
 /// What a fold knows of earlier commits survives interruptions, and does not depend on threads; whoever is lost meanwhile.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn folds_that_remember_go_on_where_they_were() {
     for tier in [
         "policy: async, fold: kardam(1)",

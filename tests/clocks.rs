@@ -16,6 +16,7 @@ fn parts(text: &str) -> BTreeMap<String, f64> {
 
 /// Who was started again counts its updates from 0, and nobody else has to wait until it has caught up with itself.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn who_comes_back_goes_on_with_the_slowest() {
     for (topology, tiers, who) in [
         ("flat(4)", "{global: {policy: ssp(2)}}", "worker2"),

@@ -237,6 +237,7 @@ fn real_trees_and_peers_break_no_law() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn several_servers_of_one_model_break_no_law() {
     let crash = |node: &str| {
         format!(

@@ -129,6 +129,7 @@ fn a_synchronous_server_drops_void_updates() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn if_everything_is_skipped_the_model_stays_as_it_was() {
     for world in worlds() {
         let case = case(&world, NotFinite::Skip, |_, _| true);

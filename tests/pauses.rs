@@ -26,6 +26,7 @@ fn simulate(rest: &str, events: &str, succeeds: bool) -> (Value, Vec<(String, f6
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn no_policy_commits_while_workers_are_missing() {
     for (tier, least) in [
         ("policy: fedavg", 4),

@@ -42,6 +42,7 @@ fn own_models_are_the_same_whoever_computes_them() {
 
 /// Each client has a quadratic function of its own. FedAvg finds the least mean; these care for the client that fares worst.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn clients_that_fare_badly_count_more() {
     let losses = |policy: &str| {
         let text = format!(

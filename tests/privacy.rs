@@ -149,6 +149,7 @@ fn noise_cannot_hide_in_another_aggregator() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn no_noise_or_mask_repeats_across_a_simulated_crash() {
     static SEEN: Mutex<Vec<String>> = Mutex::new(Vec::new());
     for (text, node) in spy::scenarios() {

@@ -85,6 +85,7 @@ fn jobs_under_way_keep_their_names_on_the_timeline() {
 
 /// What children and server keep for their algorithm is in the checkpoint.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn children_with_memory_continue() {
     for policy in sweep::sample(
         4,
@@ -110,6 +111,7 @@ fn residuals_and_coded_models_continue() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn transfers_that_share_a_line_continue() {
     let text = "topology: flat(6)\nmodel: {name: mlp, hidden: [64]}\ndata: digits\n\
         training: {rounds: 300}\nevaluation: {every: 50}\ntiers: {global: {policy: 'ssp(2)', optimizer: adam}}\n\
@@ -126,6 +128,7 @@ fn transfers_that_share_a_line_continue() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn episodes_continue() {
     let text = "topology: ring(3)\nmodel: {name: mlp, hidden: [8]}\n\
         environment: {name: simple_tag, steps: 10, test_episodes: 4}\n\

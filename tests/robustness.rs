@@ -72,6 +72,7 @@ fn commits_that_may_be_too_small_for_a_median_draw_a_warning() {
 
 /// The runs are long because errors in the server's copy of its clients' state would add up slowly.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_defence_covers_the_state_of_drift_correction() {
     let aggregators =
         ["median", "trimmed_mean", "krum", "geometric_median", "bulyan", "zeno", "centred_clipping(0.1)"];

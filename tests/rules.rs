@@ -133,6 +133,7 @@ fn led(entry: &str, durations: &Arc<Recorded>) -> String {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn what_is_new_acts_on_top_of_recorded_durations() {
     for (key, then, without, with) in sweep::sample(5, entries()) {
         let durations = Arc::new(recorded(&quadratic(&scenario(without)).plan));

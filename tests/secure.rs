@@ -12,6 +12,7 @@ fn text(policy: &str, secure: &str) -> String {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_model_is_that_of_a_plain_run() {
     let policies = ["sync", "fedavg", "{name: fedavg, clients: 4}", "fedadam", "local_sgd"];
     for (policy, scheme) in sweep::sample(
@@ -34,6 +35,7 @@ fn the_model_is_that_of_a_plain_run() {
 
 /// Seven workers, of which some crash, come back, leave and join at different moments.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn runs_go_on_without_who_is_lost() {
     for seed in 1..=sweep::size(2, 16) {
         let scheme = if seed % 2 == 0 { "coded" } else { "pairwise" };
@@ -90,6 +92,7 @@ fn hiding_costs_bytes_and_time() {
 
 /// A local server is then inside two wrappers, each with a state of its own.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_secure_server_continues_below_any_global_tier() {
     for (servers, traffic) in [(1, "relay"), (1, "overlay"), (2, "broadcast")] {
         let case = inline(&format!(

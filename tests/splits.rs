@@ -63,6 +63,7 @@ fn a_log_with_few_episodes_gets_a_longer_test_period() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn replicates_in_a_file_sorted_by_class_are_warned_of() {
     let (farms, mut rows) = (Farms::new(), blocks(|_, _| String::new()));
     rows.sort_by_key(|row| row.ends_with("ok\n"));

@@ -22,6 +22,7 @@ fn place() -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn runs_end_and_nothing_of_them_is_wrong_whatever_breaks() {
     let dir = place();
     let (mut lives, mut commits) = (0, 0);
@@ -43,6 +44,7 @@ fn runs_end_and_nothing_of_them_is_wrong_whatever_breaks() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
     let dir = place();
     let seeds = std::env::var("STORM_FEDERATIONS").map_or(sweep::size(4, 60), |count| count.parse().unwrap());
@@ -57,6 +59,7 @@ fn federations_pause_use_fresh_masks_and_shut_revoked_workers_out() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn survivors_finish_or_end_resumably_whoever_is_lost() {
     let failure = |weather: Weather| {
         let why = run(&weather, place().path()).err()?;

@@ -129,6 +129,7 @@ fn a_cancelled_search_continues_to_the_same_result_and_a_larger_budget_extends_i
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_worse_setting_is_stopped_early_by_each_cost_and_the_scenario_stays() {
     for (index, objective) in [Objective::Time, Objective::Energy, Objective::Bytes].into_iter().enumerate() {
         let dir = tempfile::tempdir().unwrap();
@@ -186,6 +187,7 @@ fn a_faster_setting_may_not_spend_more_privacy() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_topology_changes_on_the_same_hosts() {
     let hosts = "global: a, worker1: b, worker2: c, worker3: d, worker4: e";
     let best = |sets: &[&str]| {

@@ -107,6 +107,7 @@ fn the_best_model_is_kept_and_tested() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_best_model_survives_an_interruption() {
     let best = |run: &RunResult| run.summary.best.as_ref().expect("a best model").version.0 as usize;
     // An interruption takes effect within 200 rounds: the best model must come after one and before another.

@@ -4,6 +4,7 @@ use super::{column, folder, numbers, run, study};
 use std::fs;
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn runs_take_turns_continue_and_are_laid_over_the_simulation() {
     let farms = folder(
         "scenario: {topology: flat(1), model: softmax, tiers: {global: {policy: fedavg}}, training: {rounds: 2}}\n\

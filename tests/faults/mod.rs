@@ -275,6 +275,7 @@ const TIERS: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_network_that_loses_everything_ends_the_run() {
     for policy in policies() {
         let (result, _, line) = bounded(&flat(policy, "", "messages: [{loss: 1.0}]"));

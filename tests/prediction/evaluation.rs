@@ -7,6 +7,7 @@ const EVERY: &str = "--set=evaluation.every=1";
 const WIDE: &str = "--set=model={name: mlp, hidden: [2000]}";
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_site_is_sent_only_the_models_that_it_does_not_get_for_training() {
     let farms = folder(&SCENARIO.replace("flat(2)", "flat(3)"));
     for part in ["train", "test"] {

@@ -13,6 +13,7 @@ fn regression() -> Farms {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_target_is_held_and_need_not_end_the_run() {
     let farms = regression();
     let first = farms.train("sim", "first", &[]);

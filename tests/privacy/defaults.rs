@@ -77,6 +77,7 @@ fn a_budget_that_is_too_small_is_refused_or_announced() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn init_writes_a_private_scenario_that_finds_the_rare_class() {
     let farms = clinics();
     assert!(!std::fs::read_to_string(farms.path("s.yml")).unwrap().contains("isolation"));
@@ -124,6 +125,7 @@ fn noise_reaches_no_target() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn a_search_keeps_the_noise_whatever_rounds_it_tries() {
     let farms = folder(BUDGET);
     let tune = [

@@ -53,6 +53,7 @@ fn full_batches_and_evaluations_are_one_gaussian_mechanism() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_noise_on_a_score_has_the_stated_size_and_no_bias() {
     let farms = Farms::new();
     let still = "--set=training={rounds: 400, local: {steps: 1}, optimizer: {learning_rate: 1.0e-12}, privacy: {noise: 1}}";

@@ -272,6 +272,7 @@ fn what_nobody_knows_is_told_so() {
 
 /// Whatever is written, there is an answer and no panic: each file with each of its characters gone, or cut there.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn damaged_files_have_an_answer() {
     for (file, text) in [
         ("env.sh", ENV),

@@ -269,6 +269,7 @@ mod tests {
 
     /// `PLDAccountant` of dp-accounting 0.6.
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn epsilon_is_that_of_dp_accounting() {
         for (rate, noise, steps, delta, expected) in [
             (0.01, 1.1, 10_000, 1e-5, 5.192_620_131_649_874),

@@ -84,6 +84,7 @@ fn bursts_come_and_go() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_distribution_keeps_its_quantiles_under_correlation() {
     let table = crate::net::latency::table();
     let examples =

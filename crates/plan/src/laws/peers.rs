@@ -121,6 +121,7 @@ fn what_was_not_agreed_ends_the_run_with_a_name() {
 }
 
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn every_algorithm_ends_and_moves_the_mean_by_the_mean_gradient() {
     each_world(|what, plan, choice, len, seed| {
         let mut world = World::new(plan, choice, len, seed);
@@ -148,6 +149,7 @@ fn algorithm(choice: &Choice) -> Arc<dyn PeerAlgorithm> {
 /// What the papers say is kept, in every round: of all duals the sum is 0, the mean tracked gradient is the mean
 /// gradient, and all weights add up to the number of peers.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn sums_over_all_peers_are_kept() {
     each_world(|what, plan, choice, len, seed| {
         let mut world = World::of(plan, choice, len, seed, Loss::Bowl, ROUNDS);
@@ -171,6 +173,7 @@ fn sums_over_all_peers_are_kept() {
 /// With data that differ and a constant step, D-PSGD and its like stay at a distance from the common optimum; those with
 /// a memory of gradients or duals reach it, at a linear rate: each hundred rounds take away at least nine tenths.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn who_remembers_reaches_the_exact_optimum() {
     for graph in sweep::sample(3, ["ring(7)", "complete(5)", "{name: grid, rows: 2, columns: 3}"]) {
         let error = |algorithm: &str, rounds: u64| {

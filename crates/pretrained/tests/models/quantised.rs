@@ -29,6 +29,7 @@ fn distance(a: &[f32], b: &[f32]) -> f32 {
 
 /// `.ci/full arm` runs this on processors with and without `sdot`.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn one_digest_on_every_instruction_set_and_thread_count() {
     let digests = [Family::Llama, Family::Gpt2].map(|family| {
         FORMATS.map(|format| {

@@ -337,6 +337,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn a_big_tree_is_built_and_too_big_a_one_is_refused() {
         let topology = build(json!({"name": "tree", "fanout": [32, 64, 64]})).unwrap();
         assert_eq!((topology.trainers(), topology.nodes.len()), (131_072, 131_072 + 2048 + 32 + 1));

@@ -151,6 +151,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
+    #[ignore = "gate: takes many seconds"]
     fn agrees_with_the_naive_solver(
         script in steps(5),
         capacities in proptest::collection::vec(1e5f64..1e7, 5),

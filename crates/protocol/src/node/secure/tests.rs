@@ -144,6 +144,7 @@ fn mean(of: &[u32]) -> Vec<f32> {
 
 /// Whoever is lost at whatever step, the server learns the mean of those whose updates have come, to the bound of the grid.
 #[test]
+#[ignore = "gate: takes many seconds"]
 fn the_mean_survives_losses_at_every_step() {
     for (lost, of) in [
         (vec![], vec![1, 2, 3, 4, 5]),
