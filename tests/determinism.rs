@@ -169,7 +169,7 @@ fn two_processes_agree() {
 /// to move them updates this table and says why.
 const GOLDEN: &[(&str, &str, &str)] = &[
     // Since several trains of TCP are on their way at once, moments have moved (but those of the ring), and no weights.
-    ("quickstart", "ddca97faf903fe7486d126a4957b582d", "961a36949428c17606796d1dfad53558"),
+    ("quickstart", "25d49102c3111adb9c0d83d85ea9a185", "961a36949428c17606796d1dfad53558"),
     ("gossip", "0384d9613398c740f76e0582250ab0ac", "fd8d2a25082f4711c410c168be54dd1f"),
     ("ring", "569419cac8a1698c07626b119e0a52bf", "d60953520d1deb377fb8fdeec5ae59b5"),
     ("faults", "d5d35ce4b9b3fab1eb170bf9290fbbbf", "6b3888693c21e75684e87eda47be907e"),
@@ -177,7 +177,7 @@ const GOLDEN: &[(&str, &str, &str)] = &[
 
 /// The same under the models that were the default before, which are still there and have not moved.
 const GOLDEN_BEFORE: &[(&str, &str, &str)] = &[
-    ("quickstart", "8f385f966d398728f948f973c357a6b4", "0895a1769f7ac5e20ca1cb610fb76465"),
+    ("quickstart", "19fd57ae5120e5aa9cd67c9658236659", "0895a1769f7ac5e20ca1cb610fb76465"),
     ("gossip", "15fa061e900a9f0d194b2f1c95ec99ff", "fd8d2a25082f4711c410c168be54dd1f"),
     ("ring", "c2d5bfee12ab952aa1fed9481dd90fe5", "d60953520d1deb377fb8fdeec5ae59b5"),
     // Since a cell of WiFi is one medium that all its stations share, transfers of this one take longer.
@@ -222,7 +222,7 @@ fn looking_ahead_in_a_large_run_changes_nothing() {
          network: {lan: {rate: 100mbit, latency: 1ms, loss: 0.01}}\ndevices: {heterogeneity: lognormal(0.3)}\n\
          faults: {detection: 20ms, events: [{at: 10ms, crash: worker7}, {at: 90ms, restart: worker7}]}\n";
     let fluid = large.replace("network: {", "network: {contention: fair_share, ");
-    assert_eq!(digests(&inline(&fluid).run()).0, "c8c2129667844220af71eececa138014");
+    assert_eq!(digests(&inline(&fluid).run()).0, "0a7e8486e3f25898ede0d16be2f97d5f");
     assert_eq!(digests(&inline(large).repeats(1)).0, "4c5eb9ccfa27e3b18d810ee64df986f7");
 }
 

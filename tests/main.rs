@@ -59,6 +59,7 @@ mod storm;
 mod study;
 mod table;
 mod traces;
+mod trees;
 mod tune;
 mod uplink;
 mod user_files;

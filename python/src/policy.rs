@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::rows;
-use crate::server::{Event, Server, Verdict};
+use crate::server::{Event, Known, Server, Verdict};
 use hcddl::domain::{ByNode, Choice, OptionError, Tables};
 use hcddl::node::work::UpdateKind;
 use hcddl::policy::{Claims, Composition, Local, Policy, PolicyEvent, ServerView, Verdict as Answer};
@@ -18,7 +18,7 @@ struct InPython {
     failure: Arc<Failure>,
     /// Events since this object was made.
     told: u64,
-    samples: Arc<ByNode<u64>>,
+    known: Known,
 }
 
 /// Makes a policy of a class with `on(event, server)`; its attributes `update`, `fold`, `optimizer` and `rounds` say what it
@@ -53,7 +53,7 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError
             object,
             failure: Failure::here(),
             told: 0,
-            samples: Arc::default(),
+            known: Known::default(),
         }),
         update,
         fold: chosen(&fold)?,
@@ -71,7 +71,7 @@ impl Policy for InPython {
             format!("the policy `{name}` received {event:?} at {at} s, version {version}")
         };
         let answer = self.failure.call(doing, |py| {
-            Server::lend(py, view, Some(Arc::clone(&self.samples)), |server| {
+            Server::lend(py, view, self.known.clone(), |server| {
                 let answer =
                     self.object.bind(py).call_method1(intern!(py, "on"), (Event::from(event), server))?;
                 if answer.is_none() {
@@ -93,7 +93,11 @@ impl Policy for InPython {
     }
 
     fn meet(&mut self, samples: &dyn Fn() -> ByNode<u64>) {
-        self.samples = Arc::new(samples());
+        self.known.samples = Arc::new(samples());
+    }
+
+    fn count_parent_models(&mut self, models: u64) {
+        self.known.parent_models = models;
     }
 
     fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {

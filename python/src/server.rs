@@ -73,7 +73,7 @@ pub struct Update {
     child: u32,
     /// Version of the model that it was based on.
     base: u64,
-    /// Versions since the one that it was based on: commits, and models adopted from the parent.
+    /// Number of commits since the server sent the model that it was based on.
     staleness: u64,
     /// Number of gradient steps that produced it.
     steps: u64,
@@ -91,7 +91,14 @@ pub struct Update {
 #[pyclass(frozen, module = "hcddl")]
 pub struct Server {
     view: AtomicPtr<ServerView<'static>>,
-    samples: Option<Arc<ByNode<u64>>>,
+    known: Known,
+}
+
+/// What a policy is told apart from its view. A selector is told nothing.
+#[derive(Clone, Default)]
+pub struct Known {
+    pub samples: Arc<ByNode<u64>>,
+    pub parent_models: u64,
 }
 
 impl Server {
@@ -99,11 +106,11 @@ impl Server {
     pub fn lend<T>(
         py: Python<'_>,
         view: &ServerView<'_>,
-        samples: Option<Arc<ByNode<u64>>>,
+        known: Known,
         work: impl FnOnce(&Bound<'_, Self>) -> PyResult<T>,
     ) -> PyResult<T> {
         let view = ptr::from_ref(view).cast::<ServerView<'static>>().cast_mut();
-        let lent = Bound::new(py, Self { view: AtomicPtr::new(view), samples })?;
+        let lent = Bound::new(py, Self { view: AtomicPtr::new(view), known })?;
         let result = work(&lent);
         lent.get().view.store(ptr::null_mut(), Ordering::SeqCst);
         result
@@ -131,7 +138,13 @@ impl Server {
         self.read(|view| view.commits)
     }
 
-    /// Version of the model: the number of commits, plus at a local server the models taken from its parent.
+    /// Number of models that a local server has adopted from its parent; 0 at the root.
+    #[getter]
+    fn parent_models(&self) -> PyResult<u64> {
+        self.read(|_| self.known.parent_models)
+    }
+
+    /// Version of the model: the number of commits. A model from the parent is no new version.
     #[getter]
     fn version(&self) -> PyResult<u64> {
         self.read(|view| view.version.0)
@@ -153,7 +166,7 @@ impl Server {
                 busy: child.busy,
                 clock: child.clock,
                 holds: child.holds.0,
-                samples: self.samples.as_ref().and_then(|samples| samples.get(id).copied()),
+                samples: self.known.samples.get(id).copied(),
             };
             view.children.iter().map(child).collect()
         })
@@ -194,7 +207,7 @@ impl Server {
         self.read(|view| view.children.values().any(|child| child.alive && child.busy))
     }
 
-    /// Versions since the one that an update was based on: commits, and models adopted from the parent.
+    /// Number of commits since the server sent the model that an update was based on.
     fn staleness(&self, update: u64) -> PyResult<u64> {
         let found = self.read(|view| view.pending.get(&UpdateId(update)).map(|meta| view.staleness(meta)))?;
         found.ok_or_else(|| PyValueError::new_err(format!("update {update} is not pending")))

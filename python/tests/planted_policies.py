@@ -126,7 +126,8 @@ class StartsOnlyAtVersionZero(FedAsync):
 @bug
 class StalenessFromTheWrongClock(FedAsync):
     def weight(self, update, server):
-        return 0.6 / (1 + server.commits - update.base)
+        [sender] = [child for child in server.children if child.id == update.child]
+        return 0.6 / (1 + sender.clock - update.base)
 
 
 @bug

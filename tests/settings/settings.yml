@@ -158,6 +158,7 @@ groups:
     tiers.TIER.uplink.wait: &flags ['true', 'false']
     tiers.TIER.uplink.window: ['1', '3']
     tiers.TIER.uplink.adopt: ['0.3', '0.7']
+    tiers.TIER.uplink.staleness: [last_download, oldest_work]
   peers:
     peers.algorithm:
       - '{name: ring_all_reduce, optimizer: <sgd|adam>, broadcast: <true|false>}'

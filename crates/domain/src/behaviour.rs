@@ -15,8 +15,10 @@ impl Revision {
     pub const THIRD: Self = Self(3);
     /// Version 0.3.0.
     pub const FOURTH: Self = Self(4);
+    /// Version 0.4.0.
+    pub const FIFTH: Self = Self(5);
     /// This release. Raise it with the first former default or correction that a release adds.
-    pub const CURRENT: Self = Self(5);
+    pub const CURRENT: Self = Self(6);
 }
 
 /// A behaviour that a release has replaced. Code asks for these by name, and never for a release.
@@ -75,6 +77,11 @@ pub enum Legacy {
     FrozenLogModels,
     /// A category gets an embedding however few rows it has.
     RareEmbeddings,
+    /// A model from the parent counts as a version of a local server, and its policy's clock stands still while the clients wait
+    /// for one. An update arrives when the policy hears of it.
+    AdoptionsAreVersions,
+    /// A push is as stale as the oldest work in it by default.
+    StalenessOfOldestWork,
 }
 
 impl Legacy {
@@ -106,6 +113,7 @@ impl Legacy {
             | Self::FrozenLogModels
             | Self::RareEmbeddings
             | Self::StudiesCountCommits => Revision::FOURTH,
+            Self::AdoptionsAreVersions | Self::StalenessOfOldestWork => Revision::FIFTH,
         }
     }
 }
@@ -134,7 +142,7 @@ impl Default for Behaviour {
     }
 }
 
-/// Files of 0.3.0 say only whether a run began before that release.
+/// Files of 0.3.0 and 0.4.0 say only whether a run began before 0.3.0.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Stored {
@@ -146,7 +154,7 @@ impl From<Stored> for Behaviour {
     fn from(stored: Stored) -> Self {
         Self(match stored {
             Stored::Flag(true) => Revision::THIRD,
-            Stored::Flag(false) => Revision::CURRENT,
+            Stored::Flag(false) => Revision::FIFTH,
             Stored::Revision(revision) => revision,
         })
     }
@@ -155,7 +163,7 @@ impl From<Stored> for Behaviour {
 impl From<Behaviour> for Stored {
     fn from(Behaviour(revision): Behaviour) -> Self {
         match revision {
-            Revision::CURRENT => Self::Flag(false),
+            Revision::FIFTH => Self::Flag(false),
             _ if revision <= Revision::THIRD => Self::Flag(true),
             _ => Self::Revision(revision),
         }

@@ -28,7 +28,7 @@ network: {lan: {profile: lan-gige}, wan: {profile: wan-eu}}
 devices: {workers: pi-4b, servers: pc, heterogeneity: 'uniform(1, 2)'}
 ",
         weight_digest: "fdd39b0e46fac15f0e981e61256cfa66",
-        trace_digest: "f536baa09cadbc23f2bd374eeaf20474",
+        trace_digest: "6f0e2606d1202c255f3d47f19ec646c6",
     },
     Case {
         name: "cnn",

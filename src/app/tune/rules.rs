@@ -34,7 +34,7 @@ impl Rules {
 
     /// Whether a search with these rules can go on with these options.
     pub fn fit(self, options: &TuneOptions) -> bool {
-        self == Self::of(options)
+        self == Self { behaviour: self.behaviour, ..Self::of(options) }
             || self.behaviour.has(Legacy::UncheckedSearch) && options.hold.is_none_or(|hold| hold == 1)
     }
 }

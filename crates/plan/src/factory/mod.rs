@@ -10,6 +10,7 @@ mod relay;
 mod secure;
 mod split;
 
+use crate::plan::extension::PushStaleness;
 use crate::plan::{NodePlan, Plan, Role, TierPlan};
 use crate::registry::Registry;
 use crate::scheduled::Scheduled;
@@ -269,6 +270,7 @@ impl<'a> Factory<'a> {
     ) -> Result<Box<dyn Node>, OptionError> {
         let children = &node.children;
         let (mut policy, rounds) = self.policy(tier, children, life)?;
+        let has_barrier = rounds && !policy.commits_within_rounds();
         let (row, choice) = self.registry.folds.resolve(&tier.fold)?;
         let rule = (row.build)(&choice, self.registry)?;
         let apply = self.optimizer(tier)?;
@@ -317,6 +319,9 @@ impl<'a> Factory<'a> {
             Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
             _ => Server::new(config, policy, init, None),
         };
+        let server = server
+            .with_rules(self.plan.behaviour(), has_barrier)
+            .with_base_of_oldest_work(self.plan.push_staleness(id) == PushStaleness::OldestWork);
         Ok(Box::new(server.with_quorum(quorum).with_reported_sizes(self.has_reported_sizes())))
     }
 

@@ -50,6 +50,21 @@ pub struct Extension {
     pub hardware_follows_interleaving: bool,
     /// Where the policies of a test report.
     pub policy_steps: Option<hcddl_protocol::policy::observed::Steps>,
+    /// `uplink.staleness` of each tier.
+    pub push_staleness: Vec<PushStaleness>,
+}
+
+/// The model of the parent from which a push's staleness counts.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub enum PushStaleness {
+    /// The one that the local server adopted last.
+    #[default]
+    LastDownload,
+    /// The one that it had when it handed out the oldest job in the push.
+    OldestWork,
 }
 
 /// What the validation set decides.
@@ -125,6 +140,13 @@ impl Plan {
             .last()
             .map(|(_, limits)| *limits)
             .unwrap_or_default()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn push_staleness(&self, server: NodeId) -> PushStaleness {
+        let tier = self.nodes[server.index()].role.tier();
+        tier.and_then(|tier| self.extension().push_staleness.get(tier).copied()).unwrap_or_default()
     }
 
     /// The steps of a node's training job, unless its server's policy assigns others.

@@ -2,12 +2,13 @@
 //! [`super::whole`] gives it to the schema, the reference, plan.yml, the recorded defaults and a study's identity.
 
 use super::every::Every;
-use crate::plan::extension::ThresholdMetric;
+use crate::plan::extension::{PushStaleness, ThresholdMetric};
 use crate::plan::privacy::InitialData;
 use hcddl_domain::Span;
 use hcddl_domain::units::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// A field for each section or top-level key. A key that is `null` has its default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -17,9 +18,24 @@ pub(super) struct AddedKeys {
     pub training: TrainingFile,
     pub deploy: DeployFile,
     pub seeds: SeedsFile,
+    pub tiers: BTreeMap<String, TierFile>,
     /// A Python file, relative to the scenario, that registers your policies and other components. It is imported when a
     /// command is given the scenario, but never from a run's directory.
     pub python: Option<std::path::PathBuf>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct TierFile {
+    pub uplink: UplinkFile,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct UplinkFile {
+    /// From which of the parent's models a push's staleness counts: `last_download`, or `oldest_work` for the model that this
+    /// server had when it handed out the oldest job in the push. Default: `last_download`.
+    pub staleness: Option<PushStaleness>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]

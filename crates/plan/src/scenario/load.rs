@@ -198,7 +198,7 @@ fn elsewhere(mut error: UserError) -> UserError {
     let name = error.message.strip_prefix("unknown key `").and_then(|rest| rest.strip_suffix('`'));
     let Some(name) = name else { return error };
     error.allowed = aliases::standard_siblings(&error.path, &error.allowed);
-    error.allowed.extend(super::whole::added_beside(&error.path).map(|key| format!(", {key}")));
+    error.allowed.extend(super::whole::added_beside(&error.path).iter().map(|key| format!(", {key}")));
     if let Some(near) = nearest(name, error.allowed.split(", ")) {
         error.next_step = format!("did you mean `{near}`?");
     }

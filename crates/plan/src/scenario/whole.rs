@@ -2,7 +2,7 @@
 //!
 //! [`Written`] is closed too, so the added keys travel in its [`Source`].
 
-use super::added::AddedKeys;
+use super::added::{AddedKeys, TierFile};
 use super::file::ScenarioFile;
 use super::flower::{self, FlowerFile};
 use super::{Source, Written};
@@ -12,32 +12,38 @@ use schemars::SchemaGenerator;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::path::Path;
-use std::sync::LazyLock;
 
-static DEFAULTS: LazyLock<Value> = LazyLock::new(|| json!(AddedKeys::default()));
+/// The sections that hold a key, and the key.
+type Key = Vec<String>;
 
 /// A key that the closed struct has as a number. Only its text is added.
-const WIDENED: (Option<&str>, &str) = (Some("evaluation"), "every");
+const WIDENED: [&str; 2] = ["evaluation", "every"];
 
-/// Each added key with its section, which is `None` at the top level.
-fn keys<'a>() -> impl Iterator<Item = (Option<&'a str>, &'a str)> {
-    DEFAULTS.as_object().into_iter().flatten().flat_map(|(name, value)| match value.as_object() {
-        Some(section) => section.keys().map(|key| (Some(name.as_str()), key.as_str())).collect(),
-        None => vec![(None, name.as_str())],
-    })
+/// The path of each added key, for the tiers that a scenario names.
+fn keys(scenario: &Value) -> Vec<Key> {
+    fn leaves(value: &Value) -> Vec<Key> {
+        let Value::Object(section) = value else { return vec![Key::new()] };
+        let below = |(name, value): (&String, &Value)| -> Vec<Key> {
+            leaves(value).into_iter().map(|rest| [vec![name.clone()], rest].concat()).collect()
+        };
+        section.iter().flat_map(below).collect()
+    }
+    let tiers = scenario["tiers"].as_object().into_iter().flatten();
+    let tiers = tiers.map(|(name, _)| (name.clone(), TierFile::default())).collect();
+    leaves(&json!(AddedKeys { tiers, ..AddedKeys::default() }))
 }
 
-fn get<'v>(scenario: &'v Value, (section, key): (Option<&str>, &str)) -> Option<&'v Value> {
-    section.map_or(scenario, |section| &scenario[section]).get(key).filter(|value| !value.is_null())
+fn get<'v>(scenario: &'v Value, key: &[impl AsRef<str>]) -> Option<&'v Value> {
+    Some(key.iter().fold(scenario, |section, name| &section[name.as_ref()])).filter(|value| !value.is_null())
 }
 
-fn set(scenario: &mut Value, (section, key): (Option<&str>, &str), value: Value) {
-    section.into_iter().fold(scenario, |scenario, section| &mut scenario[section])[key] = value;
+fn set(scenario: &mut Value, key: &[impl AsRef<str>], value: Value) {
+    *key.iter().fold(scenario, |section, name| &mut section[name.as_ref()]) = value;
 }
 
 fn overlay(mut scenario: Value, added: &Value) -> Value {
-    for key in keys() {
-        get(added, key).into_iter().for_each(|value| set(&mut scenario, key, value.clone()));
+    for key in keys(added) {
+        get(added, &key).into_iter().for_each(|value| set(&mut scenario, &key, value.clone()));
     }
     scenario
 }
@@ -49,15 +55,15 @@ impl Source {
         self.omits_noise = privacy["noise"].is_null() && !privacy["epsilon"].is_null();
         let mut taken = overlay(json!({}), scenario);
         let is_closed =
-            get(&taken, WIDENED).and_then(Value::as_str).is_none_or(|text| text.parse::<u64>().is_ok());
+            get(&taken, &WIDENED).and_then(Value::as_str).is_none_or(|text| text.parse::<u64>().is_ok());
         if is_closed {
-            set(&mut taken, WIDENED, Value::Null);
+            set(&mut taken, &WIDENED, Value::Null);
         }
         let typed = json!(self.typed::<AddedKeys>(taken.clone())?);
         self.added_keys = Value::Null;
-        for key @ (section, name) in keys().filter(|key| *key != WIDENED || !is_closed) {
-            let section =
-                section.into_iter().try_fold(&mut *scenario, |scenario, section| scenario.get_mut(section));
+        for key in keys(scenario).iter().filter(|key| **key != WIDENED || !is_closed) {
+            let Some((name, sections)) = key.split_last() else { continue };
+            let section = sections.iter().try_fold(&mut *scenario, |above, section| above.get_mut(section));
             section.and_then(|section| section.as_object_mut()?.shift_remove(name));
             if let Some(value) = get(&taken, key).and(get(&typed, key)) {
                 set(&mut self.added_keys, key, value.clone());
@@ -146,12 +152,16 @@ impl Written {
 }
 
 /// The added keys of the section that a key path is in.
-pub(super) fn added_beside(path: &str) -> impl Iterator<Item = &str> {
-    let own = path.rsplit_once('.').map(|(section, _)| section);
-    keys()
-        .filter(move |key| key.0 == own && *key != WIDENED)
-        .map(|(_, key)| key)
-        .chain(own.is_none().then_some(flower::KEY))
+pub(super) fn added_beside(path: &str) -> Vec<String> {
+    let mut own: Vec<&str> = path.split('.').collect();
+    own.pop();
+    let mut scenario = Value::Null;
+    set(&mut scenario, &own, Value::Null);
+    let beside = keys(&scenario).into_iter().filter(|key| *key != WIDENED).filter_map(|mut key| {
+        let name = key.pop()?;
+        (key == own).then_some(name)
+    });
+    beside.chain(own.is_empty().then(|| flower::KEY.to_owned())).collect()
 }
 
 pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
@@ -161,7 +171,7 @@ pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
     app["default"] = Value::Null;
     schema["properties"][flower::KEY] = app;
     let added = SchemaGenerator::default().into_root_schema_for::<AddedKeys>().to_value();
-    for (_, key) in keys().filter(|(section, _)| section.is_none()) {
+    for key in &added_beside("").into_iter().filter(|key| key != flower::KEY).collect::<Vec<_>>() {
         schema["properties"][key] = added["properties"][key].clone();
     }
     for (section, definition) in added["$defs"].as_object().into_iter().flatten() {
@@ -170,6 +180,10 @@ pub(super) fn schema(mut generator: SchemaGenerator) -> Value {
         }
         for (key, property) in definition["properties"].as_object().into_iter().flatten() {
             let whole = &mut schema["$defs"][section]["properties"][key];
+            // A section that only leads to added keys stays as the closed struct describes it.
+            if !whole.is_null() && property.get("description").is_none() {
+                continue;
+            }
             let closed = std::mem::replace(whole, property.clone());
             if let Some(default) = closed.get("default") {
                 whole["default"] = default.clone();

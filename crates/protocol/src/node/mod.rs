@@ -200,7 +200,7 @@ pub struct Commit {
 pub struct Contribution {
     /// Who sent it.
     pub node: NodeId,
-    /// The version that it was based on; staleness is the version before the commit minus this.
+    /// The version that it was based on. Its staleness is the version before the commit minus this.
     pub base: Version,
     /// Its weight in the fold, after normalisation.
     pub weight: f32,

@@ -77,6 +77,13 @@ pub trait LocalMethod: Send + Sync + std::fmt::Debug {
     fn streams(&self) -> bool {
         false
     }
+    /// What a child that streams keeps after a whole model has come in place of a fragment. A local server sends all of its
+    /// model, which its parent may have changed anywhere. With `None`, the child begins anew from that model.
+    #[doc(hidden)]
+    fn merge_whole(&self, given: &Given<'_>) -> Option<Vec<Vec<f32>>> {
+        let _ = given;
+        None
+    }
     /// Before a child's steps: how they differ from plain ones.
     fn before(&self, given: &Given<'_>) -> Steps {
         let _ = given;
@@ -237,6 +244,10 @@ pub fn practise(
     let passes = measured.as_ref().map_or(0, |measured| measured.forward_passes);
     let gradient = measured.as_ref().and_then(|measured| measured.tensor.values());
     let given = Given { model, beside: &beside, kept: &kept, version: job.version, gradient };
+    let is_ahead = job.round != job.version && model.len() == len;
+    let merged = is_ahead.then(|| method.merge_whole(&given)).flatten();
+    let merged: Option<Vec<&[f32]>> = merged.as_ref().map(|kept| kept.iter().map(Vec::as_slice).collect());
+    let given = merged.as_deref().map_or(given, |kept| Given { model: &[], kept, ..given });
     let Steps { start, terms, lr_scale } = method.before(&given);
     let steps = Train {
         model: start.map_or_else(|| job.model.clone(), Params::new),

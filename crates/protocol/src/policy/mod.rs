@@ -125,6 +125,10 @@ pub trait Policy: Send {
     fn pushes_every(&self) -> Option<u64> {
         None
     }
+    /// Learns how many models its local server has adopted from the parent, at the start and whenever that changes.
+    fn count_parent_models(&mut self, models: u64) {
+        let _ = models;
+    }
     /// Its state as JSON.
     fn save(&self) -> String;
     /// Continues from the state of [`Policy::save`].
@@ -146,11 +150,12 @@ pub trait Policy: Send {
 /// What a policy may react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PolicyEvent {
-    /// The server has a model and no child has work.
+    /// The server has a model and no child has work. A local server has one when its parent has sent the first.
     Start,
     /// An update arrived and is pending.
     Update(UpdateId),
-    /// The fold that was asked for is committed: the view's version is the new one.
+    /// The fold that was asked for is committed: the view's version is the new one. At a local server whose clients wait
+    /// between rounds, it comes with the parent's answer.
     Folded,
     /// A child is there (again), without work.
     Joined(NodeId),
@@ -163,10 +168,9 @@ pub enum PolicyEvent {
 /// What a policy may know.
 #[derive(Clone, Copy, Debug)]
 pub struct ServerView<'a> {
-    /// Now. At a local server time stands still while children wait for the parent's model: policies measure how long
-    /// children take.
+    /// The time of the run.
     pub now: Time,
-    /// Version of its model: its commits, and at a local server also the models of its parent.
+    /// Version of its model: the number of its commits. A model from the parent is no new version.
     pub version: Version,
     /// Commits so far, over all its lives.
     pub commits: u64,
@@ -189,7 +193,7 @@ impl ServerView<'_> {
         Stream::new(self.seeds.interleaving, purpose, u64::from(self.me.0), counter)
     }
 
-    /// Commits between what an update was based on and now.
+    /// The commits that this server has made since it sent the model on which an update is based.
     #[must_use]
     pub fn staleness(&self, update: &UpdateMeta) -> u64 {
         self.version.0 - update.base.0

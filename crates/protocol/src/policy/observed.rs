@@ -46,13 +46,14 @@ pub struct Observed {
     copy: Option<Box<dyn Policy>>,
     events: u64,
     steps: Steps,
+    parent_models: u64,
 }
 
 impl Observed {
     /// `unused` are newly built like `policy`.
     #[must_use]
     pub fn new(policy: Box<dyn Policy>, unused: Vec<Box<dyn Policy>>, steps: Steps) -> Self {
-        Self { policy, unused, copy: None, events: 0, steps }
+        Self { policy, unused, copy: None, events: 0, steps, parent_models: 0 }
     }
 
     fn ask(
@@ -65,6 +66,7 @@ impl Observed {
             && let Some(mut copy) = self.unused.pop()
         {
             copy.load(&self.policy.save()).expect("`load` must accept the text of `save`");
+            copy.count_parent_models(self.parent_models);
             self.copy = Some(copy);
         }
         self.events += 1;
@@ -111,6 +113,12 @@ impl Policy for Observed {
 
     fn updates(&self, children: usize) -> usize {
         self.policy.updates(children)
+    }
+
+    fn count_parent_models(&mut self, models: u64) {
+        self.parent_models = models;
+        self.policy.count_parent_models(models);
+        self.copy.iter_mut().for_each(|copy| copy.count_parent_models(models));
     }
 
     fn save(&self) -> String {

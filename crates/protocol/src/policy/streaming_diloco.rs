@@ -106,6 +106,16 @@ impl LocalMethod for Streaming {
         true
     }
 
+    fn merge_whole(&self, given: &Given<'_>) -> Option<Vec<Vec<f32>>> {
+        let [own, known] = given.kept else { return None };
+        let news = self.fragment(given.version.saturating_sub(1), own.len());
+        let merged = given.model.iter().enumerate().map(|(i, x)| match news.contains(&i) {
+            true => self.alpha * own[i] + (1.0 - self.alpha) * x,
+            false => own[i] + (x - known[i]),
+        });
+        (news.len() < own.len()).then(|| vec![merged.collect(), given.model.to_vec()])
+    }
+
     fn before(&self, given: &Given<'_>) -> Steps {
         Steps { start: Some(self.view(given).0), ..Steps::default() }
     }

@@ -6,6 +6,7 @@ mod written;
 
 use super::Resolver;
 use super::names::some_of;
+use crate::plan::extension::PushStaleness;
 use crate::plan::{Push, TierPlan, UplinkPlan};
 use hcddl_domain::Choice;
 use hcddl_domain::error::UserError;
@@ -18,15 +19,18 @@ use written::{Written, name};
 pub(super) use keys::Keys;
 
 /// The distinct settings, and which of them each node has (0 for nodes that are not servers).
+#[derive(Default)]
 pub(super) struct Tiers {
     pub(super) plans: Vec<TierPlan>,
     pub(super) of_node: Vec<u16>,
+    /// For each of `plans`.
+    pub(super) push_staleness: Vec<PushStaleness>,
     /// The local optimiser that a policy brings along for its workers.
     pub(super) optimizer: Option<Choice>,
 }
 
 pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tiers, UserError> {
-    let mut tiers = Tiers { plans: Vec::new(), of_node: vec![0; topology.nodes.len()], optimizer: None };
+    let mut tiers = Tiers { of_node: vec![0; topology.nodes.len()], ..Tiers::default() };
     if topology.is_peer_graph() {
         cx.without_effect("tiers", "this topology has peers and no servers");
         return Ok(tiers);
@@ -73,6 +77,7 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
         }
         let index = *seen.entry((keys_of[i].clone(), shape)).or_insert_with(|| {
             tiers.plans.push(plan);
+            tiers.push_staleness.push(own.push_staleness);
             tiers.plans.len() as u16 - 1
         });
         tiers.of_node[i] = index;

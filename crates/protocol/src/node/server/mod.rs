@@ -6,6 +6,7 @@
 
 mod claims;
 mod inbox;
+mod parent;
 mod quorum;
 mod state;
 #[cfg(test)]
@@ -19,13 +20,14 @@ pub use quorum::{PAUSED_S, PAUSES, Quorum};
 pub use state::ServerState;
 
 use super::kinds::{CANCEL, GO_ON, SEND};
-use super::uplink::{self, Below, Uplink, UplinkConfig};
+use super::uplink::{self, Uplink, UplinkConfig};
 use super::work::{OptState, Outcome, UpdateKind};
 use super::{Cx, Effects, Event, Jobs, Node, NodeState};
 use crate::attack::Lie;
 use crate::policy::fold::{Counting, FoldRule};
 use crate::policy::optimizer::ServerOptimizer;
 use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Token, Version};
 use serde::{Deserialize, Serialize};
@@ -103,6 +105,9 @@ pub struct Server {
     /// At hand, so that a child's place can be guessed without waiting for memory.
     first_child: NodeId,
     quorum: Option<Box<(Quorum, String)>>,
+    behaviour: Behaviour,
+    /// Whether a round begins only when the children can have its model.
+    has_barrier: bool,
 }
 
 /// The policy's one timer.
@@ -141,14 +146,27 @@ impl Server {
             uplink: None,
             policy: String::new(),
             attendance: None,
+            parent_models: 0,
+            postponed: None,
+            is_encoding_outdated: false,
         });
         if !state.policy.is_empty() {
             policy.load(&state.policy).expect("a state that this policy saved");
         }
+        policy.count_parent_models(state.parent_models);
         let saved = state.uplink.take();
         let uplink = config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved));
         let first_child = config.children.first().copied().unwrap_or(NodeId(0));
-        Self { config, state, policy, uplink, first_child, quorum: None }
+        Self {
+            config,
+            state,
+            policy,
+            uplink,
+            first_child,
+            quorum: None,
+            behaviour: Behaviour::default(),
+            has_barrier: false,
+        }
     }
 
     /// A server that starts again from a durable state: its model and version survive, and what its policy has learned; its
@@ -166,6 +184,8 @@ impl Server {
         server.state.model = saved.model;
         server.state.version = saved.version;
         server.state.commits = saved.commits;
+        server.state.parent_models = saved.parent_models;
+        server.policy.count_parent_models(saved.parent_models);
         server.state.opt = saved.opt;
         server.state.beside = saved.beside;
         server.state.jobs = saved.jobs;
@@ -184,34 +204,11 @@ impl Server {
         self
     }
 
-    /// Tells the uplink something, if there is one, and does what it answers.
-    fn tell_uplink(&mut self, input: uplink::Input<'_>, out: &mut Effects) {
-        let Some(uplink) = &mut self.uplink else { return };
-        let state = &mut self.state;
-        let children = &state.children;
-        let below = Below {
-            model: &state.model,
-            is_untouched: state.version == Version(0),
-            is_folding: state.folding.is_some(),
-            clock: &|| children.slowest_clock(),
-            jobs: &mut state.jobs,
-        };
-        match uplink.on(input, below, out) {
-            uplink::Answer::Nothing => {}
-            uplink::Answer::Fail(reason) => self.finish(reason, out),
-            uplink::Answer::Adopt { model, waiting } => {
-                self.state.model = model;
-                // A version like any other, so that what children compute on the one before counts as stale; and no round, so
-                // that no part of the model misses its turn.
-                let turns =
-                    self.config.method.as_ref().map_or(1, |method| method.period(self.state.model.len()));
-                self.state.version = Version(self.state.version.0 + turns);
-                for (child, assignment) in waiting {
-                    self.grant(child, assignment, out);
-                }
-                self.tell_uplink(uplink::Input::Adopted, out);
-            }
-        }
+    /// Sets the behaviour of a stored run, and whether the policy has rounds that end with one commit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rules(self, behaviour: Behaviour, has_barrier: bool) -> Self {
+        Self { behaviour, has_barrier, ..self }
     }
 
     /// The part of the model that is exchanged in the round of a version.
@@ -257,6 +254,7 @@ impl Server {
         let is_mixing = |uplink: &Option<Uplink>| uplink.as_ref().is_some_and(Uplink::is_mixing);
         while self.state.folding.is_none()
             && !self.state.finished
+            && self.state.postponed.is_none()
             && !is_mixing(&self.uplink)
             && self.release(cx, out)
         {
@@ -264,7 +262,11 @@ impl Server {
             // A server that cannot keep up has heard of this child long ago.
             self.state.inbox.next_sender().into_iter().for_each(|next| self.prefetch_child(next));
             let event = match input {
-                Input::Update { from, head, tensor, beside } => self.admit(cx, from, &head, (tensor, beside)),
+                Input::Update { from, head, tensor, beside, arrived } => {
+                    let arrived = arrived.unwrap_or_else(|| self.state.time.at(cx.now));
+                    self.admit(arrived, from, &head, (tensor, beside))
+                }
+                Input::Event(PolicyEvent::Start) if self.postpones(PolicyEvent::Start) => return,
                 Input::Event(event) => event,
                 Input::Asked(child, version) => {
                     let known = &self.state.children[&child];
@@ -350,7 +352,7 @@ impl Server {
             },
             other => other,
         };
-        self.tell_uplink(uplink::Input::Done(job, outcome), out);
+        self.tell_uplink(cx, uplink::Input::Done(job, outcome), out);
         self.pump(cx, out);
     }
 
@@ -360,7 +362,7 @@ impl Server {
         self.note_presence(cx, child, alive, out);
         if !self.state.children.contains_key(&child) {
             if !alive {
-                self.tell_uplink(uplink::Input::Lost, out);
+                self.tell_uplink(cx, uplink::Input::Lost, out);
                 self.pump(cx, out);
             }
             return;
@@ -409,7 +411,7 @@ impl Node for Server {
             Event::Received { from, message } if self.state.children.contains_key(&from) => {
                 self.heard_child(cx, from, message, out);
             }
-            Event::Received { message, .. } => self.tell_uplink(uplink::Input::Heard(message), out),
+            Event::Received { message, .. } => self.heard_parent(cx, message, out),
             Event::Done { job, outcome } => self.done(cx, job, outcome, out),
             Event::Timer(quorum::PAUSE_TIMER) => self.stop_waiting(out),
             Event::Timer(REPEAT) => {
@@ -426,8 +428,9 @@ impl Node for Server {
             Event::Stop(reason) => self.finish(reason, out),
             Event::Reconnected(_) => {}
         }
-        let children_wait = self.uplink.as_ref().is_some_and(Uplink::children_wait);
-        self.state.time.follow(cx.now, children_wait, out);
+        if self.behaviour.has(Legacy::AdoptionsAreVersions) {
+            self.state.time.follow(cx.now, self.children_wait(), out);
+        }
     }
 
     fn prefetch(&self, from: NodeId) {

@@ -6,7 +6,7 @@ use crate::node::uplink::UplinkState;
 use crate::node::work::OptState;
 use crate::node::{Contribution, Jobs};
 use crate::policy::{Assignment, Children, PolicyEvent, UpdateMeta};
-use hcddl_domain::{ByNode, ByUpdate, Data, Era, Head, JobId, NodeId, Params, Version};
+use hcddl_domain::{ByNode, ByUpdate, Data, Era, Head, JobId, NodeId, Params, Time, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use thin_vec::ThinVec;
@@ -16,7 +16,7 @@ use thin_vec::ThinVec;
 pub struct ServerState {
     pub(super) model: Params,
     pub(super) version: Version,
-    /// Its own commits; a version is also a model that it has adopted.
+    /// Differs from the version only under `Legacy::AdoptionsAreVersions`.
     pub(super) commits: u64,
     pub(super) opt: OptState,
     /// What the children's algorithm has it keep beside the model.
@@ -43,6 +43,15 @@ pub struct ServerState {
     pub(super) policy: String,
     #[serde(default)]
     pub(super) attendance: Option<Box<super::quorum::Attendance>>,
+    /// Models that it has adopted.
+    #[serde(default)]
+    pub(super) parent_models: u64,
+    /// The event that the policy hears when the parent's model is there. Nothing else reaches the policy before it.
+    #[serde(default)]
+    pub(super) postponed: Option<PolicyEvent>,
+    /// The running encoding is of a model that the parent's has replaced.
+    #[serde(default)]
+    pub(super) is_encoding_outdated: bool,
 }
 
 impl ServerState {
@@ -103,6 +112,9 @@ pub(super) enum Input {
         head: Head,
         tensor: Params,
         beside: ThinVec<Params>,
+        /// `None` for the moment at which the policy hears of it.
+        #[serde(default)]
+        arrived: Option<Time>,
     },
     Event(PolicyEvent),
     /// A child asks what to do next on this version.

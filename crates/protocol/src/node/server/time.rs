@@ -1,6 +1,5 @@
-//! The time that a policy sees. It stands still while the children wait for the parent's model, so that a deadline, and
-//! what a policy measures of its children, is about their work and not about the way to the parent. Who is
-//! still at work while others wait counts as faster than it is.
+//! The time that a policy sees, and its timer. It is the run's time. Only under `Legacy::AdoptionsAreVersions` does it stand still
+//! while the children wait for the parent's model.
 
 use super::POLICY_TIMER;
 use crate::node::{Effect, Effects};

@@ -11,7 +11,10 @@ use crate::node::work::{Fold, FoldInput, Folded, Work};
 use crate::node::{Commit, Contribution, Cx, Effect, Effects, Reason};
 use crate::policy::fold::{Demands, Liars, Sender, Served};
 use crate::policy::{Assignment, PolicyEvent, UpdateMeta, Why};
-use hcddl_domain::{Data, Era, Head, Message, NodeId, Params, Progress, Strange, Task, UpdateId, Version};
+use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::{
+    Data, Era, Head, Message, NodeId, Params, Progress, Strange, Task, Time, UpdateId, Version,
+};
 use std::ops::Range;
 use std::sync::Arc;
 use thin_vec::{ThinVec, thin_vec};
@@ -89,14 +92,15 @@ impl Server {
             head.base = self.state.version;
         }
         head.samples = head.samples.min(SAMPLES_MAX);
-        self.state.inbox.push_back(Input::Update { from, head, tensor, beside });
+        let arrived = (!self.behaviour.has(Legacy::AdoptionsAreVersions)).then_some(cx.now);
+        self.state.inbox.push_back(Input::Update { from, head, tensor, beside, arrived });
         self.pump(cx, out);
     }
 
     /// Files an update; the policy is asked next.
     pub(super) fn admit(
         &mut self,
-        cx: &Cx,
+        arrived: Time,
         from: NodeId,
         head: &Head,
         (tensor, beside): (Params, ThinVec<Params>),
@@ -115,7 +119,7 @@ impl Server {
         let id = UpdateId(state.next_update);
         let base = head.base.min(state.version);
         let Head { steps, samples, loss, .. } = *head;
-        let meta = UpdateMeta { from, base, current, steps, samples, loss, arrived: state.time.at(cx.now) };
+        let meta = UpdateMeta { from, base, current, steps, samples, loss, arrived };
         state.pending.push(id, meta);
         // Most roots need neither, and among many children each look at a grant misses the cache.
         let is_needed = self.uplink.is_some() || self.config.rule.needs_snapshots();
@@ -247,6 +251,7 @@ impl Server {
         }
         let aggregate = folded.aggregate;
         self.tell_uplink(
+            cx,
             uplink::Input::Committed { contributions: &contributions, steps, origin, aggregate },
             out,
         );
@@ -260,9 +265,11 @@ impl Server {
             self.finish(Reason::Rounds, out);
             return;
         }
-        let verdict = self.ask(cx, PolicyEvent::Folded);
-        self.obey(cx, verdict, out);
-        self.tell_uplink(uplink::Input::Settled, out);
+        if !(self.has_barrier && self.postpones(PolicyEvent::Folded)) {
+            let verdict = self.ask(cx, PolicyEvent::Folded);
+            self.obey(cx, verdict, out);
+        }
+        self.tell_uplink(cx, uplink::Input::Settled, out);
         self.pump(cx, out);
     }
 
@@ -355,7 +362,9 @@ impl Server {
     }
 
     pub(super) fn encoded(&mut self, data: Data, version: Version, out: &mut Effects) {
-        self.state.encoded = Some((version, data));
+        if !std::mem::take(&mut self.state.is_encoding_outdated) {
+            self.state.encoded = Some((version, data));
+        }
         for (child, assignment) in std::mem::take(&mut self.state.asked) {
             self.deliver(child, assignment, out);
         }

@@ -77,7 +77,7 @@ impl Uplink {
         let commits = &state.commits;
         let head = Head {
             version: state.parent_version,
-            base: commits.origin.unwrap_or(state.parent_version),
+            base: commits.origin.filter(|_| self.is_based_on_oldest_work).unwrap_or(state.parent_version),
             root: state.root_version,
             samples: commits.pushed_samples(),
             // Not 0, which would make it void, where all jobs were skipped.

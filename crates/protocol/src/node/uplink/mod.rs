@@ -36,6 +36,8 @@ pub(super) struct Uplink {
     forwards: bool,
     /// Whether the sample counts of updates are sizes of datasets, which do not add up over commits.
     pub reported_sizes: bool,
+    /// Whether a push is based on the oldest work in it, instead of the model that was adopted last.
+    pub is_based_on_oldest_work: bool,
     state: UplinkState,
 }
 
@@ -83,7 +85,7 @@ pub(super) enum Input<'a> {
 pub(super) enum Answer {
     /// Nothing.
     Nothing,
-    /// Take this model as a new version, let these children have it, and say so ([`Input::Adopted`]).
+    /// Take this model, let these children have it, and say so ([`Input::Adopted`]).
     ///
     /// The uplink does not go on by itself: a push that follows is about the adopted model, and the children come first.
     Adopt {
@@ -104,6 +106,7 @@ impl Uplink {
             config,
             forwards,
             reported_sizes: false,
+            is_based_on_oldest_work: false,
             state: state.unwrap_or_else(|| UplinkState::new(init)),
         }
     }

@@ -5,7 +5,7 @@ use crate::plan::NodePlan;
 use std::collections::BTreeMap;
 
 /// The settings that a more specific section overrides one by one.
-const SETTINGS: [&str; 17] = [
+const SETTINGS: [&str; 18] = [
     "policy",
     "select",
     "fold",
@@ -21,6 +21,7 @@ const SETTINGS: [&str; 17] = [
     "uplink.wait",
     "uplink.window",
     "uplink.adopt",
+    "uplink.staleness",
     "compression.up",
     "compression.down",
 ];
@@ -38,8 +39,12 @@ impl Keys {
         for section in sections {
             // Values decide and not places, because `null` unsets a key.
             let values = serde_json::to_value(cx.file.tiers.get(section)).unwrap_or_default();
+            let both = [&values, &cx.source.added_keys["tiers"][section]];
             for setting in SETTINGS {
-                if !setting.split('.').fold(&values, |value, key| &value[key]).is_null() {
+                if both
+                    .iter()
+                    .any(|values| !setting.split('.').fold(*values, |value, key| &value[key]).is_null())
+                {
                     written.entry(setting).or_default().push(format!("tiers.{section}.{setting}"));
                 }
             }

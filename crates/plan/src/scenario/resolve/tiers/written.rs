@@ -1,6 +1,7 @@
 //! What is written for a server, before what follows from it is decided.
 
 use super::{Below, Keys, Resolver};
+use crate::plan::extension::PushStaleness;
 use crate::plan::{Push, Secure, Traffic};
 use crate::registry::Declared;
 use crate::scenario::file::TierFile;
@@ -39,6 +40,7 @@ pub(super) struct Written {
     pub(super) wait: Option<bool>,
     pub(super) window: Option<u64>,
     pub(super) adopt: Option<(u16, String)>,
+    pub(super) push_staleness: PushStaleness,
     pub(super) compress_up: Option<u16>,
     pub(super) compress_down: Option<u16>,
     /// Whether any setting of an uplink is written, and its path.
@@ -118,7 +120,14 @@ impl Written {
         let update = find(file, keys, "", |t| t.update.as_ref()).map(|found| *found.0);
         let up = find(file, keys, "compression.up", |t| t.compression.up.as_ref());
         let down = find(file, keys, "compression.down", |t| t.compression.down.as_ref());
+        let added = cx.source.added().tiers;
+        let push_staleness = match keys.iter().find_map(|key| added.get(key)?.uplink.staleness) {
+            Some(written) => written,
+            None if cx.source.behaviour.has(Legacy::StalenessOfOldestWork) => PushStaleness::OldestWork,
+            None => PushStaleness::LastDownload,
+        };
         Ok(Self {
+            push_staleness,
             // What its children send is not known yet: see `compatibility`.
             compress_up: cx.codec(up, false)?,
             compress_down: cx.codec(down, true)?,

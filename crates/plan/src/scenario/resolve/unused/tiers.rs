@@ -26,6 +26,9 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan, servers: &[Server<'_>]) {
         let clients = server.clients.workers + server.clients.local_servers;
         server.composition.policy.updates(clients) >= clients
     });
+    warn_if_all("uplink.staleness", "all work in a push begins with the last download", &|server| {
+        server.composition.claims.everybody && server.tier.uplink.is_some_and(|uplink| uplink.wait)
+    });
     warn_if_all(
         "uplink.window",
         "each round waits for the parent's answer unless `wait` is false",

@@ -43,24 +43,24 @@ fn assign(version: u64, losses: u32, value: f32) -> Message {
 fn a_local_server_that_forwards() {
     let mut talk = local(r#""sync""#, false, PLAN);
     talk.start().hears("root", assign(3, 0, 5.0));
-    talk.hears("a", update(1, 1, &[2.0]))
-        .hears("b", update(1, 1, &[4.0]))
+    talk.hears("a", update(0, 1, &[2.0]))
+        .hears("b", update(0, 1, &[4.0]))
         .ends(1)
         .hears("root", assign(4, 0, 6.0));
     assert_snapshot!(talk.text(), @r"
     > start
     > root: ASSIGN v3 root v3 model [5.0]
-    < a: ASSIGN v1 root v3 model [5.0]
-    < b: ASSIGN v1 root v3 model [5.0]
-    > a: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [2.0]
-    > b: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [4.0]
+    < a: ASSIGN v0 root v3 model [5.0]
+    < b: ASSIGN v0 root v3 model [5.0]
+    > a: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [2.0]
+    > b: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [4.0]
     < j1 weighted of 1 x [2.0], 1 x [4.0]
     > j1 folded to [5.0], aggregate [3.0]
     < root: UPDATE v3 base v3 root v3 clock 1 samples 20 steps 2 loss 0.5 gradient [3.0]
-    < commit v2 [5.0] of a v1 x 0.5, b v1 x 0.5
+    < commit v1 [5.0] of a v0 x 0.5, b v0 x 0.5
     > root: ASSIGN v4 root v4 model [6.0]
-    < a: ASSIGN v3 root v4 model [6.0]
-    < b: ASSIGN v3 root v4 model [6.0]
+    < a: ASSIGN v1 root v4 model [6.0]
+    < b: ASSIGN v1 root v4 model [6.0]
     ");
 }
 
@@ -69,42 +69,42 @@ fn a_local_server_that_forwards() {
 fn a_local_server_that_goes_on() {
     let plan = UplinkPlan { push: Push::Every(2), send: UpdateKind::Delta, wait: false, ..PLAN };
     let mut talk = local(r#""async""#, true, plan);
-    talk.start().hears("root", assign(1, 0, 5.0)).hears("a", update(1, 1, &[1.0])).ends(1);
-    talk.hears("b", update(1, 1, &[1.0])).ends(2).hears("a", update(2, 2, &[1.0])).ends(3).ends(4);
+    talk.start().hears("root", assign(1, 0, 5.0)).hears("a", update(0, 1, &[1.0])).ends(1);
+    talk.hears("b", update(0, 1, &[1.0])).ends(2).hears("a", update(1, 2, &[1.0])).ends(3).ends(4);
     talk.note("the parent's model comes during a fold, and is mixed in after it before the next one");
-    talk.hears("b", update(3, 2, &[1.0])).hears("root", assign(2, 0, 9.0)).hears("a", update(4, 3, &[1.0]));
+    talk.hears("b", update(2, 2, &[1.0])).hears("root", assign(2, 0, 9.0)).hears("a", update(3, 3, &[1.0]));
     talk.ends(5).ends(6);
     assert_snapshot!(talk.text(), @r"
     > start
     > root: ASSIGN v1 root v1 model [5.0]
-    < a: ASSIGN v1 root v1 model [5.0]
-    < b: ASSIGN v1 root v1 model [5.0]
-    > a: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
+    < a: ASSIGN v0 root v1 model [5.0]
+    < b: ASSIGN v0 root v1 model [5.0]
+    > a: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j1 sum of 1 x [1.0] onto [5.0] by sgd
     > j1 folded to [4.0]
-    < commit v2 [4.0] of a v1 x 1
-    < a: ASSIGN v2 root v1 model [4.0]
-    > b: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
+    < commit v1 [4.0] of a v0 x 1
+    < a: ASSIGN v1 root v1 model [4.0]
+    > b: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j2 sum of 1 x [1.0] onto [4.0] by sgd
     > j2 folded to [3.0]
     < j3 sum of 1 x [3.0], -1 x [5.0]
-    < commit v3 [3.0] of b v1 x 1
-    < b: ASSIGN v3 root v1 model [3.0]
-    > a: UPDATE v2 base v2 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
+    < commit v2 [3.0] of b v0 x 1
+    < b: ASSIGN v2 root v1 model [3.0]
+    > a: UPDATE v1 base v1 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j4 sum of 1 x [1.0] onto [3.0] by sgd
     > j3 folded to [3.0], aggregate [-2.0]
     < root: UPDATE v1 base v1 root v1 clock 1 samples 20 steps 2 loss 0.5 delta [-2.0]
     > j4 folded to [2.0]
-    < commit v4 [2.0] of a v2 x 1
-    < a: ASSIGN v4 root v1 model [2.0]
+    < commit v3 [2.0] of a v1 x 1
+    < a: ASSIGN v3 root v1 model [2.0]
     -- the parent's model comes during a fold, and is mixed in after it before the next one
-    > b: UPDATE v3 base v3 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
+    > b: UPDATE v2 base v2 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j5 sum of 1 x [1.0] onto [2.0] by sgd
     > root: ASSIGN v2 root v2 model [9.0]
-    > a: UPDATE v4 base v4 clock 3 samples 10 steps 1 loss 0.5 gradient [1.0]
+    > a: UPDATE v3 base v3 clock 3 samples 10 steps 1 loss 0.5 gradient [1.0]
     > j5 folded to [1.0]
-    < commit v5 [1.0] of b v3 x 1
-    < b: ASSIGN v5 root v1 model [1.0]
+    < commit v4 [1.0] of b v2 x 1
+    < b: ASSIGN v4 root v1 model [1.0]
     < j6 sum of 1 x [9.0], 1 x [1.0], -1 x [3.0]
     > j6 folded to [1.0], aggregate [7.0]
     < j7 sum of 1 x [1.0] onto [7.0] by sgd
@@ -116,43 +116,43 @@ fn a_local_server_that_goes_on() {
 fn a_local_server_whose_parent_is_lost_and_back() {
     let plan = UplinkPlan { send: UpdateKind::Delta, ..PLAN };
     let mut talk = local(r#""async""#, true, plan);
-    talk.start().hears("root", assign(1, 0, 5.0)).hears("a", update(1, 1, &[1.0])).ends(1).loses("root");
-    talk.hears("b", update(1, 1, &[1.0]))
+    talk.start().hears("root", assign(1, 0, 5.0)).hears("a", update(0, 1, &[1.0])).ends(1).loses("root");
+    talk.hears("b", update(0, 1, &[1.0]))
         .ends(2)
         .ends(3)
         .meets("root")
         .hears("root", assign(2, 1, 9.0))
         .ends(4);
-    talk.hears("a", update(4, 2, &[1.0])).ends(5).ends(6);
+    talk.hears("a", update(2, 2, &[1.0])).ends(5).ends(6);
     assert_snapshot!(talk.text(), @r"
     > start
     > root: ASSIGN v1 root v1 model [5.0]
-    < a: ASSIGN v1 root v1 model [5.0]
-    < b: ASSIGN v1 root v1 model [5.0]
-    > a: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
+    < a: ASSIGN v0 root v1 model [5.0]
+    < b: ASSIGN v0 root v1 model [5.0]
+    > a: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j1 sum of 1 x [1.0] onto [5.0] by sgd
     > j1 folded to [4.0]
     < j2 sum of 1 x [4.0], -1 x [5.0]
-    < commit v2 [4.0] of a v1 x 1
+    < commit v1 [4.0] of a v0 x 1
     > root is lost
-    > b: UPDATE v1 base v1 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
+    > b: UPDATE v0 clock 1 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j3 sum of 1 x [1.0] onto [4.0] by sgd
     > j2 folded to [4.0], aggregate [-1.0]
     > j3 folded to [3.0]
-    < commit v3 [3.0] of b v1 x 1
+    < commit v2 [3.0] of b v0 x 1
     > root is there
     > root: ASSIGN v2 root v2 era 0.1 model [9.0]
     < j4 sum of 1 x [9.0], 1 x [3.0], -1 x [4.0]
     > j4 folded to [3.0], aggregate [8.0]
-    < a: ASSIGN v4 root v2 model [8.0]
-    < b: ASSIGN v4 root v2 model [8.0]
-    > a: UPDATE v4 base v4 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
+    < a: ASSIGN v2 root v2 model [8.0]
+    < b: ASSIGN v2 root v2 model [8.0]
+    > a: UPDATE v2 base v2 clock 2 samples 10 steps 1 loss 0.5 gradient [1.0]
     < j5 sum of 1 x [1.0] onto [8.0] by sgd
     > j5 folded to [7.0]
     < j6 sum of 1 x [7.0], -1 x [9.0]
-    < commit v5 [7.0] of a v4 x 1
+    < commit v3 [7.0] of a v2 x 1
     > j6 folded to [7.0], aggregate [-2.0]
-    < root: UPDATE v2 base v1 root v2 clock 1 era 0.1 samples 20 steps 2 loss 0.5 delta [-2.0]
+    < root: UPDATE v2 base v2 root v2 clock 1 era 0.1 samples 20 steps 2 loss 0.5 delta [-2.0]
     ");
 }
 
@@ -165,9 +165,9 @@ fn who_is_lost_behind_the_gate_gets_no_model() {
     > start
     > a is lost
     > root: ASSIGN v1 root v1 model [5.0]
-    < b: ASSIGN v1 root v1 model [5.0]
+    < b: ASSIGN v0 root v1 model [5.0]
     > a is there
-    < a: ASSIGN v1 root v1 era 0.1 model [5.0]
+    < a: ASSIGN v0 root v1 era 0.1 model [5.0]
     ");
 }
 

@@ -51,7 +51,7 @@ fn a_full_window_merges_and_what_is_not_pushed_is_carried_over() {
     > commit [24.0]
     < j3 sum of 1 x [24.0], -1 x [20.0]
     > j3 folded to [24.0], aggregate [4.0]
-    < root: UPDATE v2 base v1 root v2 clock 7 samples 60 steps 3 loss 0.5 delta [4.0]
+    < root: UPDATE v2 base v2 root v2 clock 7 samples 60 steps 3 loss 0.5 delta [4.0]
     ");
 }
 
@@ -112,7 +112,7 @@ fn on_request() {
     = adopt [22.0]
     < j3 sum of 1 x [22.0], -1 x [20.0]
     > j3 folded to [22.0], aggregate [2.0]
-    < root: UPDATE v2 base v1 root v2 clock 7 samples 40 steps 2 loss 0.5 delta [2.0]
+    < root: UPDATE v2 base v2 root v2 clock 7 samples 40 steps 2 loss 0.5 delta [2.0]
     ");
 }
 
@@ -147,7 +147,7 @@ fn aggregates_are_forwarded_and_merged_while_they_wait() {
     > j1 folded to [0.0], aggregate [4.5]
     < j2 mean of 1.7777778 x [4.5], 0.22222222 x [9.0]
     > j2 folded to [1.0], aggregate [5.0]
-    < root: UPDATE v2 base v1 root v2 clock 7 samples 180 steps 9 loss 0.5 gradient [5.0]
+    < root: UPDATE v2 base v2 root v2 clock 7 samples 180 steps 9 loss 0.5 gradient [5.0]
     ");
 }
 
@@ -216,6 +216,6 @@ fn the_parent_is_lost_and_back() {
     > commit [22.0]
     < j3 sum of 1 x [22.0], -1 x [20.0]
     > j3 folded to [22.0], aggregate [2.0]
-    < root: UPDATE v5 base v1 root v5 clock 7 era 0.1 samples 40 steps 2 loss 0.5 delta [2.0]
+    < root: UPDATE v5 base v5 root v5 clock 7 era 0.1 samples 40 steps 2 loss 0.5 delta [2.0]
     ");
 }
