@@ -34,8 +34,8 @@ class LawBroken(HcddlError):
 def check(policy: Any, *, workers: int = 4, schedules: int = 200, seed: int = 1) -> None:
     """Runs the search of `hcddl.test.Sim.explore` on a policy, and prints to stderr what it covered.
 
-    The policy is a root and a local server, while clients crash, join late and leave, and servers restart. It must not
-    hang, lose an update, forget a client, or decide differently after a checkpoint.
+    The policy is a root and a local server, while jobs fail, clients crash, join late and leave, and servers restart. It must
+    not hang, lose an update, forget a client, or decide differently after a checkpoint.
 
     Args:
         policy: A class that derives from `hcddl.Policy`, or a name as in a scenario.

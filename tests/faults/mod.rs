@@ -1,5 +1,7 @@
 //! Whatever goes wrong, a run ends, and for the reason it should. Every policy of the table meets every fault.
 
+mod dropout;
+
 use crate::common::{ENDLESS, Log, composition, direct, quadratic};
 use hcddl::domain::work::UpdateKind;
 use hcddl::node::Reason;

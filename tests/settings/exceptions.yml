@@ -27,7 +27,7 @@
   when: ['network.*.shared=* | network.links=*50kbps* | network.*.loss=0.3']
   reason: Another link on the path, or packet loss, limits the throughput.
 - key: network.wan.bandwidth | network.wan.up | network.wan.down
-  when: ['network.lan.*=1Mbps']
+  when: ['network.lan.*=1Mbps | network.lan.bandwidth=2Mbps']
   reason: The server's NIC is no faster than its access link.
 - key: network.lan.bandwidth
   when: ['network.lan.up=1Mbps', 'peers.algorithm=*gossip*']

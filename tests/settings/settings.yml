@@ -245,6 +245,7 @@ groups:
     devices.slowdown.NODE: ['1.5', '2']
     hosts.NODE: ['{nodes: [NODE, OTHER], device: <pi-4b|pi-5>}']
     faults.detection: [100us, 200us]
+    faults.dropout: ['0.3', '0.6']
     faults.events: ['[{at: <1ms|9ms>, crash: NODE}]', '[{at: 0s, slow_down: {node: NODE, factor: <2|3>}}]']
     faults.messages: ['[{loss: <0.05|0.2>}]', '[{duplicate: <0.1|0.5>, delay: <1ms|2ms>}]']
     injections: ['[{where: all, add: <"uniform(1ms, 3ms)"|"uniform(2ms, 5ms)">, correlation: <0|0.5>}]', '[{where: NODE, slow_down: <2|3>}]']

@@ -82,6 +82,8 @@ pub enum Legacy {
     AdoptionsAreVersions,
     /// A push is as stale as the oldest work in it by default.
     StalenessOfOldestWork,
+    /// A server waits for ever for an update that the network has lost.
+    UnnoticedLosses,
 }
 
 impl Legacy {
@@ -113,7 +115,9 @@ impl Legacy {
             | Self::FrozenLogModels
             | Self::RareEmbeddings
             | Self::StudiesCountCommits => Revision::FOURTH,
-            Self::AdoptionsAreVersions | Self::StalenessOfOldestWork => Revision::FIFTH,
+            Self::AdoptionsAreVersions | Self::StalenessOfOldestWork | Self::UnnoticedLosses => {
+                Revision::FIFTH
+            }
         }
     }
 }

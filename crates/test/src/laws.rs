@@ -23,35 +23,52 @@ enum Role {
 struct Situation {
     name: &'static str,
     role: Role,
+    /// The probability that a job fails.
+    dropout: f64,
     /// The time as a share of an undisturbed run, the fault, and its node. `*` is every worker.
     faults: &'static [(f64, &'static str, &'static str)],
 }
 
 /// The simplest first, so that a failure needs no more than it shows.
-const SITUATIONS: [Situation; 9] = [
-    Situation { name: "as a root", role: Role::Root, faults: &[] },
+const SITUATIONS: [Situation; 10] = [
+    Situation { name: "as a root", role: Role::Root, dropout: 0.0, faults: &[] },
     Situation {
         name: "with a crash and a return",
         role: Role::Root,
+        dropout: 0.0,
         faults: &[(0.1, "crash", "worker1"), (0.3, "restart", "worker1")],
     },
-    Situation { name: "with a late join", role: Role::Root, faults: &[(0.2, "join", "worker2")] },
-    Situation { name: "with a client lost for good", role: Role::Root, faults: &[(0.2, "crash", "worker2")] },
+    Situation {
+        name: "with a late join",
+        role: Role::Root,
+        dropout: 0.0,
+        faults: &[(0.2, "join", "worker2")],
+    },
+    Situation {
+        name: "with a client lost for good",
+        role: Role::Root,
+        dropout: 0.0,
+        faults: &[(0.2, "crash", "worker2")],
+    },
     Situation {
         name: "with all clients away",
         role: Role::Root,
+        dropout: 0.0,
         faults: &[(0.1, "crash", "*"), (0.4, "restart", "*")],
     },
     Situation {
         name: "with a restart of the server",
         role: Role::Root,
+        dropout: 0.0,
         faults: &[(0.2, "crash", "global"), (0.4, "restart", "global")],
     },
-    Situation { name: "above local servers", role: Role::AboveServers, faults: &[] },
-    Situation { name: "below a synchronous root", role: Role::Local("sync"), faults: &[] },
+    Situation { name: "with dropout", role: Role::Root, dropout: 0.2, faults: &[] },
+    Situation { name: "above local servers", role: Role::AboveServers, dropout: 0.0, faults: &[] },
+    Situation { name: "below a synchronous root", role: Role::Local("sync"), dropout: 0.0, faults: &[] },
     Situation {
         name: "below an asynchronous root, with faults",
         role: Role::Local("async"),
+        dropout: 0.0,
         faults: &[
             (0.05, "crash", "worker1"),
             (0.1, "join", "worker2"),
@@ -249,6 +266,7 @@ impl Laws {
             nodes.into_iter().map(move |node| format!("{{at: {at}, {fault}: {node}}}"))
         });
         let faults = match Vec::from_iter(events).join(", ") {
+            _ if situation.dropout > 0.0 => format!(", faults: {{dropout: {}}}", situation.dropout),
             events if events.is_empty() => events,
             events => format!(", faults: {{detection: {}, events: [{events}]}}", Duration(job.scale(0.5))),
         };

@@ -100,6 +100,7 @@ features:
         excludes: [peers, sharded]
         sets: [*paced, 'faults={detection: 5ms, events: <[{at: 15ms, crash: OTHER}, {at: 40ms, restart: OTHER}]|[{at: 15ms, crash: global}, {at: 40ms, restart: global}]>}']
       outage: {sets: [*paced, 'faults={detection: <5ms|1s>, events: [{at: 12ms, link_down: [NODE, OTHER]}, {at: 50ms, link_up: [NODE, OTHER]}]}']}
+      dropout: {excludes: [peers, sharded], sets: ['faults.dropout=<0.2|{NODE: 0.5}>']}
       lossy messages: {sets: ['faults.messages=[{loss: 0.1, duplicate: <0|0.2>}]']}
   - chance: 0.4
     of:

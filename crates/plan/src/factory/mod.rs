@@ -25,7 +25,7 @@ use hcddl_protocol::node::secure::Secret;
 use hcddl_protocol::node::server::{Server, ServerConfig};
 use hcddl_protocol::node::uplink::UplinkConfig;
 use hcddl_protocol::node::work::UpdateKind;
-use hcddl_protocol::node::worker::{Worker, WorkerConfig};
+use hcddl_protocol::node::worker::{Dropout, Worker, WorkerConfig};
 use hcddl_protocol::node::{Node, NodeState};
 use hcddl_protocol::peer::PeerSetup;
 use hcddl_protocol::policy::Policy;
@@ -397,9 +397,12 @@ impl<'a> Factory<'a> {
             Begin::Restart(Some(NodeState::Worker(state))) => Worker::restarted(config, *state),
             _ => Worker::new(config, None),
         };
-        Ok(Box::new(
-            worker.with_reported_size(self.workers_report_sizes().then(|| self.learner.shard_len(id) as u32)),
-        ))
+        let probability = self.plan.extension().dropout.get(id.index()).copied();
+        let seed = self.plan.seeds.interleaving;
+        let worker = worker
+            .with_dropout(probability.map(|probability| Dropout { probability, seed, worker: id }))
+            .with_reported_size(self.workers_report_sizes().then(|| self.learner.shard_len(id) as u32));
+        Ok(Box::new(worker))
     }
 
     fn peer(

@@ -52,6 +52,8 @@ pub struct Extension {
     pub policy_steps: Option<hcddl_protocol::policy::observed::Steps>,
     /// `uplink.staleness` of each tier.
     pub push_staleness: Vec<PushStaleness>,
+    /// The probability that a job fails, for each node; empty if none does.
+    pub dropout: Vec<f64>,
 }
 
 /// The model of the parent from which a push's staleness counts.

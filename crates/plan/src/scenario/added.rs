@@ -19,9 +19,26 @@ pub(super) struct AddedKeys {
     pub deploy: DeployFile,
     pub seeds: SeedsFile,
     pub tiers: BTreeMap<String, TierFile>,
+    pub faults: FaultsFile,
     /// A Python file, relative to the scenario, that registers your policies and other components. It is imported when a
     /// command is given the scenario, but never from a run's directory.
     pub python: Option<std::path::PathBuf>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct FaultsFile {
+    /// The probability that a worker's job fails, also in a deployment. The job takes its time, and the server then learns that no
+    /// update is coming. A map sets it for some workers, as in `{worker1: 0.5}`. Its keys are workers, servers for the workers below them,
+    /// or `random(n)`. Default: 0.
+    pub dropout: Option<DropoutFile>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a probability such as `0.2`, or a map such as `{worker1: 0.2}`")]
+pub(super) enum DropoutFile {
+    All(f64),
+    Some(BTreeMap<String, f64>),
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -18,5 +18,8 @@ pub const ASK: Kind = Kind::new("ask");
 pub const GO_ON: Kind = Kind::new("go_on");
 /// Server to child that asked: send it.
 pub const SEND: Kind = Kind::new("send");
+/// Child to server: the update of this assignment is not coming, and the child is free.
+#[doc(hidden)]
+pub const FAILED: Kind = Kind::new("failed");
 /// Receiver to sender: numbered messages up to here have arrived.
 pub const ACK: Kind = Kind::new("ack");

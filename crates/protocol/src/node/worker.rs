@@ -1,10 +1,10 @@
 //! The worker: trains on its shard whenever its server assigns a model, and sends what it was asked for.
 
-use super::kinds::{ASK, ASSIGN, CANCEL, GO_ON, PULL, READY, SEND, UPDATE};
+use super::kinds::{ASK, ASSIGN, CANCEL, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
 use super::work::UpdateKind;
 use super::{Cx, Effect, Effects, Event, Jobs, Node, NodeState, OptState, Outcome, Train, Trained, Work};
 use hcddl_domain::work::{Around, Extra};
-use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Task, Version};
+use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Stream, Task, Version};
 use serde::{Deserialize, Serialize};
 
 /// What a worker is told once.
@@ -75,6 +75,23 @@ pub struct Worker {
     config: WorkerConfig,
     state: WorkerState,
     reported_size: Option<u32>,
+    dropout: Option<Dropout>,
+}
+
+/// How often a worker's jobs fail.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Dropout {
+    pub probability: f64,
+    pub seed: u64,
+    pub worker: NodeId,
+}
+
+impl Dropout {
+    /// The job is named by its first batch, so that methods which train alike meet the same failures.
+    fn strikes(self, batch: u64) -> bool {
+        Stream::new(self.seed, "dropout", u64::from(self.worker.0), batch).uniform() < self.probability
+    }
 }
 
 impl Worker {
@@ -92,7 +109,7 @@ impl Worker {
             queued: None,
             jobs: Jobs::default(),
         });
-        Self { config, state, reported_size: None }
+        Self { config, state, reported_size: None, dropout: None }
     }
 
     /// Lets its updates report the size of its dataset, instead of the samples behind each.
@@ -100,6 +117,12 @@ impl Worker {
     #[must_use]
     pub fn with_reported_size(self, reported_size: Option<u32>) -> Self {
         Self { reported_size, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_dropout(self, dropout: Option<Dropout>) -> Self {
+        Self { dropout, ..self }
     }
 
     /// A worker that starts again from a durable state: what it has learned to remember survives, what it was doing does
@@ -190,6 +213,10 @@ impl Worker {
     }
 
     fn trained(&mut self, trained: Trained, assignment: Head, out: &mut Effects) {
+        // A worker that asks whether to go on has one chance to fail, as every other has.
+        if self.state.so_far.is_none() && self.dropout.is_some_and(|it| it.strikes(self.state.cursor)) {
+            return self.fail(trained.steps, assignment, out);
+        }
         self.remember(&trained);
         let before = self.state.so_far.take();
         if !self.config.asks || trained.skipped.is_some() {
@@ -201,6 +228,16 @@ impl Worker {
         self.state.so_far = Some(so_far);
         self.state.phase = Phase::Asking(assignment);
         out.send(self.config.parent, Message::control(ASK, head));
+    }
+
+    /// A job has taken its time and its batches, and leaves nothing else.
+    fn fail(&mut self, steps: u64, assignment: Head, out: &mut Effects) {
+        self.state.cursor += steps.max(1);
+        let Head { version, detail, .. } = assignment;
+        // A worker that streams has queued the model of this very round.
+        self.state.queued.take_if(|queued| self.config.streams && queued.head.version == version);
+        out.send(self.config.parent, Message::control(FAILED, Head { version, detail, ..Head::default() }));
+        self.rest(out);
     }
 
     /// The server has answered.

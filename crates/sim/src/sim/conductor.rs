@@ -15,6 +15,7 @@ use hcddl_learn::group::Groups;
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::outcome::{Observer, Progress, SimOptions};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::kinds::FAILED;
 use hcddl_protocol::node::work::Outcome;
 use hcddl_protocol::node::{Event, NodeState, Reason};
 use hcddl_runtime::run::RunError;
@@ -265,6 +266,10 @@ impl<R: Runner> Conductor<'_, R> {
                 Rest::Nothing
             }
             Pending::Deliver { from, to, number, message } => self.deliver(from, to, number, message),
+            Pending::Missed { server, child, head } => {
+                let event = Event::Received { from: child, message: Message::control(FAILED, head) };
+                self.hand(server, event, [u64::from(child.0), head.version.0])
+            }
             Pending::JobDone { node, job, key } => self.job_done(node, job, key),
             Pending::Timer { node, token, set } => {
                 if self.timers.get(&(node, token)) != Some(&set) {

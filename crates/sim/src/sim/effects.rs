@@ -120,8 +120,9 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             return;
         }
         match self.network.send(now, from, to, message, &mut self.rules, &mut self.heap) {
-            Sent::Lost => {
+            Sent::Lost(message) => {
                 self.core.account.departed(now, from);
+                self.miss(from, to, &message);
                 self.suspect(from, to);
             }
             Sent::Flows => {}

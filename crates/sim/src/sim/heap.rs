@@ -1,7 +1,7 @@
 //! The event heap: the one place where the order of events is decided.
 
 use hcddl_domain::cache::prefetch;
-use hcddl_domain::{JobId, Message, NodeId, Queue, Span, Time, Token};
+use hcddl_domain::{Head, JobId, Message, NodeId, Queue, Span, Time, Token};
 use hcddl_protocol::node::Reason;
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,8 @@ pub(crate) enum Pending {
     Trace(u32),
     /// The next piece may go that travels behind everything else.
     Behind { from: NodeId, to: NodeId },
+    /// A server notices that the job with this head has come to nothing, because one of its messages was lost.
+    Missed { server: NodeId, child: NodeId, head: Head },
 }
 
 impl Pending {
@@ -38,7 +40,7 @@ impl Pending {
         match self {
             Pending::Fault(_) | Pending::Trace(_) | Pending::Behind { .. } => 0,
             Pending::Start(_) => 1,
-            Pending::Notice { .. } | Pending::Listen { .. } => 2,
+            Pending::Notice { .. } | Pending::Listen { .. } | Pending::Missed { .. } => 2,
             Pending::Deliver { .. } => 3,
             Pending::JobDone { .. } => 4,
             Pending::Timer { .. } => 5,
@@ -53,6 +55,7 @@ impl Pending {
             Pending::Start(node)
             | Pending::Notice { to: node, .. }
             | Pending::Deliver { to: node, .. }
+            | Pending::Missed { server: node, .. }
             | Pending::JobDone { node, .. }
             | Pending::Timer { node, .. }
             | Pending::Stop { node, .. } => Some(*node),

@@ -90,7 +90,7 @@ pub(crate) struct Arrival {
 /// What became of a message that was sent.
 pub(crate) enum Sent {
     /// A rule of the plan lost it.
-    Lost,
+    Lost(Box<Message>),
     /// It shares the network with others; when it arrives is not known yet.
     Flows,
     /// It arrives.
@@ -208,7 +208,7 @@ impl<'a> ModelledNetwork<'a> {
         let fate =
             chain.message(&Sending { now, from, to, number, message: &message, link, chances: (0.0, 0.0) });
         if fate.lost {
-            return Sent::Lost;
+            return Sent::Lost(Box::new(message));
         }
         let latency = fate.latency.unwrap_or_default();
         if message.lane().is_behind() && !fate.carried {

@@ -5,8 +5,10 @@
 
 use super::conductor::Conductor;
 use super::heap::Pending;
-use hcddl_domain::{NodeId, Span, Stream, Time};
+use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::{Head, Message, NodeId, Span, Stream, Time};
 use hcddl_plan::factory::Delivery;
+use hcddl_protocol::node::kinds::{ASK, ASSIGN, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
 
@@ -18,6 +20,23 @@ const PAUSE_MAX: u32 = 6;
 const CALLS_MAX: u32 = 1000;
 
 impl<R: Runner> Conductor<'_, R> {
+    /// Where nothing is resent, a server gives up the job of a lost message after `faults.detection`. Its client would
+    /// otherwise count as busy for good.
+    pub(super) fn miss(&mut self, from: NodeId, to: NodeId, lost: &Message) {
+        let (server, child) = match &lost.kind {
+            kind if [UPDATE, PULL, ASK, FAILED].contains(kind) => (to, from),
+            kind if [ASSIGN, READY, GO_ON, SEND].contains(kind) => (from, to),
+            _ => return,
+        };
+        if self.core.factory.delivery() == Delivery::Plain
+            && self.plan.nodes[child.index()].parent == Some(server)
+            && !self.plan.behaviour().has(Legacy::UnnoticedLosses)
+        {
+            let head = Head { version: lost.head.version, detail: lost.head.detail, ..Head::default() };
+            self.heap.push(self.now + self.plan.faults.detection, Pending::Missed { server, child, head });
+        }
+    }
+
     /// A message was lost: if it is one of many, its ends will lose each other.
     pub(super) fn suspect(&mut self, from: NodeId, to: NodeId) {
         if !matches!(self.core.factory.delivery(), Delivery::Timed(_)) {

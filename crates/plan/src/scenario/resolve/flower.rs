@@ -8,7 +8,11 @@ use hcddl_domain::error::UserError;
 
 pub(super) fn check(cx: &Resolver<'_>, plan: &Plan) -> Result<(), UserError> {
     let Some(file) = cx.file.flower() else { return Ok(()) };
-    for (is_set, key) in [(plan.timing_only, "timing_only"), (plan.schedule.is_some(), "schedule")] {
+    for (is_set, key) in [
+        (plan.timing_only, "timing_only"),
+        (plan.schedule.is_some(), "schedule"),
+        (!plan.extension().dropout.is_empty(), super::dropout::KEY),
+    ] {
         if is_set {
             return Err(cx.source.error(key, "does not apply to a Flower app", "", "remove it"));
         }

@@ -21,7 +21,8 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), Use
     let is_drawn = cx.named(&devices.heterogeneity, "devices.heterogeneity")?.name != "none"
         || devices.list.as_ref().is_some_and(|list| list.by == Some(ListByFile::Random))
         || placements.any(|by| by == Some(MatrixByFile::Random))
-        || cx.file.injections.iter().any(|injection| is_random(&injection.place));
+        || cx.file.injections.iter().any(|injection| is_random(&injection.place))
+        || super::dropout::draws_workers(cx);
     if !is_drawn {
         cx.without_effect("seeds.hardware", "no device, site or straggler is drawn at random");
     }

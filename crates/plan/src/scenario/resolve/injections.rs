@@ -163,17 +163,17 @@ fn place(
         _ => {}
     }
     if name.starts_with("random") {
-        return random(cx, nodes, name, index, &path).map(Place::Nodes);
+        return random(cx, nodes, name, ("stragglers", index), &path).map(Place::Nodes);
     }
     names.find(cx.source, &path, name).map(|node| Place::Nodes(vec![node]))
 }
 
 /// `random(n)`: so many of the nodes that train.
-fn random(
+pub(super) fn random(
     cx: &Resolver<'_>,
     nodes: &[NodePlan],
     name: &str,
-    index: usize,
+    (purpose, index): (&str, usize),
     path: &str,
 ) -> Result<Vec<NodeId>, UserError> {
     let count = name.strip_prefix("random(").and_then(|rest| rest.strip_suffix(')')?.trim().parse().ok());
@@ -188,7 +188,7 @@ fn random(
             "",
         ));
     };
-    Stream::new(cx.hardware_seed(), "stragglers", index as u64, 0).shuffle(&mut training);
+    Stream::new(cx.hardware_seed(), purpose, index as u64, 0).shuffle(&mut training);
     training.truncate(count);
     training.sort_unstable();
     Ok(training)

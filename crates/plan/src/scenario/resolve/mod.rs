@@ -3,6 +3,7 @@
 mod attacks;
 mod compatibility;
 mod deploy;
+mod dropout;
 mod evaluation;
 mod faults;
 mod flower;
@@ -91,6 +92,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     evaluation.extension.limits = machines::limits(&machines);
     let (network, hosts) = network::resolve(&mut cx, &names, &mut nodes, machines, placed.as_ref())?;
     let faults = faults::resolve(&mut cx, &names, &mut nodes)?;
+    evaluation.extension.dropout = dropout::resolve(&cx, &names, &nodes)?;
     let schedule = schedule::resolve(&mut cx, written, &names, &nodes, &faults)?;
     schedule.iter().for_each(|schedule| schedule.shorten(&mut stop));
     let world = traces::World { names: &names, hosts: &hosts, network: &network, faults: &faults, seeds };

@@ -8,7 +8,7 @@ use super::{
     Unmask,
 };
 use super::{entries, entries_of, entry, keys, message, payload, shamir};
-use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
+use crate::node::kinds::{ASSIGN, CANCEL, FAILED, UPDATE};
 use crate::node::server::REPEAT;
 use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason, Work};
 use crate::policy::Why;
@@ -445,6 +445,14 @@ impl Node for Blind {
             }
             Event::Received { from, message } if message.kind == UPDATE => {
                 self.masked(cx, from, message, out)
+            }
+            Event::Received { from, message } if message.kind == FAILED => {
+                let job = |head: &Head| (head.version, Task::from(head.detail).era);
+                let given = self.state.round.as_ref().and_then(|round| round.given.get(&from));
+                if given.map(job) == Some(job(&message.head)) {
+                    self.lose(from);
+                }
+                self.pass_on(cx, Event::Received { from, message }, out);
             }
             Event::Done { job, outcome } if job.0 & JOB_BIT != 0 => {
                 let is_ours = self.state.round.as_ref().is_some_and(|round| round.job == Some(job));

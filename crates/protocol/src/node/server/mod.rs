@@ -5,6 +5,7 @@
 //! commit.
 
 mod claims;
+mod failure;
 mod inbox;
 mod parent;
 mod quorum;
@@ -14,6 +15,8 @@ mod tests;
 mod time;
 mod update;
 
+#[doc(hidden)]
+pub use failure::FAILED_JOBS;
 pub(super) use quorum::REPEAT;
 #[doc(hidden)]
 pub use quorum::{PAUSED_S, PAUSES, Quorum};
@@ -29,7 +32,7 @@ use crate::policy::optimizer::ServerOptimizer;
 use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::cache::prefetch;
-use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Token, Version};
+use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Task, Token, Version};
 use serde::{Deserialize, Serialize};
 use state::Input;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,6 +152,7 @@ impl Server {
             parent_models: 0,
             postponed: None,
             is_encoding_outdated: false,
+            returning: None,
         });
         if !state.policy.is_empty() {
             policy.load(&state.policy).expect("a state that this policy saved");
@@ -268,6 +272,10 @@ impl Server {
                 }
                 Input::Event(PolicyEvent::Start) if self.postpones(PolicyEvent::Start) => return,
                 Input::Event(event) => event,
+                Input::Failed(child, era, version) => {
+                    self.job_failed(cx, child, (era, version), out);
+                    continue;
+                }
                 Input::Asked(child, version) => {
                     let known = &self.state.children[&child];
                     // Not one that was cancelled or lost since.
@@ -283,11 +291,7 @@ impl Server {
                     // The news of its return is older than this server's own start, which counted it in.
                     continue;
                 }
-                let least = self.state.children.slowest_clock();
-                self.state.children.change(child, |known| {
-                    (known.alive, known.busy) = (true, false);
-                    known.clock = known.clock.max(least);
-                });
+                self.readmit(child);
             }
             let verdict = self.ask(cx, event);
             self.obey(cx, verdict, out);
@@ -328,7 +332,11 @@ impl Server {
         }
         for (&child, &order) in orders {
             let known = &self.state.children[&child];
-            let head = Head { version: known.holds, ..Head::default() };
+            let head = Head {
+                version: known.holds,
+                detail: Task { part: 0, era: known.era }.into(),
+                ..Head::default()
+            };
             let kind = if order == Order::GoOn { GO_ON } else { SEND };
             out.send(child, Message::control(kind, head));
         }
@@ -372,6 +380,7 @@ impl Server {
         if !alive {
             // A child that is lost once more before the policy has heard of its return never came back to that.
             self.state.inbox.forget_return(child);
+            self.state.returning.take_if(|returning| *returning == child);
             is_news = self.state.children.change(child, |known| {
                 (known.busy, known.era) = (false, known.era.next());
                 std::mem::take(&mut known.alive)

@@ -58,9 +58,13 @@ impl Server {
                 for (child, assignment) in waiting {
                     self.grant(child, assignment, out);
                 }
-                if let Some(event) = self.state.postponed.take() {
-                    let verdict = self.ask(cx, event);
-                    self.obey(cx, verdict, out);
+                match self.state.postponed.take() {
+                    None => {}
+                    Some(PolicyEvent::Folded) => self.tell_commit(cx, out),
+                    Some(event) => {
+                        let verdict = self.ask(cx, event);
+                        self.obey(cx, verdict, out);
+                    }
                 }
                 self.tell_uplink(cx, uplink::Input::Adopted, out);
             }

@@ -201,6 +201,7 @@ impl Server {
             return;
         };
         let slowest = state.children.slowest_clock();
+        state.returning = None;
         for &child in &self.config.children {
             state.children.change(child, |known| {
                 if std::mem::take(&mut known.busy) {

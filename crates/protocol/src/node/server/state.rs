@@ -52,6 +52,9 @@ pub struct ServerState {
     /// The running encoding is of a model that the parent's has replaced.
     #[serde(default)]
     pub(super) is_encoding_outdated: bool,
+    /// The child whose failed job has brought about the running aggregation.
+    #[serde(default)]
+    pub(super) returning: Option<NodeId>,
 }
 
 impl ServerState {
@@ -119,6 +122,8 @@ pub(super) enum Input {
     Event(PolicyEvent),
     /// A child asks what to do next on this version.
     Asked(NodeId, Version),
+    /// The update of a child on this version is not coming.
+    Failed(NodeId, Era, Version),
 }
 
 /// A running fold.

@@ -4,7 +4,7 @@
 use super::claims::MedianClaims;
 use super::state::{Folding, Grant, Held, Input, ServerState};
 use super::{Server, Traffic};
-use crate::node::kinds::{ASK, ASSIGN, PULL, READY, UPDATE};
+use crate::node::kinds::{ASK, ASSIGN, FAILED, PULL, READY, UPDATE};
 use crate::node::parts::update_name;
 use crate::node::uplink::{self, Uplink};
 use crate::node::work::{Fold, FoldInput, Folded, Work};
@@ -39,6 +39,10 @@ impl Server {
                 self.state.inbox.push_back(Input::Asked(from, message.head.version));
                 self.pump(cx, out);
             }
+        } else if message.kind == FAILED {
+            let era = Progress::from(message.head.detail).era;
+            self.state.inbox.push_back(Input::Failed(from, era, message.head.version));
+            self.pump(cx, out);
         } else if message.kind == UPDATE {
             let (head, tensor, beside) = message.open();
             if self.state.children[&from].era != Progress::from(head.detail).era {
@@ -266,8 +270,7 @@ impl Server {
             return;
         }
         if !(self.has_barrier && self.postpones(PolicyEvent::Folded)) {
-            let verdict = self.ask(cx, PolicyEvent::Folded);
-            self.obey(cx, verdict, out);
+            self.tell_commit(cx, out);
         }
         self.tell_uplink(cx, uplink::Input::Settled, out);
         self.pump(cx, out);

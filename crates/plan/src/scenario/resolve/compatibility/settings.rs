@@ -7,6 +7,7 @@ use super::capability::Capability::{
 };
 use super::{Declaration, Resolver, Server};
 use crate::plan::{LocalWork, Plan, Traffic};
+use crate::scenario::resolve::dropout;
 use crate::scenario::resolve::tiers::Keys;
 use hcddl_domain::work::UpdateKind;
 use hcddl_learn::local::NotFinite;
@@ -123,6 +124,15 @@ pub(super) fn of_training(cx: &Resolver<'_>, plan: &Plan, trains_here: bool) -> 
             .then(|| several_steps("training.nodes")),
         (!plan.attacks.is_empty())
             .then(|| declare("attacks").needs(&[UnsplitModel, WholeGradients, DirectUpdates])),
+        (trains_here && !plan.extension().dropout.is_empty()).then(|| {
+            declare(dropout::KEY).needs(&[
+                ParameterServer,
+                UnsplitModel,
+                UnshardedModel,
+                WholeGradients,
+                DirectUpdates,
+            ])
+        }),
         learning.environment.is_some().then(|| without_samples("environment")),
         learning.learner.is_some().then(|| without_samples("learner")),
     ];

@@ -1,0 +1,74 @@
+//! A job whose update never comes. The policy hears that its client is lost and is back at once, so that it needs no further event.
+
+use super::Server;
+use crate::node::{Cx, Effect, Effects, Metric};
+use crate::policy::PolicyEvent;
+use hcddl_domain::{Era, NodeId, Version};
+
+/// The metric that a server records for each such job.
+pub const FAILED_JOBS: &str = "failed_jobs";
+
+impl Server {
+    pub(super) fn job_failed(&mut self, cx: &Cx, child: NodeId, job: (Era, Version), out: &mut Effects) {
+        let known = &self.state.children[&child];
+        // The policy no longer waits for a job that was cancelled or replaced.
+        if !known.busy || (known.era, known.holds) != job {
+            return;
+        }
+        out.push(Effect::Record(Metric { name: FAILED_JOBS.into(), value: 1.0 }));
+        self.state.children.change(child, |known| (known.alive, known.busy) = (false, false));
+        if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
+            // It may have missed a fragment, so its next model is a whole one.
+            (grant.offered, grant.sent) = (false, None);
+        }
+        let verdict = self.ask(cx, PolicyEvent::Lost(child));
+        let ends_round = !verdict.fold.is_empty();
+        self.obey(cx, verdict, out);
+        if ends_round {
+            self.state.returning = Some(child);
+        } else {
+            self.readmit(child);
+            let verdict = self.ask(cx, PolicyEvent::Joined(child));
+            self.obey(cx, verdict, out);
+        }
+    }
+
+    /// Tells the policy of a commit.
+    ///
+    /// A client whose failure has ended the round is there when the next one begins. Otherwise the slowest client would miss two
+    /// rounds for each failure, and the others one.
+    pub(super) fn tell_commit(&mut self, cx: &Cx, out: &mut Effects) {
+        let returning = self.state.returning.take();
+        if let Some(child) = returning {
+            self.readmit(child);
+        }
+        let mut verdict = self.ask(cx, PolicyEvent::Folded);
+        let Some(child) = returning else { return self.obey(cx, verdict, out) };
+        if !verdict.fold.is_empty() {
+            // No event may come during that aggregation.
+            if !verdict.replies.contains_key(&child) {
+                self.state.children.change(child, |known| known.alive = false);
+                self.state.returning = returning;
+            }
+            return self.obey(cx, verdict, out);
+        }
+        // Its job waits until the policy has heard of its return, because a client that joins has no work.
+        let assignment = verdict.replies.get(&child).copied();
+        verdict.replies = verdict.replies.into_iter().filter(|(other, _)| *other != child).collect();
+        self.obey(cx, verdict, out);
+        let mut verdict = self.ask(cx, PolicyEvent::Joined(child));
+        if let Some(assignment) = assignment {
+            verdict.replies.insert(child, assignment);
+        }
+        self.obey(cx, verdict, out);
+    }
+
+    /// A client is there again, and its clock begins with that of the slowest.
+    pub(super) fn readmit(&mut self, child: NodeId) {
+        let least = self.state.children.slowest_clock();
+        self.state.children.change(child, |known| {
+            (known.alive, known.busy) = (true, false);
+            known.clock = known.clock.max(least);
+        });
+    }
+}
