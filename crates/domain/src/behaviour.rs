@@ -84,6 +84,8 @@ pub enum Legacy {
     StalenessOfOldestWork,
     /// A server waits for ever for an update that the network has lost.
     UnnoticedLosses,
+    /// A run in which nothing more can happen lasts until its time limit.
+    StallsReachTheLimit,
 }
 
 impl Legacy {
@@ -115,9 +117,10 @@ impl Legacy {
             | Self::FrozenLogModels
             | Self::RareEmbeddings
             | Self::StudiesCountCommits => Revision::FOURTH,
-            Self::AdoptionsAreVersions | Self::StalenessOfOldestWork | Self::UnnoticedLosses => {
-                Revision::FIFTH
-            }
+            Self::AdoptionsAreVersions
+            | Self::StalenessOfOldestWork
+            | Self::UnnoticedLosses
+            | Self::StallsReachTheLimit => Revision::FIFTH,
         }
     }
 }

@@ -2,7 +2,24 @@
 
 use crate::measure::outcome::Summary;
 use crate::plan::Expect;
+use hcddl_domain::Span;
 use hcddl_protocol::node::Reason;
+
+/// The counter of the seconds from the last commit to the time limit, if that was long and only timers were left.
+#[doc(hidden)]
+pub const TIMERS_ONLY_S: &str = "timers_only_s";
+
+/// Such a run is not known to have stalled, because a timer may yet lead to a commit.
+#[doc(hidden)]
+#[must_use]
+pub fn kept_alive_by_timers(summary: &Summary) -> Option<String> {
+    let silence = Span::from_seconds(*summary.metrics.get(TIMERS_ONLY_S)?);
+    Some(format!(
+        "only timers kept the run alive for its last {silence}, after {} commits; check that the policy aggregates and replies, \
+         and that its timer is shorter than `training.max_time`",
+        summary.commits
+    ))
+}
 
 /// What a run failed to do, a sentence each; empty when it passed. Without any expectation a run passes
 /// unless it stalled.
@@ -12,6 +29,7 @@ pub fn failures(expect: &Expect, summary: &Summary) -> Vec<String> {
     if let Some(why) = summary.reason.problem() {
         failures.push(format!("training stopped early: {why}"));
     }
+    failures.extend(kept_alive_by_timers(summary));
     if summary.reason == Reason::Interrupted {
         failures.push("interrupted".to_owned());
     }

@@ -271,17 +271,24 @@ impl NodeState {
         }
     }
 
-    /// The version of a server that aggregates.
-    fn version(&self) -> Option<Version> {
+    /// The server that aggregates, within any wrappers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn server(&self) -> Option<&server::ServerState> {
         match self {
-            Self::Server(server) => Some(server.version()),
-            Self::Parts(both) => both.1.version(),
-            Self::Secure(both) => both.1.version(),
-            Self::Relay(both) => both.1.version(),
-            Self::Lossy(both) => both.1.version(),
-            Self::Sliced(both) => both.1.version(),
+            Self::Server(server) => Some(server),
+            Self::Reliable(both) => both.1.server(),
+            Self::Parts(both) => both.1.server(),
+            Self::Secure(both) => both.1.server(),
+            Self::Relay(both) => both.1.server(),
+            Self::Lossy(both) => both.1.server(),
+            Self::Sliced(both) => both.1.server(),
             _ => None,
         }
+    }
+
+    fn version(&self) -> Option<Version> {
+        self.server().map(server::ServerState::version)
     }
 
     /// Updates that the node has and that are neither folded nor dropped yet.

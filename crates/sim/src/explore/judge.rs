@@ -94,7 +94,10 @@ impl<'a> Judge<'a> {
                 Reason::Stalled(why) => self.note("goes on", why.clone()),
                 // What was cut off shows nothing at its end.
                 Reason::Interrupted => {}
-                _ => self.ask(|law| law.end(summary)),
+                _ => match hcddl_plan::verdict::kept_alive_by_timers(summary) {
+                    Some(why) => self.note("goes on", why),
+                    None => self.ask(|law| law.end(summary)),
+                },
             }
         }
         self.breach

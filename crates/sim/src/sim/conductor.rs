@@ -7,6 +7,7 @@ use super::network::{ModelledNetwork, Packet};
 use super::order_gate::{Kept, OrderGate};
 use super::real_clock::RealClock;
 use super::snapshots::Schedule;
+use super::stalls::Endless;
 use super::traces::Traces;
 use hcddl_cluster::net::FlowId;
 use hcddl_domain::digest::Chain;
@@ -126,8 +127,13 @@ impl<R: Runner> Conductor<'_, R> {
     /// Handles events until the run is over.
     pub async fn conduct(&mut self) -> Result<(), RunError> {
         self.moved = self.core.account.events;
+        let limit = self.plan.stop.time.map_or(Time::MAX, |limit| Time(limit.0));
         while self.finished.is_none() {
-            if let Some(why) = self.endless() {
+            if let Some(endless) = self.endless() {
+                let why = match endless {
+                    Endless::TimeIsStuck(why) => why,
+                    Endless::WithoutCommit(events) => self.stall_with_waits(Some(events)).await?,
+                };
                 self.finished = Some(Reason::Stalled(why));
                 break;
             }
@@ -143,7 +149,7 @@ impl<R: Runner> Conductor<'_, R> {
                 if self.wait_for_real_job(None) {
                     continue;
                 }
-                self.finished = Some(self.nothing_more());
+                self.finished = Some(self.nothing_more().await?);
                 break;
             };
             if self.clock.started.is_some() && self.wait_for_real_job(Some(time)) {
@@ -152,12 +158,19 @@ impl<R: Runner> Conductor<'_, R> {
             if self.has_long_jobs && matches!(next, Next::Heap) && !self.await_first_event().await? {
                 continue;
             }
-            if time > self.now {
-                if let Some(version) = self.probe.admit_deferred(time)
-                    && self.evaluate_deferred(version)
-                {
+            if time > self.now
+                && let Some(version) = self.probe.admit_deferred(time)
+                && self.evaluate_deferred(version)
+            {
+                break;
+            }
+            if time >= limit && matches!((&next, self.heap.first()), (Next::Heap, Some(Pending::TimeLimit))) {
+                self.look_before_limit(time).await?;
+                if self.finished.is_some() {
                     break;
                 }
+            }
+            if time > self.now {
                 let next_frame = &self.schedule.next_frame;
                 if time.0 > next_frame.time.0 && self.core.account.events >= next_frame.events {
                     self.show_frame(time);

@@ -85,7 +85,7 @@ impl<R: Runner> Conductor<'_, R> {
             && self.core.is_top(node)
             && !later.iter().any(|e| returns(&e.fault))
         {
-            self.finished = Some(Reason::Stalled(self.stall_message(None)));
+            self.finished = Some(Reason::Stalled(self.stall_message(None, &[])));
         }
     }
 

@@ -21,6 +21,7 @@ mod long_jobs;
 mod migrated;
 pub(crate) mod network;
 pub mod order_gate;
+mod outlook;
 mod real_clock;
 mod run;
 mod runner;

@@ -403,6 +403,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
             .uncounted(self.core.tools.learner.as_ref())
             .into_iter()
             .chain(self.weights.warnings(self.plan))
+            .chain(hcddl_plan::verdict::kept_alive_by_timers(&summary))
             .for_each(|text| summary.warn(text));
         // Jobs after the last evaluation count too.
         if let Some(nodes) = privacy::counted(self.plan, self.core.tools.learner.as_ref(), &self.core.account)

@@ -62,6 +62,11 @@ impl Traces {
         Some(held)
     }
 
+    /// Whether the next change of a trace brings a node back.
+    pub fn brings_back(&self, index: u32) -> bool {
+        matches!(self.all[index as usize].next, Some((_, Held::Presence(_, true))))
+    }
+
     pub fn save(&self) -> TracesState {
         self.state.clone()
     }
@@ -150,13 +155,13 @@ impl<R: Runner> Conductor<'_, R> {
         let fruitless = state.fruitless > FRUITLESS_MAX + self.plan.traces.len() as u64;
         let idle = state.idle > 0 && state.idle.is_multiple_of(IDLE_MAX);
         if fruitless || idle && self.only_traces_go_on() {
-            self.finished = Some(Reason::Stalled(self.stall_message(None)));
+            self.finished = Some(Reason::Stalled(self.stall_message(None, &[])));
         }
     }
 
     fn only_traces_go_on(&self) -> bool {
         let other = |pending: &Pending| !matches!(pending, Pending::Trace(_) | Pending::TimeLimit);
-        self.jobs.is_empty() && self.network.is_quiet() && !self.heap.iter().any(other)
+        self.jobs.is_empty() && self.network.moving().next().is_none() && !self.heap.iter().any(other)
     }
 }
 
@@ -210,9 +215,10 @@ impl ModelledNetwork<'_> {
         self.leave_alone(now, &route, alone, heap)
     }
 
-    /// Whether no message is on its way beside those on the heap.
-    fn is_quiet(&self) -> bool {
-        self.state.flows.is_empty() && self.state.stopped.is_empty()
+    /// The messages on their way, beside those on the heap.
+    pub(super) fn moving(&self) -> impl Iterator<Item = &Packet> {
+        let flows = self.state.flows.values().map(|flow| &flow.packet);
+        flows.chain(self.state.stopped.iter().map(|stopped| &stopped.packet))
     }
 }
 

@@ -22,7 +22,7 @@ use super::reliable::ReliableState;
 use serde::{Deserialize, Serialize};
 
 /// Marks the jobs and timers of these wrappers.
-const OWN: u64 = 1 << 58;
+pub(super) const OWN: u64 = 1 << 58;
 
 /// What a wrapper knows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

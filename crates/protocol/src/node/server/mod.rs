@@ -116,6 +116,13 @@ pub struct Server {
 /// The policy's one timer.
 const POLICY_TIMER: Token = Token(1);
 
+/// Whether a server's timer can lead to more training. The others end a pause or belong to evaluations.
+#[doc(hidden)]
+#[must_use]
+pub fn may_continue_training(timer: Token) -> bool {
+    timer != quorum::PAUSE_TIMER && timer.0 & super::evaluation::OWN == 0
+}
+
 impl Server {
     /// A new server with this model, or one that continues.
     #[must_use]

@@ -66,6 +66,19 @@ impl ServerState {
         (self.pending.len() + queued + folding + self.decoding.len()) as u64
     }
 
+    /// Its clients that are at work, or that wait for the parent's model to begin.
+    #[doc(hidden)]
+    pub fn busy_clients(&self) -> impl Iterator<Item = NodeId> {
+        self.children.busy()
+    }
+
+    /// Whether it gives its clients no work until its parent answers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waits_for_parent(&self) -> bool {
+        self.uplink.as_ref().is_some_and(UplinkState::holds_back)
+    }
+
     pub(in crate::node) fn version(&self) -> Version {
         self.version
     }

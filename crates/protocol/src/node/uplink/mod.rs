@@ -150,7 +150,7 @@ impl Uplink {
 
     /// Whether children that are free wait for the parent's model.
     pub fn children_wait(&self) -> bool {
-        self.state.holdback != Holdback::Open
+        self.state.holds_back()
     }
 
     /// A child is lost: it waits for nothing any more.

@@ -130,6 +130,10 @@ impl UplinkState {
         }
     }
 
+    pub(in crate::node) fn holds_back(&self) -> bool {
+        self.holdback != Holdback::Open
+    }
+
     /// The head of the parent's model, if this job decodes it.
     pub(super) fn take_decoding(&mut self, job: JobId) -> Option<Head> {
         match self.arriving {
