@@ -86,6 +86,10 @@ pub enum Legacy {
     UnnoticedLosses,
     /// A run in which nothing more can happen lasts until its time limit.
     StallsReachTheLimit,
+    /// The clients of `deadline` send gradients, whatever local training the scenario describes.
+    DeadlineTakesGradients,
+    /// A run with a target evaluates every ten commits by default, and takes its time to the target for exact.
+    TargetsCountCommits,
 }
 
 impl Legacy {
@@ -120,7 +124,9 @@ impl Legacy {
             Self::AdoptionsAreVersions
             | Self::StalenessOfOldestWork
             | Self::UnnoticedLosses
-            | Self::StallsReachTheLimit => Revision::FIFTH,
+            | Self::StallsReachTheLimit
+            | Self::DeadlineTakesGradients
+            | Self::TargetsCountCommits => Revision::FIFTH,
         }
     }
 }

@@ -108,6 +108,10 @@ impl Policy for Deadline {
         vec![("minimum", self.minimum)]
     }
 
+    fn follows_local_training(&self) -> bool {
+        true
+    }
+
     fn quorum(&self) -> Option<(&'static str, usize)> {
         Some(("minimum", self.minimum))
     }

@@ -104,6 +104,12 @@ pub trait Policy: Send {
     fn commits_within_rounds(&self) -> bool {
         false
     }
+    /// Whether its clients train locally and send deltas where the scenario describes local training, although they send gradients
+    /// otherwise.
+    #[doc(hidden)]
+    fn follows_local_training(&self) -> bool {
+        false
+    }
     /// Lets a selector say who takes part in its rounds; false (the default) of a policy that does not choose.
     fn choose_by(&mut self, selector: Box<dyn select::Selector>) -> bool {
         let _ = selector;

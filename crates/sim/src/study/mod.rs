@@ -19,6 +19,7 @@ pub mod file;
 pub mod identity;
 mod learners;
 mod live;
+mod local_work;
 #[doc(hidden)]
 pub mod memory;
 pub mod merge;

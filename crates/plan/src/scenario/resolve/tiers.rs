@@ -1,6 +1,7 @@
 //! Settings of servers: which key applies to whom, and what follows from the policy where nothing is set.
 
 mod keys;
+mod local_training;
 mod secure;
 mod written;
 
@@ -53,6 +54,7 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
             below[parent as usize].workers |= node.kind != NodeKind::Server;
         }
     }
+    local_training::follow(cx, &mut written, &keys_of, &below);
     // Children come after their parents, so backwards is bottom-up: what a server gets from its local
     // servers decides what it expects.
     let mut seen: BTreeMap<(Vec<String>, Shape), u16> = BTreeMap::new();

@@ -3,7 +3,7 @@
 use super::{CLASSES_MAX, Study};
 use crate::study::file::Keep;
 use crate::study::identity::{Contents, identity};
-use crate::study::{duplicates, memory, resolution};
+use crate::study::{duplicates, local_work, memory, resolution};
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
@@ -25,7 +25,7 @@ impl Study<'_> {
         let (mut models, mut memory_bytes) = (self.models.clone(), 0);
         let (each, mut seeded) = (self.runs_of_combination(), BTreeSet::new());
         let counts_commits = Behaviour::of(self.provenance.revision()).has(Legacy::StudiesCountCommits);
-        let mut growths = Vec::new();
+        let (mut growths, mut work) = (Vec::new(), Vec::new());
         let mut draws_hardware = false;
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
@@ -84,9 +84,11 @@ impl Study<'_> {
             // Levels that share a learner may name other components.
             fingerprints.extend(code_fingerprint(&written, self.registry));
             inputs.push(Inputs { fingerprints, defaults });
+            work.push(local_work::Work::of(&plan));
             plans.push(duplicates::fingerprint(plan, self.registry));
         }
         warnings.extend(duplicates::warnings(&self.axes, &plans));
+        warnings.extend(local_work::warnings(&self.axes, &work));
         let lowest = targets.iter().flatten().map(|bits| f64::from_bits(*bits)).reduce(f64::min);
         if let (Some(own), Some(lowest)) = (self.target_accuracy, lowest)
             && lowest < own
