@@ -4,6 +4,7 @@ import pytest
 from paper_policies import Deadline, FedAsync, FedAvg
 from planted_policies import (
     BoundsStalenessByTheDead,
+    CountsALostClientTwice,
     ForgetsTheTimerOfAnEmptyRound,
     IgnoresALoss,
     IgnoresAReturn,
@@ -43,6 +44,7 @@ def scenario(end, events=(), **changes):
     [
         (IgnoresALoss, CRASH),
         (WaitsForTheDead, CRASH),
+        (CountsALostClientTwice, ALL_AWAY),
         (IgnoresAReturn, ALL_AWAY),
         (BoundsStalenessByTheDead, CRASH),
         (ReleasesOnlyTheSender, [{"at": "3s", "crash": "worker3"}]),

@@ -126,7 +126,7 @@ fn results(record: &RunRecord, summary: &Summary) -> Table {
         row("  test", both(best.accuracy, best.loss));
     }
     if let Some(time) = summary.time_to_target_s {
-        row("time to target", seconds(time));
+        row("time to target", format!("{}{}", record.bound_of_target(), seconds(time)));
     }
     row(
         if record.is_deployed { "time" } else { "virtual time" },

@@ -57,7 +57,7 @@ pub fn is_counter(name: &str) -> bool {
     const NAMES: &str = "train_loss moving_loss regret forward_passes samples batches epochs staleness bytes energy \
         participation participation_jain wasted_work goodput utilisation epsilon epsilon_clients secret_generators \
         client_time_to_target_s commits_after_target updates_open skipped_jobs skipped_evaluations lost_pieces resends \
-        timers_only_s failed_jobs rounds_repeated pauses paused_s evaluation_pause_s checkpoint_pause_s central_evaluation_s final_evaluation_s";
+        target_missed_s timers_only_s failed_jobs rounds_repeated pauses paused_s evaluation_pause_s checkpoint_pause_s central_evaluation_s final_evaluation_s";
     let name = name.split('[').next().unwrap_or(name);
     NAMES.split(' ').chain(hcddl_domain::Strange::COUNTERS).any(|counter| counter == name)
 }

@@ -15,6 +15,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 const KEY: &str = "result";
+/// A time to target that may be too long by more than this share is only an upper bound.
+pub const COARSE: f64 = 0.1;
+/// The counter of such a run: when it last missed the target.
+pub const TARGET_MISSED_S: &str = "target_missed_s";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
@@ -119,6 +123,12 @@ impl RunRecord {
         let mut stored = json!(summary);
         stored[KEY] = self.to_json();
         stored
+    }
+
+    /// What stands before the time to target.
+    #[must_use]
+    pub fn bound_of_target(&self) -> &'static str {
+        if self.counters.contains_key(TARGET_MISSED_S) { "at most " } else { "" }
     }
 
     #[must_use]

@@ -10,6 +10,8 @@ use hcddl_learn::data::{Abilities, Request, RunStart};
 use hcddl_protocol::node::evaluation::{Interval, Schedule};
 use std::collections::BTreeSet;
 
+/// The growth between two evaluations of a run with a target. It gives about 80 for each tenfold of time.
+pub const TARGET_PERCENT: f64 = 3.0;
 /// The memory that models may take while they wait to be evaluated.
 const BACKLOG_BYTES: usize = 64 << 20;
 
@@ -162,6 +164,20 @@ impl Plan {
             LocalWork::Steps(steps) => steps,
             LocalWork::Epochs(epochs) => epochs * learner.batches_per_epoch(id),
         }
+    }
+
+    /// Elsewhere an evaluation sends messages, spends privacy or chooses the model, and more of them would make another run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn evaluation_only_observes(&self) -> bool {
+        let extension = self.extension();
+        !(self.timing_only
+            || self.flower().is_some()
+            || extension.asks_sites
+            || self.holders().nth(1).is_some()
+            || self.privacy().site_scores.multiplier().is_some()
+            || extension.selection.keeps_best
+            || extension.selection.patience.is_some())
     }
 
     /// When a model with so many parameters is evaluated.

@@ -99,7 +99,7 @@ pub(super) struct SeedsFile {
 #[serde(default)]
 pub(super) struct EvaluationFile {
     /// The distance between evaluations: commits of the global server (or peer rounds), a duration such as `30s`, or a growth
-    /// of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic evaluation. Studies default to a growth.
+    /// of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic evaluation. Studies, and runs with a target, default to a growth.
     pub every: Option<Every>,
     /// Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's largest effect.
     /// 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the square root of the number of

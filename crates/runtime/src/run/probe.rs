@@ -84,6 +84,11 @@ pub struct ProbeState {
     /// The time of the first of the latest evaluations that met the target, and their number.
     #[serde(default)]
     streak: Option<(Time, u32)>,
+    /// The last evaluation that missed the target before it was reached, and the first version that was evaluated after it.
+    #[serde(default)]
+    missed: (Version, Time),
+    #[serde(default)]
+    after_missed: Option<Version>,
     /// The version that is the run's result, where training goes on while it is evaluated.
     #[serde(default)]
     pub reached: Option<Reached>,

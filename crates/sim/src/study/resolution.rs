@@ -2,10 +2,9 @@
 
 use super::design::Cell;
 use hcddl_plan::plan::Plan;
+use hcddl_plan::plan::extension::TARGET_PERCENT;
 use hcddl_plan::scenario::Written;
 
-/// Gives about 80 evaluations for each tenfold of time.
-const TARGET_PERCENT: f64 = 3.0;
 /// Without a target, only the curves depend on it.
 const CURVE_PERCENT: f64 = 10.0;
 
@@ -15,17 +14,6 @@ pub(super) fn percent(cell: &Cell<'_>, written: &Written, plan: &Plan, has_targe
     let is_written = written.source.has("evaluation.every")
         || sets.any(|(key, value)| key == "evaluation" && value.get("every").is_some());
     let has_target = has_target || plan.target().is_some();
-    (!is_written && only_observes(plan)).then_some(if has_target { TARGET_PERCENT } else { CURVE_PERCENT })
-}
-
-/// Elsewhere an evaluation sends messages, spends privacy or chooses the model, and more of them would make another run.
-fn only_observes(plan: &Plan) -> bool {
-    let extension = plan.extension();
-    !(plan.timing_only
-        || plan.flower().is_some()
-        || extension.asks_sites
-        || plan.holders().nth(1).is_some()
-        || plan.privacy().site_scores.multiplier().is_some()
-        || extension.selection.keeps_best
-        || extension.selection.patience.is_some())
+    (!is_written && plan.extension().evaluation_interval.is_none() && plan.evaluation_only_observes())
+        .then_some(if has_target { TARGET_PERCENT } else { CURVE_PERCENT })
 }

@@ -1,6 +1,6 @@
 //! A run's result in words.
 
-use super::RunRecord;
+use super::{RunRecord, TARGET_MISSED_S};
 use crate::plan::Target;
 use hcddl_domain::Span;
 use hcddl_domain::text::in_line;
@@ -69,7 +69,16 @@ impl fmt::Display for RunRecord {
         }
         let target = self.target.as_ref().map(|target| format!(", {target},")).unwrap_or_default();
         match self.time_to_target_s.map(Span::from_seconds) {
-            Some(time) => write!(f, " The target{target} was reached after {time}."),
+            Some(time) => {
+                write!(f, " The target{target} was reached after {}{time}.", self.bound_of_target())?;
+                match self.counters.get(TARGET_MISSED_S).copied().map(Span::from_seconds) {
+                    Some(before) => write!(
+                        f,
+                        " That is an upper bound, because no version since {before} was evaluated before it."
+                    ),
+                    None => Ok(()),
+                }
+            }
             None if self.target.is_some() && self.time_s.is_some() => {
                 write!(f, " The target{target} was not reached.")
             }

@@ -4,7 +4,11 @@ use super::Resolver;
 use crate::measure::evaluation::{DETAILED, wants_scores};
 use crate::measure::metrics::Metric;
 use crate::measure::privacy::adds_noise;
+use crate::plan::extension::TARGET_PERCENT;
 use crate::plan::{Plan, Target};
+use crate::scenario::file::EvaluationFile;
+use hcddl_domain::behaviour::Legacy;
+use hcddl_protocol::node::evaluation::Interval;
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
     // First, because baselines are a reason to ask the sites.
@@ -32,6 +36,24 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
             .and_then(|(row, choice)| (row.build)(&choice, cx.registry));
         policy.is_ok_and(|policy| policy.claims.ignores_speed) && tier.uplink.is_none_or(|uplink| uplink.wait)
     });
+}
+
+/// Evaluates a run with a target so often that its time is known to a few per cent, unless the scenario decides.
+pub(super) fn refine_for_target(cx: &Resolver<'_>, plan: &mut Plan) {
+    let is_default = !cx.source.has("evaluation.every")
+        && cx.file.evaluation.every == EvaluationFile::default().every
+        && plan.extension().evaluation_interval.is_none();
+    if is_default
+        && plan.target().is_some()
+        && plan.evaluation_only_observes()
+        && !cx.source.behaviour.has(Legacy::TargetsCountCommits)
+    {
+        let share = TARGET_PERCENT / 100.0;
+        // Without a clock, a synchronous deployment stops at the same round as its simulation.
+        let counts_rounds = plan.peers.is_some() || plan.extension().is_synchronous;
+        let interval = if counts_rounds { Interval::RoundGrowth(share) } else { Interval::TimeGrowth(share) };
+        (plan.evaluation.every, plan.evaluation.extension.evaluation_interval) = (1, Some(interval));
+    }
 }
 
 /// `init` writes the key unasked, so it gives way to what a user adds.

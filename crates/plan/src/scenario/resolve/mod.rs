@@ -127,6 +127,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     evaluation::complete(&mut cx, &mut plan);
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;
+    evaluation::refine_for_target(&cx, &mut plan);
     personal::complete(&mut cx, &mut plan);
     pause::complete(&mut cx, &mut plan);
     plan.evaluation.extension.members = members::resolve(&cx)?;

@@ -5,11 +5,10 @@
 use crate::read::Study;
 use crate::study::Versus;
 use hcddl_domain::math;
+use hcddl_plan::measure::record::COARSE;
 use hcddl_stats::Interval;
 use hcddl_stats::quantile::mean;
 
-/// The mean relative uncertainty of a time above which it is only a bound. The default interval stays below it.
-const COARSE: f64 = 0.1;
 /// A stalled run would never finish. Among times, it counts as so many times its pair.
 const STALLED_FACTOR: f64 = 10.0;
 /// Differences below this come from rounding.

@@ -6,6 +6,7 @@
 use super::Probe;
 use hcddl_domain::{Time, Version};
 use hcddl_plan::measure::account::Account;
+use hcddl_protocol::node::evaluation::Interval;
 use serde::{Deserialize, Serialize};
 
 /// Training jobs, bytes and joules so far.
@@ -37,7 +38,9 @@ impl Probe<'_> {
         if self.schedule.admits(version.0, now, &mut self.state.timer.last) {
             return true;
         }
-        if self.schedule.interval.is_some() && self.plan.peers.is_none() {
+        if matches!(self.schedule.interval, Some(Interval::Time(_) | Interval::TimeGrowth(_)))
+            && self.plan.peers.is_none()
+        {
             let until = self.schedule.next_after(self.state.timer.last);
             let spent = self.spent_on(version, account, now);
             self.state.timer.deferred = Some(Deferred { version, until, spent });

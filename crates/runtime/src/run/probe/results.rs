@@ -2,12 +2,14 @@
 
 use super::{Measured, Probe, Row};
 use crate::run::pool::Pool;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Params, Time, Version};
 use hcddl_learn::tally::Tally;
 use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports, Tested};
 use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::{EvaluationRow, Observer};
+use hcddl_plan::measure::record::{COARSE, TARGET_MISSED_S};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -124,7 +126,13 @@ impl Probe<'_> {
     fn follow_target(&mut self, evaluated: &Reached, values: &Values) {
         let (Some(target), state) = (&self.target, &mut self.state) else { return };
         let value = target.assured(values).unwrap_or(f64::NAN);
-        state.target_reached = state.target_reached.or(target.follow(&mut state.streak, evaluated.at, value));
+        let reached = target.follow(&mut state.streak, evaluated.at, value);
+        match state.streak {
+            _ if state.target_reached.is_some() => {}
+            None => (state.missed, state.after_missed) = ((evaluated.version, evaluated.at), None),
+            Some(_) => state.after_missed = state.after_missed.or(Some(evaluated.version)),
+        }
+        state.target_reached = state.target_reached.or(reached);
         if self.plan.extension().target.is_some() {
             let summary = state.summary.get_or_insert_default();
             (summary.version, summary.target) = (evaluated.version, Some(target.clone()));
@@ -144,6 +152,14 @@ impl Probe<'_> {
 
     /// The time of a run that is over `now` after these commits. What followed that time is added to the metrics.
     pub fn training_time(&self, now: Time, commits: u64, metrics: &mut Values) -> Time {
+        let (missed, since) = self.state.missed;
+        if let (Some(reached), Some(first)) = (self.state.target_reached, self.state.after_missed)
+            && first > missed.next()
+            && since.seconds() < (1.0 - COARSE) * reached.seconds()
+            && !self.plan.behaviour().has(Legacy::TargetsCountCommits)
+        {
+            metrics.insert(TARGET_MISSED_S.to_owned(), since.seconds());
+        }
         let time = match (&self.state.reached, &self.state.ended) {
             (Some(reached), _) => {
                 metrics.insert(
