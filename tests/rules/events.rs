@@ -18,6 +18,7 @@ pub fn entries() -> Vec<Entry> {
             "faults: {events: [{at: 100ms, crash: worker1}]}",
             "faults: {events: [{at: 110ms, crash: worker1}]}",
         ),
+        ("faults.dropout", Acts, "", "faults: {dropout: 0.2}"),
         ("faults.events.N.crash", Acts, "", "faults: {events: [{at: 100ms, crash: worker1}]}"),
         (
             "faults.events.N.restart",

@@ -103,7 +103,7 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
         }
     }
     if let Some(time) = summary.time_to_target_s {
-        say("time to target", format!("{}{}", record.bound_of_target(), Quantity::Seconds.text(time)));
+        say("time to target", format!("{}{}", cx.record.bound_of_target(), Quantity::Seconds.text(time)));
     }
     let known = |text: Option<String>| text.unwrap_or_else(|| "unknown".to_owned());
     let clock = if cx.run.deployed { "real" } else { "virtual" };
