@@ -117,6 +117,8 @@ features:
   - chance: 0.2
     of:
       profiled devices: {sets: ['devices.workers={name: pc, threads: <1|2>, speed: 0.01, ram: <100MB|1GB>, noise_time: 1us}']}
+      Pareto speeds: {sets: ['devices.heterogeneity=pareto(1.5, 5)']}
+      no stragglers: {sets: ['injections=[{where: random(0), slow_down: 3}]']}
       correlated latency: {sets: ['injections=[{where: all, add: "pareto(1ms, 1.5)", correlation: 0.9}]']}
   - chance: 0.3
     of:

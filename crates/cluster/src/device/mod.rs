@@ -1,6 +1,8 @@
 //! Devices: how long work takes on them and what it costs in energy.
 
 pub mod efficiency;
+#[doc(hidden)]
+pub mod heterogeneity;
 mod limits;
 mod profiles;
 mod shipped;

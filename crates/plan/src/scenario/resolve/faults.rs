@@ -223,7 +223,10 @@ fn message_rule(
         let message = format!("this rule ends at {until}, before it begins at {from}");
         return Err(cx.source.error(&format!("{path}.until"), message, "", "set it after `from`"));
     }
-    if mean == 0.0 && duplicate == 0.0 && rule.delay.0.0 == 0 {
+    // A written zero is the first level of a sweep. A study does not record the keys within a level.
+    let is_written = !cx.source.has(path)
+        || ["loss", "duplicate", "delay"].iter().any(|key| cx.source.has(&format!("{path}.{key}")));
+    if mean == 0.0 && duplicate == 0.0 && rule.delay.0.0 == 0 && !is_written {
         let next = "add one of `loss`, `duplicate`, `delay`";
         return Err(cx.source.error(path, "this rule has no effect", "", next));
     }

@@ -179,8 +179,8 @@ pub(super) fn random(
     let count = name.strip_prefix("random(").and_then(|rest| rest.strip_suffix(')')?.trim().parse().ok());
     let mut training: Vec<NodeId> =
         (0..nodes.len() as u32).map(NodeId).filter(|id| nodes[id.index()].shard.is_some()).collect();
-    let Some(count) = count.filter(|count: &usize| (1..=training.len()).contains(count)) else {
-        let allowed = format!("`random(n)` with n from 1 to {}", training.len());
+    let Some(count) = count.filter(|count: &usize| *count <= training.len()) else {
+        let allowed = format!("`random(n)` with n from 0 to {}", training.len());
         return Err(cx.source.error(
             path,
             format!("expected a number of training nodes, found `{name}`"),

@@ -5,6 +5,7 @@ use super::listed::Listed;
 use super::names::Names;
 use super::platform::Placed;
 use crate::plan::{NodePlan, Role};
+use hcddl_cluster::device::heterogeneity::Heterogeneity;
 use hcddl_cluster::device::slowdown::Slowdown;
 use hcddl_cluster::device::{Limits, Profile};
 use hcddl_domain::error::UserError;
@@ -184,7 +185,10 @@ impl Devices {
 
 fn slowdowns(cx: &mut Resolver<'_>, names: &Names<'_>, nodes: &mut [NodePlan]) -> Result<(), UserError> {
     let file = &cx.file.devices;
-    let (slowdown, _) = cx.build(&file.heterogeneity, "devices.heterogeneity")?;
+    let built = file.heterogeneity.resolve(cx.registry).and_then(|(row, choice)| {
+        Heterogeneity::build(row, &choice, cx.registry).map_err(|error| error.with_example(row.example))
+    });
+    let slowdown = built.map_err(|error| cx.source.option_error("devices.heterogeneity", error))?;
     let seed = cx.hardware_seed();
     for (i, node) in nodes.iter_mut().enumerate() {
         if node.role.trains() {
@@ -192,7 +196,7 @@ fn slowdowns(cx: &mut Resolver<'_>, names: &Names<'_>, nodes: &mut [NodePlan]) -
             node.slowdown = slowdown.draw(&mut stream);
         }
     }
-    if matches!(slowdown, Slowdown::Some { share, factor } if share > 0.0 && factor != 1.0)
+    if matches!(slowdown, Heterogeneity::Basic(Slowdown::Some { share, factor }) if share > 0.0 && factor != 1.0)
         && nodes.iter().all(|node| node.slowdown == 1.0)
     {
         cx.without_effect(

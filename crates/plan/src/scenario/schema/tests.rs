@@ -57,7 +57,9 @@ fn build(list: &str, choice: &Choice) -> Result<(), OptionError> {
         "links" => by!(all.link_profiles),
         "latencies" => by!(all.latencies),
         "devices" => by!(all.devices),
-        "heterogeneity" => by!(all.heterogeneity),
+        "heterogeneity" => all.heterogeneity.resolve(choice).and_then(|(row, choice)| {
+            hcddl_cluster::device::heterogeneity::Heterogeneity::build(row, &choice, &all).map(drop)
+        }),
         "bandwidths" => by!(all.bandwidths),
         "availabilities" => by!(all.availabilities),
         "losses" => by!(all.losses),
