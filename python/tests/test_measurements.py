@@ -46,6 +46,7 @@ def test_a_real_ping_gives_its_round_trips(simulate, flags):
         "64 Bytes von 192.0.2.1: icmp_seq={0} ttl=57 Zeit={1},0 ms\n",
         "[170000000{0}.5] 64 bytes from 192.0.2.1: icmp_seq={0} ttl=57 time={1} ms\n",
         "Reply from 192.0.2.1: bytes=32 time={1}ms TTL=57\r\n",
+        "64 バイト応答 送信元 192.0.2.1: icmp_seq={0} ttl=57 時間={1}ミリ秒\n",
     ],
 )
 def test_each_ping_is_a_trace(simulate, line):
@@ -119,14 +120,65 @@ def test_workers_stay_in_the_region_of_their_server(simulate):
     [
         ("5\n3\n", "line 2 .* never decrease"),
         ("PING 192.0.2.1\n3 packets transmitted, 0 received\n", "has no reply"),
-        ("Reply from 192.0.2.1: bytes=32 time<1ms TTL=128\n", "no exact round-trip time"),
         (2 * "64 bytes from 192.0.2.1: icmp_seq=1 ttl=57 time=1 ms\n", "line 2 .* another run"),
         (pickle.dumps({1: {"computation": 1}}), "devices.list.file"),
         (pickle.dumps({1: {"active": [1]}})[:-4], "truncated"),
         (pickle.dumps(dict(enumerate(2 * [{"active": [1]}]))), "deepcopy"),
     ],
-    ids=range(7),
+    ids=range(6),
 )
 def test_a_file_that_cannot_be_a_trace_names_the_cause(simulate, content, cause):
     with pytest.raises(hcddl.HcddlError, match=f"(?s){cause}"):
         simulate({"file": content}, traces=[{"where": "workers", "csv": "file"}])
+
+
+@pytest.mark.parametrize(
+    ("encoding", "reply", "unit", "timeout"),
+    [
+        ("cp850", "Respuesta desde 192.0.2.1: bytes=32 tiempo{} TTL=57", "m", "Tiempo de espera agotado."),
+        ("cp850", "Réponse de 192.0.2.1\xa0: octets=32 temps{} TTL=57", "\xa0ms", "Délai d'attente dépassé."),
+        ("cp850", "Antwort von 2001:db8::1: Zeit{}", "ms", "Zeitüberschreitung der Anforderung."),
+        ("cp866", "Ответ от 192.0.2.1: число байт=32 время{} TTL=57", "мс", "Превышен интервал ожидания."),
+        ("gbk", "来自 192.0.2.1 的回复: 字节=32 时间{} TTL=57", "ms", "请求超时。"),
+        ("cp932", "192.0.2.1 からの応答: バイト数 =32 時間 {} TTL=57", "ms", "要求がタイムアウトしました。"),
+    ],
+    ids=range(6),
+)
+def test_every_line_of_a_translated_ping_is_used_or_named(simulate, encoding, reply, unit, timeout):
+    lines = ["", "Ping 192.0.2.1:", reply.format(f"=1100{unit}"), timeout, reply.format(f"<1{unit}"), ""]
+    lines += ["    P: S = 3, R = 2, L = 1", "    (33% L),", "    Min = 0ms, Max = 1100ms, M = 550ms"]
+    files = {"p": "\r\n".join(lines).encode(encoding)}
+    with pytest.warns(hcddl.HcddlWarning) as caught:
+        run = simulate(files, traces=[{"where": "workers", "csv": "p"}], training={"rounds": 3})
+    assert run.virtual_time_s == pytest.approx(2.2005)
+    said = " ".join(str(warning.message) for warning in caught)
+    assert "1 of its 3 pings" in said and "1 in all, first line 4" in said and "1 of its 2 replies" in said
+
+
+def test_a_zero_between_two_regions_is_no_measurement(simulate):
+    files = {"m.csv": "Source,A,B,C,New\nA,,0,80,0\nB,30,,50,0\nC,80,50,,0\n"}
+    matrix = {"csv": "m.csv", "unit": "ms", "round_trip": True, "assign": {"global": "A", "worker1": "B"}}
+    with pytest.warns(hcddl.HcddlWarning, match="not measured"):
+        assert simulate(files, network={"latencies": matrix}).virtual_time_s == pytest.approx(0.03)
+    matrix["assign"]["worker1"] = "New"
+    with pytest.raises(hcddl.HcddlError, match="no value from `New` to `A`"):
+        simulate({}, network={"latencies": matrix})
+
+
+@pytest.mark.parametrize(
+    ("content", "keys", "warning"),
+    [
+        ("1\n2\n", {"traces": [{"where": "workers", "csv": "ramp-up.trace"}]}, "both directions"),
+        ("time_s,rtt_ms\n0,9\n1,0\n", {"traces": [{"where": "workers", "csv": "ramp-up.trace"}]}, "on line 3"),
+        (
+            "host,rtt_ms\na,9\n",
+            {"network": {"lan": {"latency": {"name": "empirical", "csv": "ramp-up.trace"}}}},
+            "`host`",
+        ),
+        ("id,compute_ms\na,9\nb,3\n", {"devices": {"list": {"file": "ramp-up.trace"}}}, "1 of its 2 devices"),
+    ],
+    ids=range(4),
+)
+def test_what_is_doubtful_or_unused_is_named(simulate, content, keys, warning):
+    with pytest.warns(hcddl.HcddlWarning, match=warning):
+        simulate({"ramp-up.trace": content}, **keys)

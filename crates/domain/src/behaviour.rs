@@ -90,6 +90,8 @@ pub enum Legacy {
     DeadlineTakesGradients,
     /// A run with a target evaluates every ten commits by default, and takes its time to the target for exact.
     TargetsCountCommits,
+    /// Zeros in a table of latencies are measurements, lost pings of Windows take no time, and any `up` in a name is a direction.
+    UncheckedMeasurements,
 }
 
 impl Legacy {
@@ -125,6 +127,7 @@ impl Legacy {
             | Self::StalenessOfOldestWork
             | Self::UnnoticedLosses
             | Self::StallsReachTheLimit
+            | Self::UncheckedMeasurements
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

@@ -9,6 +9,7 @@ use super::measured::fedscale::Pickles;
 use super::platform::Platform;
 use super::table::Lines;
 use super::{Source, assignment, device_table, embedded, graphs, robots, traces};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use measurements::Measurements;
 use serde_json::{Map, Value};
@@ -32,7 +33,7 @@ pub(super) fn read(
         robots::read(source, value, folder)?;
     }
     files.traces(value)?;
-    read_matrices(source, value, folder)?;
+    read_matrices(&mut files, value)?;
     read_mixing(source, value, folder)?;
     read_platform(source, value, folder)?;
     files.devices(value)?;
@@ -152,7 +153,8 @@ fn read_mixing(source: &Source, value: &mut Value, folder: &Path) -> Result<(), 
 }
 
 /// Replaces `csv: FILE` of each matrix by its places and quantities, one way and with their units.
-fn read_matrices(source: &Source, value: &mut Value, folder: &Path) -> Result<(), UserError> {
+fn read_matrices(files: &mut Measurements<'_>, value: &mut Value) -> Result<(), UserError> {
+    let Measurements { source, folder, .. } = *files;
     for (key, of) in [("latencies", Of::Latency), ("rates", Of::Rate)] {
         let Some(Value::Object(map)) = value.get_mut("network").and_then(|network| network.get_mut(key))
         else {
@@ -170,12 +172,15 @@ fn read_matrices(source: &Source, value: &mut Value, folder: &Path) -> Result<()
             unit: map.get("unit").and_then(Value::as_str),
             round_trip: map.get("round_trip").and_then(Value::as_bool),
         };
-        let read = matrix::read(&text, &told).map_err(|(line, problem)| {
+        let mut read = matrix::read(&text, &told).map_err(|(line, problem)| {
             let message = format!("line {line} of `{}`: {problem}", folder.join(name).display());
             let allowed = "n lines of n values, or a line for each pair: `a b rtt_us`";
             let next = "give the unit in the first header cell, as in `rtt_ms`, or with the key `unit`";
             source.error(&path, message, allowed, next)
         })?;
+        if of == Of::Latency && !source.behaviour.has(Legacy::UncheckedMeasurements) {
+            files.notes.extend(read.question_zeros().iter().map(|note| format!("`{name}`: {note}")));
+        }
         for key in ["csv", "unit"] {
             map.shift_remove(key);
         }

@@ -2,6 +2,7 @@
 
 mod layout;
 mod named;
+mod zeros;
 
 use super::table::{Lines, Problem, is_value, rate_unit, unit_of, with_unit};
 use hcddl_domain::OptionError;

@@ -73,6 +73,32 @@ pub(super) fn records(text: &str) -> Result<Vec<[Duration; 2]>, Problem> {
     lines.rows().map(pair).collect()
 }
 
+/// Names the columns beside the time and the latency, since they may tell hosts or failed probes apart.
+pub(super) fn unused_columns(text: &str) -> Option<String> {
+    let names = Lines::of(text).ok()?.heading?;
+    let latency = found(&names, &[Quantity::Latency, Quantity::RoundTrip])?.at;
+    let time = found(&names, &[Quantity::Time]).map(|column| column.at);
+    let unused =
+        names.iter().enumerate().filter(|(at, name)| *at != latency && Some(*at) != time && !name.is_empty());
+    let unused: Vec<_> = unused.map(|(_, name)| format!("`{}`", name.escape_debug())).collect();
+    (!unused.is_empty()).then(|| {
+        format!("`{}` is read from every row, without regard to {}", names[latency], unused.join(", "))
+    })
+}
+
+/// Tools often log a lost probe as a round trip of 0.
+pub(super) fn zero_round_trips(text: &str) -> Option<String> {
+    let lines = Lines::of(text).ok()?;
+    let column = found(lines.heading.as_ref()?, &[Quantity::RoundTrip])?.at;
+    let is_zero = |field: &&str| field.trim_end_matches(char::is_alphabetic).trim().parse() == Ok(0.0);
+    let mut zeros = lines.rows().filter(|(_, fields)| fields.get(column).is_some_and(is_zero));
+    let (first, _) = zeros.next()?;
+    Some(format!(
+        "a round trip of 0 is used, although no link is so fast: {} in all, first on line {first}; remove the lines of lost probes",
+        1 + zeros.count()
+    ))
+}
+
 fn unknown(lines: &Lines<'_>, names: &[&str], expected: &str) -> Problem {
     let lists = [&TIMES[..], &LATENCIES, &ROUND_TRIPS].concat().join(", ");
     let found = names.join(", ");

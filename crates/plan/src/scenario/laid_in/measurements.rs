@@ -31,9 +31,10 @@ impl Measurements<'_> {
     /// The text file `name`, which the key `path` names, as CSV.
     pub fn table(&mut self, path: &str, name: &str, purpose: Purpose) -> Result<Table, UserError> {
         let what = if purpose == Purpose::LatencySamples { "samples" } else { "trace" };
-        let text = text(self.source, path, self.folder, name, what)?;
-        let table =
-            measured::table(name, text, purpose).map_err(|problem| self.error(path, name, problem, ""))?;
+        let text = text(self.source, path, self.folder, name, what)
+            .or_else(|error| measured::ping_in_code_page(&self.folder.join(name)).ok_or(error))?;
+        let table = measured::table(name, text, purpose, self.source.behaviour)
+            .map_err(|problem| self.error(path, name, problem, ""))?;
         self.notes.extend(table.notes.iter().map(|note| format!("`{name}`: {note}")));
         Ok(table)
     }
@@ -113,6 +114,12 @@ impl Measurements<'_> {
         };
         let next_step = "a header gives the units: `device_id,compute_ms,bandwidth_kbps`";
         let read = devices::read(&text).map_err(|problem| self.error(path, name, problem, next_step))?;
+        if let Some(used) =
+            fedscale::clients(scenario).filter(|used| *used < read.len() && list["by"].is_null())
+        {
+            let all = read.len();
+            self.notes.push(format!("`{name}`: the first {used} of its {all} devices are used; `by: random` draws from all, and `by: order` confirms this"));
+        }
         if let Some(list) = scenario["devices"]["list"].as_object_mut() {
             list.shift_remove("file");
             list.insert("devices".to_owned(), read.into());

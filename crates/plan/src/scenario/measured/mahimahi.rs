@@ -2,6 +2,7 @@
 
 use super::Table;
 use crate::scenario::table::Problem;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 
 /// What TCP carries in a packet of 1,500 bytes.
 const PACKET_BITS: f64 = 1448.0 * 8.0;
@@ -36,16 +37,20 @@ fn times(text: &str) -> Result<Vec<u64>, Problem> {
 }
 
 /// The prefix of the column for the direction that a file's name gives, as in `lte.up` or `lte-downlink.txt`.
-fn direction(name: &str) -> Option<&'static str> {
+fn direction(name: &str, behaviour: Behaviour) -> Option<&'static str> {
     let name = name.rsplit('/').next()?.to_ascii_lowercase();
+    // As a mere word, as in `ramp-up.trace`, these two can mean anything.
+    let is_ending =
+        |word: &str| name.split('.').any(|part| part == word) || behaviour.has(Legacy::UncheckedMeasurements);
     name.rsplit(|c: char| !c.is_ascii_alphabetic()).find_map(|word| match word {
+        "up" | "down" if !is_ending(word) => None,
         "up" | "uplink" => Some("up_"),
         "down" | "downlink" => Some("down_"),
         _ => None,
     })
 }
 
-pub(super) fn read(name: &str, text: &str) -> Result<Table, Problem> {
+pub(super) fn read(name: &str, text: &str, behaviour: Behaviour) -> Result<Table, Problem> {
     let mut times = times(text)?;
     let Some(period) = times.last().copied().filter(|last| *last > 0) else {
         return Err((1, "this Mahimahi trace lasts no time".to_owned()));
@@ -54,7 +59,7 @@ pub(super) fn read(name: &str, text: &str) -> Result<Table, Problem> {
     let at_zero = times.partition_point(|time| *time == 0);
     times[..at_zero].fill(period);
     times.rotate_left(at_zero);
-    let direction = direction(name);
+    let direction = direction(name, behaviour);
     let mut csv = format!("time_ms,{}goodput_kbit\n", direction.unwrap_or_default());
     let mut start = 0;
     let mut rest = &times[..];

@@ -196,7 +196,7 @@ impl<T: Copy> Matrix<T> {
                 "the matrix has no value from `{a}` to `{b}`, which the link between `{}` and `{}` needs",
                 nodes[from].name, nodes[to].name
             );
-            let next = "add this pair, or give the nodes other sites with `assign`";
+            let next = "add a value above 0 for this pair, or give the nodes other sites with `assign`";
             return Err(cx.source.error(&self.path, message, "", next));
         }
         Ok(found)
