@@ -31,6 +31,7 @@ def deploy(
     out: str | os.PathLike[str],
     inventory: str | os.PathLike[str] | None = None,
     local: bool = False,
+    emulate: bool = False,
     resume: bool = False,
     set: Mapping[str, Any] | None = None,
     seed: int | None = None,
@@ -56,6 +57,7 @@ def deploy(
         out: A new directory for the run, which is needed to stop, fetch or resume it.
         inventory: An Ansible inventory, or hosts separated by commas.
         local: Instead of `inventory`, run every node as a process on this machine.
+        emulate: Add the scenario's latency, bandwidth and device speeds to those of the hosts.
         resume: Restart the stopped deployment in `out`, without a scenario.
         python: The hosts' interpreter.
         requirements: A pip requirements file, from which each host gets a virtual environment.
@@ -74,9 +76,8 @@ def deploy(
         "requirements": requirements,
     }
     flags = [f"--{flag}={os.fspath(value)}" for flag, value in values.items() if value is not None]
-    flags += [
-        f"--{flag}" for flag, is_set in (("local", local), ("detach", detach), ("tensorboard", tensorboard)) if is_set
-    ]
+    switches = {"local": local, "emulate": emulate, "detach": detach, "tensorboard": tensorboard}
+    flags += [f"--{flag}" for flag, is_set in switches.items() if is_set]
     path, text = ("", None) if scenario is None else _source(_store_state_dicts(scenario, Path(out)))
     is_new = not Path(out, "plan.yml").exists()
     with contextlib.ExitStack() as stack, speaking_of_arguments():

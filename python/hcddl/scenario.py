@@ -162,7 +162,7 @@ class Evaluation(TypedDict, total=False):
     every: Union[Union[int, str], None]
     """The distance between evaluations: commits of the global server (or peer rounds), a duration such as
     `30s`, or a growth of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic
-    evaluation. Studies default to a growth."""
+    evaluation. Studies, and runs with a target, default to a growth."""
     at_start: bool
     """Whether the untrained model is evaluated too."""
     metrics: list[str]
@@ -231,6 +231,9 @@ class Uplink(TypedDict, total=False):
     adopt: Union[float, None]
     """Mixing weight of the parent's model: 1 adopts it and adds the changes since the last push, and 0
     ignores it. Default: 1."""
+    staleness: Union[str, None]
+    """From which of the parent's models a push's staleness counts: `last_download`, or `oldest_work` for the
+    model that this server had when it handed out the oldest job in the push. Default: `last_download`."""
 
 
 class Compression(TypedDict, total=False):
@@ -536,6 +539,10 @@ class Faults(TypedDict, total=False):
     """Node and link faults at given times, in any order."""
     messages: list[MessageRule]
     """Message loss, duplication and delay during given intervals."""
+    dropout: Union[Union[float, dict[str, float]], None]
+    """The probability that a worker's job fails, also in a deployment. The job takes its time, and the server
+    then learns that no update is coming. A map sets it for some workers, as in `{worker1: 0.5}`. Its keys are
+    workers, servers for the workers below them, or `random(n)`. Default: 0."""
 
 
 class Bursts(TypedDict, total=False):

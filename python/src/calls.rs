@@ -215,7 +215,6 @@ pub fn check(py: Python<'_>, source: Source, sets: Vec<String>, stop: Stop<'_>) 
 /// Keeps warnings for the calling thread, where Python's filters and stack levels apply.
 struct Listener {
     warnings: Sender<String>,
-    progress: bool,
     bars: Bars,
     on_round: Option<Py<PyAny>>,
     failure: Arc<Failure>,
@@ -227,7 +226,6 @@ impl Observer for Listener {
             callback::on_round(on_round, row, &self.failure);
         }
         match event {
-            Event::Advice(_) if !self.progress => {}
             Event::Warning(text) | Event::Advice(text) => drop(self.warnings.send(text.to_owned())),
             _ => self.bars.on(event),
         }
@@ -259,7 +257,7 @@ fn call_with<T: Send + 'static>(
     let result = run_in_thread(py, stop, move |interrupt| {
         let failure = Failure::here();
         failure.has_callback.store(on_round.is_some(), Ordering::Relaxed);
-        let listener = Arc::new(Listener { warnings, progress, bars, on_round, failure });
+        let listener = Arc::new(Listener { warnings, bars, on_round, failure });
         app::select_kernels(None)?;
         work(&Context::new(&registry()).with_observer(listener).with_cancel_token(interrupt.into()))
     })?;

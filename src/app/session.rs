@@ -29,7 +29,7 @@ use std::sync::{Arc, OnceLock};
 pub struct Session<'a> {
     /// What it means.
     pub plan: Plan,
-    written: Written,
+    pub(in crate::app) written: Written,
     provenance: Provenance,
     /// The name and bytes of the file with what the hosts said about their data.
     pub surveyed: OnceLock<(String, Vec<u8>)>,

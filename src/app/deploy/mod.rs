@@ -6,6 +6,7 @@ pub(crate) mod check;
 mod delivery;
 mod fetch;
 mod hosts;
+pub(super) mod ignored;
 pub(crate) mod known;
 pub(crate) mod logs;
 mod members;

@@ -12,7 +12,6 @@ use hcddl_domain::error::UserError;
 use hcddl_protocol::node::evaluation::Interval;
 use std::collections::BTreeMap;
 
-const LINK_KEYS: [&str; 8] = ["lan", "wan", "lines", "cells", "latencies", "rates", "platform", "links"];
 const EMULATION: &str = "latency and bandwidth are emulated on top of the real network's; packet loss, TCP's slow start \
     and competition between transfers to different nodes are not";
 
@@ -53,24 +52,14 @@ impl<'a> Target<'a> {
         if !plan.deploy.settings.tls {
             cx.warn("`deploy.tls` is off: anyone on the network can read and change what nodes send");
         }
-        if !plan.faults.events.is_empty() || !plan.faults.rules.is_empty() {
-            cx.warn("`faults` has no effect on real devices: it applies only to simulations");
-        }
-        if !plan.traces.is_empty() {
-            cx.warn(
-                "`traces` of bandwidth and availability are simulated only; \
-                 latency traces are also injected on real devices",
-            );
-        }
-        if plan.schedule.is_some() {
-            cx.warn("`schedule` has no effect on real devices: it applies only to simulations");
+        if let Some(warning) = super::ignored::warning(plan, &session.written) {
+            cx.warn(&warning);
         }
         if plan.extension().emulates_network {
             cx.note("network", EMULATION);
-        } else if options.hosts.is_local()
-            && LINK_KEYS.iter().any(|key| session.has(&format!("network.{key}")))
-        {
-            cx.warn("a local deployment ignores the links of `network`; set `deploy.emulate_network: true` for their latency and bandwidth");
+        }
+        if plan.deploy.settings.paced {
+            cx.note("devices", "each job is held back until the scenario's device would have finished it");
         }
         let Pool { file: inventory, hosts: pool, data_dirs, warnings, .. } = options.hosts.pool()?;
         let is_written = matches!(options.hosts, super::Hosts::Inventory(_));

@@ -51,6 +51,9 @@ pub struct TargetArgs {
     /// SSH key for hosts without `ansible_ssh_private_key_file`
     #[arg(long, alias = "key-file", value_name = "FILE", conflicts_with_all = ["local", "join"])]
     private_key: Option<PathBuf>,
+    /// Add the scenario's latency, bandwidth and device speeds to those of the hosts
+    #[arg(long)]
+    emulate: bool,
     #[command(flatten)]
     pub scenario: ScenarioArgs,
     #[command(flatten)]
@@ -97,11 +100,14 @@ impl ReachArgs {
 impl TargetArgs {
     pub fn options(&self) -> anyhow::Result<StartOptions> {
         let defaults = StartOptions::new(Scenario::file(self.file()?), self.hosts()?, self.programs()?);
-        Ok(StartOptions {
-            overrides: self.start.apply(self.scenario.overrides())?,
-            connection: self.reach.connection(),
-            ..defaults
-        })
+        let mut overrides = self.start.apply(self.scenario.overrides())?;
+        if self.emulate {
+            // First, so that `--set` can turn either off again.
+            overrides
+                .sets
+                .splice(..0, ["deploy.emulate_network=true", "deploy.paced=true"].map(str::to_owned));
+        }
+        Ok(StartOptions { overrides, connection: self.reach.connection(), ..defaults })
     }
 
     pub fn hosts(&self) -> anyhow::Result<Hosts> {

@@ -21,7 +21,7 @@ pub struct RunArgs {
     /// Restart the stopped nodes of this run and attach to it
     #[arg(long, value_name = "RUN", conflicts_with_all = [
         "file", "from", "out", "detach", "dry_run", "inventory", "local", "seed", "sets", "data_dir", "timing_only", "schedule",
-        "inventory_json", "group", "limit", "devices", "user", "private_key"
+        "inventory_json", "group", "limit", "devices", "user", "private_key", "emulate"
     ])]
     resume: Option<PathBuf>,
     /// With --resume: stop the run's active controller and take over

@@ -1,16 +1,13 @@
 //! On devices, an axis over the modelled cluster is emulated or refused. It would otherwise compare equal runs.
 
 use super::DeviceOptions;
-use crate::app::deploy::Hosts;
+use crate::app::deploy::ignored;
 use crate::app::session::Session;
 use crate::app::{Context, Usage};
 use hcddl_domain::error::UserError;
-use hcddl_plan::plan::Plan;
 use hcddl_sim::study::Study;
 use hcddl_sim::study::axis::{Axis, axes};
 use hcddl_sim::study::file::StudyWritten;
-use serde_json::json;
-use std::collections::BTreeSet;
 
 /// Keys of `deploy`, and the sections that have no effect without them.
 const SWITCHES: [(&str, &[&str]); 2] =
@@ -40,36 +37,6 @@ pub fn emulate(options: &DeviceOptions, written: &mut StudyWritten) -> Result<()
     Ok(())
 }
 
-/// What a deployment of this plan leaves out: a name, its value, and how to get its effect.
-fn ignored(
-    plan: &Plan,
-    written: &hcddl_plan::scenario::Written,
-) -> [(&'static str, String, &'static str); 8] {
-    const SIMULATE: &str = "simulate this axis, or leave it out";
-    let file = &written.file;
-    let losses: BTreeSet<u64> = plan.network.links.iter().map(|link| link.loss.to_bits()).collect();
-    let rates: BTreeSet<u64> =
-        plan.network.ports.iter().map(|port| port.bytes_per_second.to_bits()).collect();
-    let speeds: BTreeSet<u64> = plan.nodes.iter().map(|node| node.slowdown.to_bits()).collect();
-    let unless =
-        |is_on: bool, value: serde_json::Value| if is_on { String::new() } else { value.to_string() };
-    let emulates = plan.extension().emulates_network;
-    [
-        ("packet loss", json!(losses).to_string(), SIMULATE),
-        ("`network.contention`", format!("{:?}", plan.network.contention), SIMULATE),
-        ("`faults`", json!(file.faults).to_string(), SIMULATE),
-        ("`schedule`", json!(file.schedule).to_string(), SIMULATE),
-        ("traces of bandwidth or availability", unless(plan.traces.is_empty(), json!(file.traces)), SIMULATE),
-        ("`network`", unless(emulates, json!(file.network)), "set `deploy.emulate_network: true`"),
-        ("the bandwidth of NICs", unless(emulates, json!(rates)), "set `deploy.emulate_network: true`"),
-        (
-            "`devices`",
-            unless(plan.deploy.settings.paced, json!([file.devices, file.hosts, speeds])),
-            "set `deploy.paced: true`",
-        ),
-    ]
-}
-
 /// Refuses a study that devices cannot run as it is written.
 pub fn check(study: &Study<'_>, parallel: usize) -> anyhow::Result<()> {
     for (applies, text) in [
@@ -89,7 +56,7 @@ pub fn check(study: &Study<'_>, parallel: usize) -> anyhow::Result<()> {
     for run in (0..study.runs).step_by(study.runs_of_combination() as usize) {
         let cell = study.cell(run);
         let written = study.scenario(&cell)?;
-        all.push(ignored(&study.plan_of(&cell, &written)?, &written));
+        all.push(ignored::parts(&study.plan_of(&cell, &written)?, &written));
     }
     let mut stride = all.len();
     for axis in &study.axes {
@@ -100,12 +67,15 @@ pub fn check(study: &Study<'_>, parallel: usize) -> anyhow::Result<()> {
         }
         let later = (0..all.len()).filter(|index| !(index / stride).is_multiple_of(axis.levels.len()));
         let mut pairs = later.flat_map(|index| all[index].iter().zip(&all[index - stride]));
-        if let Some(((what, _, next_step), _)) = pairs.find(|(own, before)| own.1 != before.1) {
-            let message = format!("this axis varies {what}, which the devices would ignore");
+        if let Some((part, _)) = pairs.find(|(own, before)| own.value != before.value) {
+            let message = format!("this axis varies {}, which the devices would ignore", part.what);
+            let next_step = part.switch.map_or("simulate this axis, or leave it out".to_owned(), |switch| {
+                format!("set `deploy.{switch}: true`")
+            });
             return Err(study
                 .written
                 .source
-                .error(&format!("axes.{}", axis.name), message, "", *next_step)
+                .error(&format!("axes.{}", axis.name), message, "", next_step)
                 .into());
         }
     }
@@ -113,23 +83,8 @@ pub fn check(study: &Study<'_>, parallel: usize) -> anyhow::Result<()> {
 }
 
 /// Says what a user who has simulated the study may expect otherwise.
-pub(super) fn announce(cx: &Context<'_>, session: &Session<'_>, hosts: &Hosts) {
-    let plan = &session.plan;
-    if plan.deploy.settings.paced {
-        cx.note("devices", "each job is held back until the scenario's device would have finished it");
-    } else if session.has("devices") {
-        cx.note(
-            "devices",
-            "the hosts run at their own speed; `deploy.paced: true` slows them to the scenario's `devices`",
-        );
-    }
-    if !plan.extension().emulates_network && session.has("network") && !hosts.is_local() {
-        cx.note(
-            "network",
-            "the hosts use their own; `deploy.emulate_network: true` adds the scenario's `network`",
-        );
-    }
-    if plan.is_private() {
+pub(super) fn announce(cx: &Context<'_>, session: &Session<'_>) {
+    if session.plan.is_private() {
         cx.warn(
             "each run spends privacy on the same data again; the epsilons in the tables are those of one run",
         );

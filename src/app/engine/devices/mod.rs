@@ -83,7 +83,7 @@ pub(super) fn run(
     let inner = without_repeats(cx, &study.warnings);
     for (index, run) in work.runs.iter().copied().enumerate() {
         let session = session::of_study_run(study, run, &inner)?;
-        emulation::announce(&inner, &session, &options.hosts);
+        emulation::announce(&inner, &session);
         let dir = work.dir.join(FOLDER).join(run.to_string());
         discard(&inner, options, &dir)?;
         let levels = study.levels(&study.cell(run));
