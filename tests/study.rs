@@ -275,7 +275,7 @@ fn every_ready_study_resolves() {
         let options = StudyOptions { timing_only: false, runs_max: 1000 };
         // With the first level of a tuned axis.
         let variant = Variant { stage: Stage::Tuned(Vec::new()), hosts: None };
-        let study = Study::in_dir(written, options, &registry, &folder.join("none"), variant)
+        let study = Study::in_dir(written, options, &registry, &folder.join("none"), variant, &folder)
             .unwrap_or_else(|error| panic!("{error}"));
         assert!(study.warnings.is_empty(), "{}: {:?}", path.display(), study.warnings);
         assert!(study.question.is_some() && study.seeds.data.0.len() >= 3, "{}", path.display());

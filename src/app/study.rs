@@ -42,6 +42,8 @@ pub struct StudyOptions {
     pub sets: Vec<String>,
     /// The dataset directory, instead of the scenario's or `HCDDL_DATA`.
     pub data_dir: Option<PathBuf>,
+    /// The directory of the first study of the search that this one belongs to.
+    pub(crate) first_stage: Option<PathBuf>,
 }
 
 impl StudyOptions {
@@ -57,6 +59,7 @@ impl StudyOptions {
             shard: None,
             timing_only: false,
             max_runs: RUNS_MAX,
+            first_stage: None,
             sets: Vec::new(),
             data_dir: None,
         }
@@ -168,8 +171,10 @@ fn design_variant<'a>(
         timing_only: options.timing_only,
         runs_max: options.max_runs,
     };
-    let (study, data) =
-        hcddl_learn::data::located::during(|| Study::in_dir(written, limits, cx.registry, out, variant));
+    let first_stage = options.first_stage.clone().unwrap_or_else(|| out.join(stage::TUNING_DIR));
+    let (study, data) = hcddl_learn::data::located::during(|| {
+        Study::in_dir(written, limits, cx.registry, out, variant, &first_stage)
+    });
     Ok(Designed { study: study?, out: out.to_owned(), data })
 }
 

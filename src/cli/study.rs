@@ -117,6 +117,7 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
 
 fn options(args: &RunArgs) -> anyhow::Result<app::StudyOptions> {
     Ok(app::StudyOptions {
+        first_stage: None,
         text: None,
         file: args.file.clone().ok_or_else(|| Usage("name a study file".to_owned()))?,
         max_runs: if args.yes { u64::MAX } else { args.max_runs },

@@ -26,6 +26,7 @@ pub fn run(cx: &Context<'_>, search: &Search<'_>, store: &Store, state: &mut Sta
     let mut options = StudyOptions::new(store.write(&format!("studies/{number:03}.yml"), &text)?);
     let dir = options.file.with_extension("");
     options.out = Some(dir.clone());
+    options.first_stage = Some(dir.with_file_name("000"));
     options.threads = search.options.threads;
     options.engine = search.options.engine.clone();
     let seconds = match (budget, phase) {

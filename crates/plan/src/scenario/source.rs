@@ -193,12 +193,6 @@ impl Source {
         self.lines.contains_key(path) || self.sets.keys().any(is_in) || self.meant.iter().any(is_in)
     }
 
-    /// Reads the files that the scenario names as the release of a stored study did.
-    #[doc(hidden)]
-    pub fn read_files_as(&mut self, behaviour: hcddl_domain::behaviour::Behaviour) {
-        self.behaviour = behaviour;
-    }
-
     /// An error at a key path.
     #[must_use]
     pub fn error(

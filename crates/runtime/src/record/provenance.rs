@@ -114,6 +114,13 @@ impl Provenance {
         Self::begun_by("0.1.0", Some(commit), revision)
     }
 
+    /// Of the next stage of the same work, which has other scenarios.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_next_stage(&self) -> Self {
+        Self::begun_by(&self.hcddl_version, self.commit.as_deref(), self.revision)
+    }
+
     fn begun_by(version: &str, commit: Option<&str>, revision: Revision) -> Self {
         Self {
             format: FORMAT,

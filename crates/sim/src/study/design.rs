@@ -240,7 +240,6 @@ impl<'a> Study<'a> {
     fn unpinned(&self, cell: &Cell<'_>) -> Result<Written, UserError> {
         let study = &self.written.source;
         let written = self.written.base.with(|source, value| {
-            source.read_files_as(Behaviour::of(self.provenance.revision()));
             source.apply_sets(value, &self.written.sets)?;
             for level in &cell.levels {
                 let line = study.line(&level.path);

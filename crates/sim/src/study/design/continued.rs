@@ -33,16 +33,32 @@ pub fn provenance(dir: &Path) -> Result<Provenance, UserError> {
 }
 
 impl<'a> Study<'a> {
-    /// [`Study::new`] and [`Study::continue_in`], with the pretrained models that `dir` records.
+    /// [`Study::new`] and [`Study::continue_in`], with the pretrained models that `dir` records. A later stage of a search or a
+    /// tuned study follows the rules of the release that began the one in `first_stage`.
     #[doc(hidden)]
     pub fn in_dir(
-        written: StudyWritten,
+        mut written: StudyWritten,
         options: StudyOptions,
         registry: &'a Registry,
         dir: &Path,
         variant: super::Variant,
+        first_stage: &Path,
     ) -> Result<Self, StudyError> {
+        let is_begun = dir.join(file::FINISHED).is_file();
+        let origin =
+            if is_begun { Some(provenance(dir)?) } else { Provenance::read(first_stage).ok().flatten() };
+        let origin = origin.filter(|origin| origin.revision() < Revision::CURRENT);
+        if let Some(origin) = &origin {
+            // Its digest covers what the files were read as, which was the same in all releases up to 0.4.0.
+            written.base.read_files_as(hcddl_domain::behaviour::Behaviour::of(
+                origin.revision().max(Revision::FIFTH),
+            ));
+        }
         let mut study = Self::with_models(written, options, registry, Pins::read(dir)?, variant)?;
+        if let Some(origin) = origin.filter(|_| !is_begun) {
+            study.provenance = origin.of_next_stage();
+            study.restore_defaults(dir)?;
+        }
         study.continue_in(dir)?;
         Ok(study)
     }
