@@ -108,9 +108,8 @@ fn one_worker_without_delay_is_sequential_sgd() {
     for trials in hcddl::policy::trials() {
         let mut met = false;
         for policy in trials {
-            let Composition { update, claims, .. } = composition(policy);
-            if claims.sequential {
-                is_sequential(policy, update, &expected);
+            if composition(policy).claims.sequential {
+                is_sequential(policy, &expected);
                 met = true;
             }
         }
@@ -121,12 +120,12 @@ fn one_worker_without_delay_is_sequential_sgd() {
     }
 }
 
-fn is_sequential(policy: &str, update: UpdateKind, expected: &[f32]) {
+fn is_sequential(policy: &str, expected: &[f32]) {
     for world in [WORLD, IDEAL] {
         let text = flat(1, 50, &format!("policy: {policy}")).replace(WORLD, world);
         let case = quadratic_with(&text, |q| Quadratic { noise: 0.5, ..q });
         let got = case.model();
-        if update == UpdateKind::Gradient {
+        if case.plan.tiers[0].update == UpdateKind::Gradient {
             assert_eq!(got, expected, "{}", case.line);
         } else {
             // A delta or a model is a rounded difference: a few units per step.
@@ -160,7 +159,8 @@ fn equivalences_to_the_bit() {
         ("policy: {name: sync, wait_for: 4}", "policy: sync"),
         ("policy: {name: k_async, k: 4}", "policy: sync"),
         ("policy: {name: fedavg, clients: 4}", "policy: fedavg"),
-        ("policy: {name: deadline, after: 10s}", "policy: sync"),
+        ("policy: {name: deadline, after: 10s}, update: gradient", "policy: sync"),
+        ("policy: {name: deadline, after: 10s}", "policy: fedavg"),
         ("policy: sync, traffic: pull", "policy: sync"),
         ("policy: {name: sync, clients: 4, wait_for: 4, cancel: true}", "policy: sync"),
     ];

@@ -12,7 +12,7 @@ import os as _os
 _os.environ.setdefault("RUST_MIN_STACK", str(16 << 20))
 
 from . import laws, test, trackers  # noqa: E402
-from ._aggregator import ClientUpdate
+from ._client_job import ClientJob
 from ._commands import (
     check,
     check_repeats,
@@ -51,19 +51,27 @@ from ._extend import (
     server_optimizer,
     server_rule,
 )
-from ._hcddl import Child, Event, RandomStream, Server, Update, Verdict
+from ._hcddl import Child, Event, Job, RandomStream, Server, Update, Verdict
 from ._hcddl import version as _version
 from ._learner import client_state
 from ._peers import Peer, PeerAlgorithm, peer_algorithm
 from ._results import Exploration, Plot, Run, Study, Summary
+from ._schedules import Buffered, Rounds
+from ._server_rule import ClientUpdate
 from ._tune import Tuning, tune
 from ._view import Viewer, view
+from ._weights import Weights, average
 from .scenario import Scenario
+
+# Last, because they are written against the names above.
+from . import algorithms  # isort: skip
 
 __version__ = _version()
 
 __all__ = [
+    "Buffered",
     "Child",
+    "ClientJob",
     "ClientUpdate",
     "Codec",
     "Devices",
@@ -71,6 +79,7 @@ __all__ = [
     "Exploration",
     "HcddlError",
     "HcddlWarning",
+    "Job",
     "Learner",
     "Model",
     "Peer",
@@ -79,6 +88,7 @@ __all__ = [
     "Policy",
     "RandomStream",
     "Ray",
+    "Rounds",
     "Run",
     "Scenario",
     "ScenarioError",
@@ -92,7 +102,10 @@ __all__ = [
     "Update",
     "Verdict",
     "Viewer",
+    "Weights",
     "aggregator",
+    "algorithms",
+    "average",
     "check",
     "check_repeats",
     "client_state",

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import importlib
+import json
 import os
 import re
 import sys
 import traceback
 from pathlib import Path
 
-from . import _scenario_code, _shipping
+from . import _hcddl, _scenario_code, _shipping
 from ._device_scripts import CACHE
 from ._errors import HcddlError
-from ._own_code import walk
+from ._own_code import is_shipped, walk
 
 # For each component's name, the module whose import registers it.
 _origins: dict[str, str] = {}
@@ -37,8 +38,17 @@ def needed(scenario: str) -> list[str]:
     used = list(dict.fromkeys(module for name, module in _origins.items() if name in words))
     if named():
         used = list(dict.fromkeys([*named(), *(module for module in used if module in _scenario_code.modules())]))
+    if not used and _names_shipped_algorithm(scenario):
+        return ["hcddl.algorithms"]
     of_script = [word for word in words if _origins.get(word, "__main__") == "__main__"]
     return [_stored(of_script) if module == "__main__" else module for module in used]
+
+
+def _names_shipped_algorithm(scenario: str) -> bool:
+    """Only a policy counts, because a table may well have a column called `port`."""
+    tiers = json.loads(_hcddl.yaml_as_json(scenario)).get("tiers") or {}
+    words = re.findall(r"\w+", str([(tier or {}).get("policy") for tier in tiers.values()]))
+    return any(name in words and is_shipped(make) for _, name, make, *_ in _hcddl.components())
 
 
 def _stored(words: list[str]) -> str:

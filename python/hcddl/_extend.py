@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import collections
 import contextlib
 import functools
@@ -16,16 +17,20 @@ from typing import Any
 import numpy as np
 
 from . import _hcddl
+from ._client_job import ClientJob
 from ._data import Arrays
 from ._device_modules import note_origin
 from ._errors import warn
+from ._weights import Weights
 
 
 # What is written as a list of what is in it, and made of that again.
 _LISTED: dict[str, Callable[[Any], Any]] = {
     "dict": dict, "Counter": lambda items: collections.Counter(dict(items)), "OrderedDict": collections.OrderedDict,
-    "tuple": tuple, "set": set, "frozenset": frozenset,
+    "tuple": tuple, "set": set, "frozenset": frozenset, "Weights": lambda parts: Weights(*parts),
 }
+# Longer arrays are stored as bytes, which is many times faster.
+_LISTED_MAX = 64
 # What a `defaultdict` may begin its members with.
 _BEGINNINGS: dict[str, Callable[[], Any] | None] = {
     "None": None, **{one.__name__: one for one in (int, float, list, dict, set, str, bool, tuple)},
@@ -56,6 +61,10 @@ def _packed(value: Any) -> Any:
         return {"is": kind.__name__, "of": sorted((_packed(one) for one in value), key=json.dumps)}
     if kind is collections.deque:
         return {"is": "deque", "of": [_packed(one) for one in value], "most": value.maxlen}
+    if kind is Weights:
+        return {"is": "Weights", "of": [_packed(value.vector), _packed(value._layout), _packed(value._statistics)]}
+    if kind is np.ndarray and value.dtype.kind in "biuf" and value.size > _LISTED_MAX:
+        return {"is": "base64", "of": base64.b64encode(value.tobytes()).decode(), "type": value.dtype.str, "shape": value.shape}
     if isinstance(value, (np.ndarray, np.generic)) and value.dtype.kind in "biuf":
         return {"is": "array", "of": value.tolist(), "type": str(value.dtype), "shape": None if isinstance(value, np.generic) else value.shape}
     raise TypeError(f"a {kind.__name__} cannot be written down")
@@ -72,6 +81,8 @@ def _unpacked(value: Any) -> Any:
     if value["is"] == "array":
         array = np.array(value["of"], dtype=value["type"])
         return array[()] if value["shape"] is None else array.reshape(value["shape"])
+    if value["is"] == "base64":
+        return np.frombuffer(base64.b64decode(value["of"]), value["type"]).reshape(value["shape"]).copy()
     items = [_unpacked(one) for one in value["of"]]
     if value["is"] == "deque":
         return collections.deque(items, value["most"])
@@ -110,17 +121,34 @@ class _Stateful:
             vars(self).update(values)
 
 
+class _CurrentServer:
+    """The `Server`, while `on` or `rule` runs."""
+
+    # No property, so that a policy can still have an attribute of this name.
+    def __get__(self, policy: Any, kind: Any = None) -> _hcddl.Server:
+        return _hcddl.current_server()
+
+
 class Policy(_Stateful):
-    """Decides when a server aggregates which updates, and which clients receive the model.
+    """An algorithm: `on` decides when a server aggregates and who trains, `rule` computes the next model, and `client`
+    is what a worker does with a job. Only `on` is required, and `Buffered` and `Rounds` provide it.
 
     Attributes:
-        update: What clients send: `gradient`, `delta` (after local steps) or `model`.
+        update: What clients send: `gradient`, `delta` (after local steps) or `model`. With a `rule` or a `client`, the default is `delta`.
         fold: The aggregator, as in a scenario. The default `mean` divides the weights by their count, `normalized` by
             their sum, and `sum` not at all.
         optimizer: How the result is applied to the model, as in a scenario. The default `sgd` has a rate of 0.1 for
             gradients, and of 1 for deltas and models.
         rounds: Whether it commits in rounds with a barrier; then a server of a tree waits for its parent.
         selects_clients: Whether it may leave a client without work for good. Tests then warn of that, and do not fail.
+        hears_parent: Whether a local server gets the event `parent` when it has adopted its parent's model.
+        decides_pushes: Whether a local server pushes only on `Verdict(push=...)`. It then also hears its parent.
+        initial_models: The number of `server.initial_models`.
+        assigned_steps_max: The most steps of a job, if the policy assigns them all in the place of `training.local`.
+        uses_start: Whether the server keeps the models that running jobs started from. By default it does if the code of
+            `rule` needs them.
+        collects: Whether it uses `Verdict(collect=...)`. Default: whether the code of `on` does.
+        corrects_steps: Whether `client` changes single steps, which a `fit` of your own cannot do. Default: whether its code does.
     """
 
     update: str = "gradient"
@@ -128,6 +156,14 @@ class Policy(_Stateful):
     optimizer: str = "sgd"
     rounds: bool = False
     selects_clients: bool = False
+    hears_parent: bool = False
+    decides_pushes: bool = False
+    initial_models: int = 0
+    assigned_steps_max: int | None = None
+    uses_start: bool | None = None
+    collects: bool | None = None
+    corrects_steps: bool | None = None
+    server = _CurrentServer()
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
@@ -137,12 +173,31 @@ class Policy(_Stateful):
     def after_restart(self, state: str) -> None:
         """Called on a new object with the text of `save`, when its server starts again without its running jobs.
 
-        By default it keeps nothing. Call `load` here if the state refers to no job or pending update.
+        By default a policy with a `rule` or a `client` keeps all its attributes, and any other keeps nothing. The event
+        `start` follows, on which a policy forgets its jobs and pending updates.
         """
+        from ._algorithm import code_of
+
+        if code_of(type(self)).hooks:
+            self.load(state)
 
     def on(self, event: _hcddl.Event, server: _hcddl.Server) -> _hcddl.Verdict | None:
         """Handles one event. The result must depend only on the arguments and the policy's own state."""
         raise NotImplementedError
+
+    def rule(self, model: Weights, updates: list[_hcddl.Update]) -> Weights:
+        """Returns the server's next model, in the place of the aggregator and the optimiser. The updates are those of a
+        verdict's `fold`, ordered by sender, without any that are not finite. If none is left, the model stays as it is."""
+        raise NotImplementedError
+
+    def client(self, job: ClientJob) -> Weights | tuple[Weights, dict[str, Any]]:
+        """Runs at a worker, and returns its new model, or that and named values for `update.extra`. Here `self` has only
+        what `__init__` has set."""
+        return job.train()
+
+    def further_models(self) -> dict[str, Weights]:
+        """Models by name, which the end of a run scores and saves as `model.NAME.safetensors` beside the root's own."""
+        return {}
 
 
 class Selector(_Stateful):
@@ -373,7 +428,7 @@ def server_rule(thing: Any = None, /, *, name: str | None = None) -> Any:
     """Registers `rule(model, updates, state)`, which returns the server's next model, as an aggregator.
 
     Models are dictionaries of NumPy arrays, and tensors that the result leaves out stay as they are. `updates` is a list
-    of `ClientUpdate`. `state` is a dictionary that is kept from commit to commit and in checkpoints.
+    of `ClientUpdate`. Models also have the arithmetic of `Weights`, which the rule may return. `state` is a dictionary that is kept from commit to commit and in checkpoints.
 
     Args:
         thing: The function; its keyword-only parameters are the options that scenarios may give.

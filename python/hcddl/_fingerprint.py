@@ -17,6 +17,7 @@ import numpy as np
 from . import _hcddl
 from ._code_values import values_of
 from ._code_walk import Walk, is_of_torch
+from ._own_code import is_shipped
 
 # A model is often named after its dataset, so these kinds count only under their own key.
 _KEYS = {"models": "model", "data": "data", "learners": "learner"}
@@ -28,6 +29,7 @@ def of_scenario(text: str) -> str | None:
     named = {kind: _words(scenario.get(key)) for kind, key in _KEYS.items()}
     elsewhere = _words([value for key, value in scenario.items() if key not in _KEYS.values()])
     used = [make for kind, name, make, *_ in _hcddl.components() if name in named.get(kind, elsewhere)]
+    used = [make for make in used if not is_shipped(make)]
     parts = [part for make in used for part in Walk().parts(make, 0)]
     if isinstance(learner := scenario.get("learner"), dict) and learner.get("name") == "Flower app" and learner["app"]:
         from ._flower_project import Project

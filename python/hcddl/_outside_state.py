@@ -28,9 +28,9 @@ class Snapshot:
         may_sleep: Whether the user's code mentions `sleep`.
     """
 
-    def __init__(self, roots: Mapping[str, Any], module: Any) -> None:
-        self._seen = {id(tensor): tensor for tensor in module.parameters()}
-        self._swapped = set(map(id, module.modules()))
+    def __init__(self, roots: Mapping[str, Any], module: Any = None) -> None:
+        self._seen = {} if module is None else {id(tensor): tensor for tensor in module.parameters()}
+        self._swapped = set() if module is None else set(map(id, module.modules()))
         self._values: dict[str, list[Any]] = {}
         self.may_sleep = False
         for name, value in {"module": module, **roots}.items():

@@ -41,6 +41,11 @@ def is_own(namespace: dict[str, object]) -> bool:
     return not is_installed(file) if isinstance(file, str) else package == "__main__"
 
 
+def is_shipped(component: object) -> bool:
+    """Whether it is one of `hcddl.algorithms`, which every installation has."""
+    return str(getattr(component, "__module__", "")).startswith("hcddl.algorithms.")
+
+
 def own_modules() -> list[ModuleType]:
     """Those that are imported."""
     found = []

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from . import _hcddl
 from ._errors import HcddlError
-from ._own_code import is_installed, own_modules, source_files
+from ._own_code import is_installed, is_shipped, own_modules, source_files
 
 PREFIX = "hcddl_components_"
 _MANIFEST = "components.json"
@@ -30,9 +30,9 @@ def write_module(words: list[str], folder: Path) -> str:
     """Stores what scenarios with these words need, and returns the name of the module."""
     pickles, imports = [], []
     for component in _hcddl.components():
-        kind, name, *_ = component
+        kind, name, make, *_ = component
         try:
-            if name in words or kind not in _LARGE:
+            if name in words or not (kind in _LARGE or is_shipped(make)):
                 pickles.append(importlib.import_module("cloudpickle").dumps(component))
         except Exception as error:
             imports = os.environ.get("HCDDL_PYTHON", "").replace(",", " ").split()

@@ -12,11 +12,15 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ._weights import Tensors, Weights
+
 Vector = NDArray[np.float32]
 State = dict[Any, Any]
 
 _CONTAINERS = (collections.OrderedDict, collections.defaultdict, collections.Counter, collections.deque)
-_CLASSES = {(kind.__module__, kind.__name__): kind for kind in (*_CONTAINERS, int, float, list, dict, set)}
+_CLASSES = {
+    (kind.__module__, kind.__name__): kind for kind in (*_CONTAINERS, int, float, list, dict, set, Tensors, Weights)
+}
 
 
 class _Pickler(pickle.Pickler):

@@ -28,7 +28,7 @@ pub fn operations(kernels: &Bound<'_, PyAny>) -> PyResult<Vec<Operation>> {
 pub fn counted(work: &Bound<'_, PyAny>, working_set: f64) -> PyResult<Counted> {
     let (kernels, steps, sleep_s): (Bound<'_, PyAny>, f64, f64) = work.call_method0("per_step")?.extract()?;
     let operations = Operations { step: operations(&kernels)?, job: Vec::new(), working_set };
-    Ok(Counted { operations, steps, sleep: Span::from_seconds(sleep_s) })
+    Ok(Counted { assigned: None, operations, steps, sleep: Span::from_seconds(sleep_s) })
 }
 
 /// So many times the calls of an operation. Its `near_bytes` also decide the cache level, which repetition does not change.

@@ -87,6 +87,15 @@ impl Failure {
     }
 }
 
+/// A `hcddl._study_fork.StudyFork`.
+struct StudyFork(Py<PyAny>);
+
+impl Drop for StudyFork {
+    fn drop(&mut self) {
+        attach(|py| drop(self.0.call_method0(py, "end")));
+    }
+}
+
 /// What belongs to a command, for the program that it runs.
 #[derive(Debug)]
 pub struct Here(pub Arc<Failure>);
@@ -144,6 +153,23 @@ impl Host for Here {
             copy.call_method0("result")?.extract()
         })
         .ok()
+    }
+
+    fn fork(&self, scenarios: &[String], work: hcddl::registry::ForkedWork<'_>) -> Option<Box<dyn Send>> {
+        let forked = attach(|py| -> PyResult<_> {
+            let copy = py.import("hcddl._study_fork")?.call_method1("start", (scenarios.to_vec(),))?.unbind();
+            if copy.is_none(py) {
+                return Ok(None);
+            }
+            if copy.getattr(py, "is_child")?.is_truthy(py)? {
+                let has_effects =
+                    || attach(|py| copy.call_method0(py, "has_effects")?.is_truthy(py)).unwrap_or(true);
+                py.detach(|| drop(catch_unwind(AssertUnwindSafe(|| work(&has_effects)))));
+                copy.call_method0(py, "end")?;
+            }
+            Ok(Some(StudyFork(copy)))
+        });
+        Some(Box::new(forked.ok()??))
     }
 
     fn stops_on_evaluations(&self) -> bool {

@@ -2,15 +2,14 @@
 
 use crate::failure::Failure;
 use crate::{rows, state};
-use hcddl::domain::work::{Folded, UpdateKind};
+use hcddl::domain::work::Folded;
 use hcddl::domain::{Choice, OptionError, Params, Tables};
 use hcddl::node::work::FoldInput;
-use hcddl::policy::fold::{self, Assumed, Fold, FoldRule, Names, Slice};
+use hcddl::policy::fold::{self, Fold, FoldRule, Names, Slice};
 use numpy::ndarray::Array2;
 use numpy::{PyArray1, PyArray2, PyReadonlyArray1};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -22,10 +21,7 @@ struct InPython {
     /// Whether the weights are those of samples, as of `fedavg`.
     by_samples: bool,
     robust: bool,
-    /// Whether it is a server rule, which sees whole models by name and knows their senders.
-    is_named: bool,
-    /// The server's version and the clients' losses.
-    commit: (u64, Vec<f32>),
+
     failure: Arc<Failure>,
 }
 
@@ -35,51 +31,20 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Arc<dyn FoldRule>, Optio
     Python::attach(|py| {
         let [by_samples, robust, is_named] = ["by_samples", "robust", "_is_named"]
             .map(|flag| object.bind(py).getattr(flag).and_then(|flag| flag.is_truthy()).unwrap_or(false));
-        let adapter = py
-            .import("hcddl._aggregator")
-            .and_then(|module| module.call_method1("Adapter", (object, &choice.name)));
-        let object =
-            Arc::new(adapter.map_err(|error| OptionError::new("", rows::told(py, &error), ""))?.unbind());
-        let (name, commit, failure) = (choice.name.clone(), Default::default(), Failure::here());
-        Ok(Arc::new(InPython { name, object, by_samples, robust, is_named, commit, failure }) as _)
-    })
-}
-
-impl InPython {
-    /// The fields of `hcddl._aggregator.Commit`.
-    fn describe<'py>(
-        &self,
-        py: Python<'py>,
-        job: &Fold,
-        statistics: &[Range<usize>],
-        names: &Names,
-    ) -> PyResult<Bound<'py, PyDict>> {
-        let (commit, mut senders, (version, losses)) = (PyDict::new(py), Vec::new(), &self.commit);
-        for (index, (place, sender)) in job.places.iter().zip(&job.senders).enumerate() {
-            let (input, client) =
-                (&job.inputs[index], names.clients.get(sender.node.index()).copied().flatten());
-            let loss = losses.get(index).filter(|loss| loss.is_finite() && !names.hides_losses);
-            let facts = (
-                client.map_or(*place, |client| client as usize),
-                input.counts,
-                input.steps,
-                version.saturating_sub(sender.base),
-                loss,
-            );
-            // The others are refused before the rule sees them.
-            let is_finite =
-                input.beside.iter().chain([&input.tensor]).all(|values| values.largest().is_finite());
-            senders.extend(is_finite.then_some(facts));
+        let module = py.import(if is_named { "hcddl._server_rule" } else { "hcddl._aggregator" });
+        let adapter = module.and_then(|module| module.call_method1("Adapter", (object, &choice.name)));
+        let adapter = adapter.map_err(|error| OptionError::new("", rows::told(py, &error), ""))?.unbind();
+        let (name, failure) = (choice.name.clone(), Failure::here());
+        if is_named {
+            return Ok(Arc::new(crate::server_rule::InPython {
+                name,
+                adapter,
+                converter: Default::default(),
+                failure,
+            }) as _);
         }
-        commit.set_item("senders", senders)?;
-        commit.set_item("tensors", &names.tensors)?;
-        commit.set_item(
-            "statistics",
-            Vec::from_iter(statistics.iter().map(|range| (range.start, range.end))),
-        )?;
-        commit.set_item("has_whole_models", job.kind == UpdateKind::Model)?;
-        Ok(commit)
-    }
+        Ok(Arc::new(InPython { name, object: Arc::new(adapter), by_samples, robust, failure }) as _)
+    })
 }
 
 /// Copies an array of floats that Python has made, which must be as long as `out`.
@@ -113,23 +78,7 @@ impl FoldRule for InPython {
     }
 
     fn counts_samples(&self) -> bool {
-        self.by_samples || self.is_named
-    }
-
-    fn knows_children(&self) -> bool {
-        self.is_named
-    }
-
-    fn keeps_wholes(&self) -> bool {
-        self.is_named
-    }
-
-    fn assumes(&self) -> Option<Assumed> {
-        self.is_named.then(Assumed::default)
-    }
-
-    fn for_commit(&self, version: u64, losses: &mut dyn Iterator<Item = f32>) -> Option<Arc<dyn FoldRule>> {
-        self.is_named.then(|| Arc::new(Self { commit: (version, losses.collect()), ..self.clone() }) as _)
+        self.by_samples
     }
 
     /// The state travels behind the optimiser's, as a client's does, so checkpoints and restarts keep it.
@@ -138,24 +87,18 @@ impl FoldRule for InPython {
             return fold::run(job, statistics);
         }
         let doing = || format!("the aggregator `{}` kept its state", self.name);
-        let (before, applies) = (state::pop(&mut job.opt), job.apply.is_some());
+        let before = state::pop(&mut job.opt);
         let running = self.failure.call(doing, |py| {
             let state =
                 before.as_ref().and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
-            let commit = self.is_named.then(|| self.describe(py, &job, statistics, names)).transpose()?;
-            self.object.call_method1(py, "start", (state, commit, names.seed, job.by.0)).map(Arc::new)
+            self.object.call_method1(py, "start", (state, names.seed, job.by.0)).map(Arc::new)
         });
         let Some(running) = running else { return fold::run(job, statistics) };
         job.rule = Arc::new(Self { object: Arc::clone(&running), ..self.clone() });
-        let mut folded = fold::run(job, statistics);
+        let mut folded = fold::run_with(job, statistics, fold::Admission::Due(names.behaviour));
         self.failure.call(doing, |py| {
-            let read = |name: &str| state::from_python(&running.bind(py).getattr(name)?);
-            read("state")?.into_iter().for_each(|state| state::push(&mut folded.opt, state));
-            // A server rule decides the running statistics too, which the engine would average.
-            if let Some(model) = read("model")? {
-                for result in folded.aggregate.iter_mut().chain(applies.then_some(&mut folded.model)) {
-                    statistics.iter().for_each(|range| *result = result.with(range, &model.part(range)));
-                }
+            if let Some(state) = state::from_python(&running.bind(py).getattr("state")?)? {
+                state::push(&mut folded.opt, state);
             }
             Ok(())
         });

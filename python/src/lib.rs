@@ -6,6 +6,7 @@
 
 mod callback;
 mod calls;
+mod client;
 mod codec;
 mod cost;
 mod data;
@@ -26,13 +27,17 @@ mod policy;
 mod rows;
 mod selector;
 mod server;
+mod server_rule;
 mod state;
 mod stream;
 mod test;
 mod thread;
 mod tune;
 mod unfinished;
+mod update;
+mod verdict;
 mod view;
+mod weights;
 
 use pyo3::prelude::pymodule;
 
@@ -52,7 +57,7 @@ mod _hcddl {
     #[pymodule_export]
     use super::rows::{components, forget, is_built_in, names, register, trained_by};
     #[pymodule_export]
-    use super::server::{Child, Event, Server, Update, Verdict};
+    use super::server::{Child, Event, Server, current_server};
     #[pymodule_export]
     use super::stream::RandomStream;
     #[pymodule_export]
@@ -61,6 +66,10 @@ mod _hcddl {
     use super::tune::tune;
     #[pymodule_export]
     use super::unfinished::{run_record, run_state, study_answer, summary_so_far};
+    #[pymodule_export]
+    use super::update::Update;
+    #[pymodule_export]
+    use super::verdict::{Job, Verdict};
     #[pymodule_export]
     use super::view::ViewServer;
     use pyo3::prelude::*;

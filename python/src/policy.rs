@@ -2,15 +2,19 @@
 
 use crate::failure::Failure;
 use crate::rows;
-use crate::server::{Event, Known, Server, Verdict};
-use hcddl::domain::{ByNode, Choice, OptionError, Tables};
+use crate::server::{Event, Known, Server};
+use crate::update::{Seen, Update};
+use crate::verdict::Verdict;
+use crate::weights::{Converter, weights_of};
+use hcddl::domain::{Choice, OptionError, Tables};
 use hcddl::node::work::UpdateKind;
+use hcddl::policy::algorithm::{self, Abilities, AlgorithmError, Context, Decision, RuleUpdate, Weights};
 use hcddl::policy::{Claims, Composition, Local, Policy, PolicyEvent, ServerView, Verdict as Answer};
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::intern;
 use pyo3::prelude::*;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 struct InPython {
     name: String,
@@ -18,7 +22,28 @@ struct InPython {
     failure: Arc<Failure>,
     /// Events since this object was made.
     told: u64,
-    known: Known,
+    parent_models: u64,
+    /// A `hcddl._algorithm.Adapter` around the object.
+    adapter: Py<PyAny>,
+    declared: Declared,
+    converter: OnceLock<Converter>,
+}
+
+/// What the adapter has found out about a policy.
+#[derive(FromPyObject)]
+struct Declared {
+    update: String,
+    has_rule: bool,
+    has_client: bool,
+    has_further_models: bool,
+    uses_start: bool,
+    hears_parent: bool,
+    decides_pushes: bool,
+    collects: bool,
+    corrects_steps: bool,
+    is_personal: bool,
+    initial_models: usize,
+    assigned_steps_max: Option<u64>,
 }
 
 /// Makes a policy of a class with `on(event, server)`; its attributes `update`, `fold`, `optimizer` and `rounds` say what it
@@ -26,78 +51,176 @@ struct InPython {
 pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let object = rows::make("policies", choice)?;
     rows::saves(&object, &choice.name)?;
-    let (update, fold, optimizer, rounds) = Python::attach(|py| {
+    let (declared, [adapter, of_client], fold, optimizer, rounds) = Python::attach(|py| {
         let object = object.bind(py);
         let word = |name: &str| -> PyResult<String> { object.getattr(name)?.extract() };
-        Ok((word("update")?, word("fold")?, word("optimizer")?, object.getattr("rounds")?.extract::<bool>()?))
+        let adapter = py.import("hcddl._algorithm")?.call_method1("Adapter", (object,))?;
+        Ok((
+            adapter.extract::<Declared>()?,
+            [adapter.clone().unbind(), adapter.unbind()],
+            word("fold")?,
+            word("optimizer")?,
+            object.getattr("rounds")?.extract::<bool>()?,
+        ))
     })
     .map_err(|error: PyErr| {
         let problem = Python::attach(|py| rows::told(py, &error));
         let message = format!("`{}` has missing or invalid attributes: {problem}", choice.name);
         OptionError::new("", message, "a class that derives from `hcddl.Policy`")
     })?;
-    let update = match update.as_str() {
+    let update = match declared.update.as_str() {
         "gradient" => UpdateKind::Gradient,
         "delta" => UpdateKind::Delta,
         "model" => UpdateKind::Model,
-        _ => {
+        update => {
             let message = format!("the attribute `update` of `{}` is {update:?}", choice.name);
             return Err(OptionError::new("", message, "\"gradient\", \"delta\" or \"model\""));
         }
     };
     let chosen = |text: &str| Choice::from_value(&text.into());
     let selects = Python::attach(|py| object.getattr(py, "selects_clients").and_then(|it| it.is_truthy(py)));
+    let Declared { corrects_steps, is_personal, .. } = declared;
+    let client = crate::client::InPython {
+        name: choice.name.clone(),
+        adapter: of_client,
+        corrects_steps,
+        is_personal,
+        converter: OnceLock::new(),
+        failure: Failure::here(),
+    };
+    let local = if declared.has_client { Local::of_client(client) } else { Local::default() };
     Ok(Composition {
         policy: Box::new(InPython {
             name: choice.name.clone(),
             object,
             failure: Failure::here(),
             told: 0,
-            known: Known::default(),
+            parent_models: 0,
+            adapter,
+            declared,
+            converter: OnceLock::new(),
         }),
         update,
         fold: chosen(&fold)?,
         optimizer: chosen(&optimizer)?,
-        local: Local::default(),
+        local,
         rounds,
         claims: Claims { impatient: selects.unwrap_or(false), ..Claims::default() },
     })
 }
 
-impl Policy for InPython {
-    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Answer {
+impl InPython {
+    fn known<'a>(&self, py: Python<'_>, context: &'a Context<'a>) -> PyResult<Known<'a>> {
+        let converter = Converter::cached(py, &self.converter, context.layout)?;
+        Ok(Known { context, converter, parent_models: self.parent_models })
+    }
+
+    fn ask(
+        &mut self,
+        event: algorithm::Event,
+        view: &ServerView<'_>,
+        context: Option<&Context<'_>>,
+    ) -> Decision {
         let doing = || {
             let (name, at, version) = (&self.name, view.now.seconds(), view.version.0);
+            let event: &dyn std::fmt::Debug =
+                if let algorithm::Event::Server(plain) = &event { plain } else { &event };
             format!("the policy `{name}` received {event:?} at {at} s, version {version}")
         };
-        let answer = self.failure.call(doing, |py| {
-            Server::lend(py, view, self.known.clone(), |server| {
+        let decision = self.failure.call(doing, |py| {
+            Server::lend(py, view, context.map(|context| self.known(py, context)).transpose()?, |server| {
                 let answer =
                     self.object.bind(py).call_method1(intern!(py, "on"), (Event::from(event), server))?;
                 if answer.is_none() {
-                    return Ok(Answer::nothing());
+                    return Ok(Decision::default());
                 }
                 let verdict = answer.cast::<Verdict>().map_err(|_| {
                     PyTypeError::new_err(format!("`on` returns an `hcddl.Verdict` or None, not {answer}"))
                 })?;
-                check(&verdict.get().answer, view)?;
-                Ok(verdict.get().answer.clone())
+                check(&verdict.get().decision, view)?;
+                Ok(verdict.get().decision.clone())
             })
         });
         self.told += 1;
-        if self.told.is_power_of_two() {
-            // What it has come to hold may not fit into a checkpoint: better known now than when one is needed.
+        // What it has come to hold may not fit into a checkpoint: better known now than when one is needed. The state of a rule
+        // is large, so its adapter tries only once.
+        if self.told.is_power_of_two() && !self.declared.has_rule {
             self.save();
         }
-        answer.unwrap_or_default()
+        if self.told.is_power_of_two() && self.declared.has_client {
+            let doing = || format!("the attributes of the policy `{}` were checked", self.name);
+            self.failure.call(doing, |py| self.adapter.call_method0(py, "check_options").map(drop));
+        }
+        decision.unwrap_or_default()
+    }
+}
+
+impl Policy for InPython {
+    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Answer {
+        self.ask(algorithm::Event::Server(event), view, None).verdict
     }
 
-    fn meet(&mut self, samples: &dyn Fn() -> ByNode<u64>) {
-        self.known.samples = Arc::new(samples());
+    fn abilities(&self) -> Option<Abilities> {
+        let (mut abilities, declared) = (Abilities::default(), &self.declared);
+        abilities.rule = declared.has_rule;
+        abilities.uses_start = declared.uses_start;
+        abilities.hears_parent = declared.hears_parent;
+        abilities.decides_pushes = declared.decides_pushes;
+        abilities.collects = declared.collects;
+        abilities.has_further_models = declared.has_further_models;
+        abilities.initial_models = declared.initial_models;
+        Some(abilities)
+    }
+
+    fn decide(&mut self, event: algorithm::Event, server: &Context<'_>) -> Decision {
+        self.ask(event, server.view, Some(server))
+    }
+
+    fn rule(
+        &mut self,
+        model: &Weights,
+        updates: &[RuleUpdate],
+        server: &Context<'_>,
+    ) -> Result<Weights, AlgorithmError> {
+        let ServerView { version, me, .. } = *server.view;
+        let doing = || {
+            format!("the rule of `{}` combined {} updates at version {}", self.name, updates.len(), version.0)
+        };
+        let next = self.failure.call(doing, |py| {
+            let known = self.known(py, server)?;
+            let given =
+                updates.iter().map(|update| Update(Seen::Rule(update.clone(), known.converter.clone())));
+            let arguments =
+                (known.converter.weights(py, model)?, Vec::from_iter(given), server.seed, (me.0, version.0));
+            Server::lend(py, server.view, Some(known), |_| {
+                weights_of(&self.adapter.bind(py).call_method1(intern!(py, "rule"), arguments)?)
+            })
+        });
+        // An exception has ended the run already.
+        Ok(next.unwrap_or_else(|| model.clone()))
+    }
+
+    fn further_models(&self) -> Vec<(String, Weights)> {
+        let doing = || format!("the policy `{}` named its further models", self.name);
+        let models = self.failure.call(doing, |py| {
+            let named: Vec<(String, Bound<'_, PyAny>)> =
+                self.adapter.bind(py).call_method0("further_models")?.extract()?;
+            named.into_iter().map(|(name, model)| Ok((name, weights_of(&model)?))).collect()
+        });
+        models.unwrap_or_default()
+    }
+
+    fn steps(&self) -> Option<u64> {
+        self.declared.assigned_steps_max
+    }
+
+    /// Local servers pass its steps on.
+    fn assigns(&self) -> bool {
+        false
     }
 
     fn count_parent_models(&mut self, models: u64) {
-        self.known.parent_models = models;
+        self.parent_models = models;
     }
 
     fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {
@@ -127,7 +250,8 @@ impl Policy for InPython {
 }
 
 /// Refuses answers about updates and children that are not there.
-fn check(answer: &Answer, view: &ServerView<'_>) -> PyResult<()> {
+fn check(decision: &Decision, view: &ServerView<'_>) -> PyResult<()> {
+    let answer = &decision.verdict;
     let mut seen = BTreeSet::new();
     let named = answer.fold.iter().map(|(id, _)| id).chain(answer.dropped.iter().map(|(id, _)| id));
     for id in named {
@@ -148,7 +272,9 @@ fn check(answer: &Answer, view: &ServerView<'_>) -> PyResult<()> {
             Some(_) => {}
         }
     }
-    if let Some(child) = answer.cancel.iter().find(|child| !view.children.contains_key(child)) {
+    if let Some(child) =
+        answer.cancel.iter().chain(&decision.collect).find(|child| !view.children.contains_key(child))
+    {
         return Err(PyValueError::new_err(format!("this server has no child {}", child.0)));
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::rows;
-use crate::server::{Known, Server};
+use crate::server::Server;
 use hcddl::domain::{Choice, NodeId, OptionError, Tables};
 use hcddl::policy::ServerView;
 use hcddl::policy::select::{Answer, Selector};
@@ -37,7 +37,7 @@ impl Selector for InPython {
         let doing = || format!("the selector `{}` chose {wanted} clients for round {round}", self.name);
         let chosen = self.failure.call(doing, |py| {
             let numbers: Vec<u32> = candidates.iter().map(|child| child.0).collect();
-            let chosen: Vec<u32> = Server::lend(py, view, Known::default(), |server| {
+            let chosen: Vec<u32> = Server::lend(py, view, None, |server| {
                 let arguments = (wanted, numbers, round, server);
                 self.object.bind(py).call_method1(intern!(py, "select"), arguments)?.extract()
             })?;

@@ -1,17 +1,20 @@
-//! What a policy in Python sees of its server, and what it answers: the words of [`hcddl::policy`].
+//! What a policy in Python sees of its server: the words of [`hcddl::policy`].
 
 use crate::stream::RandomStream;
-use hcddl::domain::{ByNode, NodeId, Span, UpdateId};
-use hcddl::policy::{Assignment, PolicyEvent, ServerView, TimerRequest, Verdict as Answer, Why};
-use pyo3::exceptions::{PyRuntimeError, PyValueError};
+use crate::update::{Seen, Update};
+use crate::weights::Converter;
+use hcddl::domain::{NodeId, UpdateId};
+use hcddl::policy::algorithm::{self, Context};
+use hcddl::policy::{PolicyEvent, ServerView};
+use pyo3::exceptions::{PyAttributeError, PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyMapping};
+use pyo3::types::PyDict;
+use std::cell::RefCell;
 use std::ptr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 /// A server event. `kind` is `start` (the server has a model and no child has work), `update` (one arrived), `folded` (the
-/// requested aggregation is committed), `joined`, `lost` (a child) or `timer`.
+/// requested aggregation is committed), `joined`, `lost` (a child), `timer`, or `parent` (see `Policy.hears_parent`).
 #[pyclass(frozen, get_all, module = "hcddl")]
 pub struct Event {
     /// The kind of event.
@@ -22,9 +25,10 @@ pub struct Event {
     child: Option<u32>,
 }
 
-impl From<PolicyEvent> for Event {
-    fn from(event: PolicyEvent) -> Self {
+impl From<algorithm::Event> for Event {
+    fn from(event: algorithm::Event) -> Self {
         let of = |kind, update, child| Self { kind, update, child };
+        let algorithm::Event::Server(event) = event else { return of("parent", None, None) };
         match event {
             PolicyEvent::Start => of("start", None, None),
             PolicyEvent::Update(id) => of("update", Some(id.0), None),
@@ -61,44 +65,40 @@ pub struct Child {
     /// Version of the model that it was given last.
     holds: u64,
     /// Number of training samples that it, or all below it, had at the start; `None` in a selector.
+    dataset_size: Option<u64>,
+    /// The same as `dataset_size`.
     samples: Option<u64>,
+    /// Whether it is a local server; `None` in a selector.
+    is_server: Option<bool>,
 }
 
-/// An update that is not yet aggregated or dropped.
-#[pyclass(frozen, get_all, module = "hcddl")]
-pub struct Update {
-    /// Its ID.
-    id: u64,
-    /// The sender's ID.
-    child: u32,
-    /// Version of the model that it was based on.
-    base: u64,
-    /// Number of commits since the server sent the model that it was based on.
-    staleness: u64,
-    /// Number of gradient steps that produced it.
-    steps: u64,
-    /// Samples in the batches that produced it, with repeats. The size of its sender's dataset is `Child.samples`.
-    samples: u64,
-    /// Mean training loss; NaN if it is not computed.
-    loss: f32,
-    /// When it arrived, in virtual seconds.
-    arrived: f64,
-    /// False if its job was cancelled, or its sender has been given a newer model since.
-    current: bool,
-}
-
-/// A policy's read-only view of its server, valid until `on` returns.
+/// A policy's read-only view of its server, valid until `on` or `rule` returns.
 #[pyclass(frozen, module = "hcddl")]
 pub struct Server {
-    view: AtomicPtr<ServerView<'static>>,
-    known: Known,
+    lent: AtomicPtr<Lent<'static>>,
+}
+
+struct Lent<'a> {
+    view: &'a ServerView<'a>,
+    known: Option<Known<'a>>,
 }
 
 /// What a policy is told apart from its view. A selector is told nothing.
-#[derive(Clone, Default)]
-pub struct Known {
-    pub samples: Arc<ByNode<u64>>,
+pub struct Known<'a> {
+    pub context: &'a Context<'a>,
+    pub converter: Converter,
     pub parent_models: u64,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<Py<Server>>> = const { RefCell::new(None) };
+}
+
+/// The server whose policy this thread is running.
+#[pyfunction]
+pub fn current_server(py: Python<'_>) -> PyResult<Py<Server>> {
+    let server = CURRENT.with_borrow(|server| server.as_ref().map(|server| server.clone_ref(py)));
+    server.ok_or_else(|| PyAttributeError::new_err("`self.server` exists only while `on` or `rule` runs"))
 }
 
 impl Server {
@@ -106,19 +106,33 @@ impl Server {
     pub fn lend<T>(
         py: Python<'_>,
         view: &ServerView<'_>,
-        known: Known,
+        known: Option<Known<'_>>,
         work: impl FnOnce(&Bound<'_, Self>) -> PyResult<T>,
     ) -> PyResult<T> {
-        let view = ptr::from_ref(view).cast::<ServerView<'static>>().cast_mut();
-        let lent = Bound::new(py, Self { view: AtomicPtr::new(view), known })?;
-        let result = work(&lent);
-        lent.get().view.store(ptr::null_mut(), Ordering::SeqCst);
+        let lent = Lent { view, known };
+        let server = Bound::new(
+            py,
+            Self { lent: AtomicPtr::new(ptr::from_ref(&lent).cast::<Lent<'static>>().cast_mut()) },
+        )?;
+        CURRENT.set(Some(server.clone().unbind()));
+        let result = work(&server);
+        CURRENT.set(None);
+        server.get().lent.store(ptr::null_mut(), Ordering::SeqCst);
         result
     }
 
-    /// `read` must not call Python: then no other thread can run meanwhile, and end the loan.
     fn read<T>(&self, read: impl FnOnce(&ServerView<'_>) -> T) -> PyResult<T> {
-        let view = self.view.load(Ordering::SeqCst);
+        self.read_all(|lent| read(lent.view))
+    }
+
+    fn read_known<T>(&self, read: impl FnOnce(&Known<'_>) -> T) -> PyResult<T> {
+        self.read_all(|lent| lent.known.as_ref().map(read))?
+            .ok_or_else(|| PyAttributeError::new_err("only a policy knows this"))
+    }
+
+    /// `read` must not call Python: then no other thread can run meanwhile, and end the loan.
+    fn read_all<T>(&self, read: impl FnOnce(&Lent<'_>) -> T) -> PyResult<T> {
+        let view = self.lent.load(Ordering::SeqCst);
         // SAFETY: the pointer is null but while `lend` runs, which holds the view; it is set to null by the thread that holds
         // the interpreter, as this one does from here to the end of `read`.
         match unsafe { view.as_ref() } {
@@ -141,7 +155,29 @@ impl Server {
     /// Number of models that a local server has adopted from its parent; 0 at the root.
     #[getter]
     fn parent_models(&self) -> PyResult<u64> {
-        self.read(|_| self.known.parent_models)
+        self.read_known(|known| known.parent_models)
+    }
+
+    /// Whether this server has no parent.
+    #[getter]
+    fn is_root(&self) -> PyResult<bool> {
+        self.read_known(|known| known.context.is_root)
+    }
+
+    /// The values that came with the parent's last model.
+    #[getter]
+    fn extra<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let (converter, extra) =
+            self.read_known(|known| (known.converter.clone(), known.context.extra.clone()))?;
+        converter.values(py, &extra)
+    }
+
+    /// As many `Weights` as `Policy.initial_models` asks for: the run's initial model, and then independent ones.
+    #[getter]
+    fn initial_models<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyAny>>> {
+        let (converter, models) =
+            self.read_known(|known| (known.converter.clone(), known.context.initial_models.to_vec()))?;
+        models.iter().map(|model| converter.weights(py, model)).collect()
     }
 
     /// Version of the model: the number of commits. A model from the parent is no new version.
@@ -159,14 +195,17 @@ impl Server {
     /// All clients, ordered by ID.
     #[getter]
     fn children(&self) -> PyResult<Vec<Child>> {
-        self.read(|view| {
+        self.read_all(|Lent { view, known }| {
+            let size = |id| known.as_ref()?.context.dataset_sizes.get(&id).copied();
             let child = |(id, child): (&NodeId, &hcddl::policy::Child)| Child {
                 id: id.0,
                 alive: child.alive,
                 busy: child.busy,
                 clock: child.clock,
                 holds: child.holds.0,
-                samples: self.known.samples.get(id).copied(),
+                dataset_size: size(*id),
+                samples: size(*id),
+                is_server: known.as_ref().map(|known| known.context.servers.contains(id)),
             };
             view.children.iter().map(child).collect()
         })
@@ -175,17 +214,12 @@ impl Server {
     /// Updates that are not yet aggregated or dropped, in order of arrival.
     #[getter]
     fn pending(&self) -> PyResult<Vec<Update>> {
-        self.read(|view| {
-            let update = |(id, update): (&UpdateId, &hcddl::policy::UpdateMeta)| Update {
-                id: id.0,
-                child: update.from.0,
-                base: update.base.0,
-                staleness: view.staleness(update),
-                steps: update.steps,
-                samples: update.samples,
-                loss: update.loss,
-                arrived: update.arrived.seconds(),
-                current: update.current,
+        self.read_all(|Lent { view, known }| {
+            let update = |(id, meta): (&UpdateId, _)| {
+                Update(match known.as_ref().and_then(|known| known.context.update(*id)) {
+                    Some(update) => Seen::Policy(update),
+                    None => Seen::Selector(algorithm::Update::without_report(*id, meta, view.version)),
+                })
             };
             view.pending.iter().map(update).collect()
         })
@@ -204,7 +238,7 @@ impl Server {
 
     /// Whether any live client is busy.
     fn busy(&self) -> PyResult<bool> {
-        self.read(|view| view.children.values().any(|child| child.alive && child.busy))
+        self.read(|view| view.children.busy_count() > 0)
     }
 
     /// Number of commits since the server sent the model that an update was based on.
@@ -218,91 +252,4 @@ impl Server {
     fn stream(&self, purpose: &str, counter: u64) -> PyResult<RandomStream> {
         self.read(|view| RandomStream { stream: view.stream(purpose, counter) })
     }
-}
-
-/// A policy's decision. `fold`: pending updates to aggregate now, as IDs or with weights (`{update: weight}`); `drop`: those
-/// to discard, as IDs or with reasons (`{update: "stale"}`); `reply`: clients that get the current model, or
-/// `{child: steps}`; `cancel`: clients whose jobs are cancelled; `timer`: seconds until the event `timer`, `False`
-/// stops it.
-#[pyclass(frozen, module = "hcddl")]
-pub struct Verdict {
-    pub answer: Answer,
-}
-
-#[pymethods]
-impl Verdict {
-    #[new]
-    #[pyo3(signature = (*, fold = None, drop = None, reply = None, cancel = None, timer = None))]
-    fn new(
-        fold: Option<&Bound<'_, PyAny>>,
-        drop: Option<&Bound<'_, PyAny>>,
-        reply: Option<&Bound<'_, PyAny>>,
-        cancel: Option<&Bound<'_, PyAny>>,
-        timer: Option<&Bound<'_, PyAny>>,
-    ) -> PyResult<Self> {
-        let mut answer = Answer::nothing();
-        for (update, weight) in pairs::<u64, f32>(fold, 1.0)? {
-            if !weight.is_finite() {
-                let message = format!("fold: expected a finite weight for update {update}, found {weight}");
-                return Err(PyValueError::new_err(message));
-            }
-            answer.fold.push((UpdateId(update), weight));
-        }
-        for (update, why) in pairs::<u64, String>(drop, "late".to_owned())? {
-            let why = match why.as_str() {
-                "late" => Why::Late,
-                "stale" => Why::Stale,
-                _ => {
-                    let message = format!("drop: expected the reason \"late\" or \"stale\", found {why:?}");
-                    return Err(PyValueError::new_err(message));
-                }
-            };
-            answer.dropped.push((UpdateId(update), why));
-        }
-        for (child, steps) in pairs::<u32, u64>(reply, 0)? {
-            answer.replies.insert(NodeId(child), Assignment { steps, part: 0 });
-        }
-        answer.cancel =
-            pairs::<u32, bool>(cancel, true)?.into_iter().map(|(child, _)| NodeId(child)).collect();
-        answer.timer = timer.map(request).transpose()?;
-        Ok(Self { answer })
-    }
-
-    fn __repr__(&self) -> String {
-        let Answer { fold, dropped, replies, cancel, .. } = &self.answer;
-        let fold: Vec<u64> = fold.iter().map(|(update, _)| update.0).collect();
-        let reply: Vec<u32> = replies.keys().map(|child| child.0).collect();
-        format!("Verdict(fold={fold:?}, drop={}, reply={reply:?}, cancel={})", dropped.len(), cancel.len())
-    }
-}
-
-/// A timer in seconds; `False` stops it.
-fn request(value: &Bound<'_, PyAny>) -> PyResult<TimerRequest> {
-    if value.is_instance_of::<PyBool>() {
-        return match value.extract()? {
-            false => Ok(TimerRequest::Clear),
-            true => Err(PyValueError::new_err("timer: expected seconds, or False to stop it, found True")),
-        };
-    }
-    let seconds: f64 = value.extract()?;
-    if !(0.0..1e9).contains(&seconds) {
-        return Err(PyValueError::new_err(format!("timer: expected 0 to 10^9 seconds, found {seconds}")));
-    }
-    Ok(TimerRequest::After(Span((seconds * 1e9).round() as u64)))
-}
-
-/// The pairs of a dictionary; members of anything else with a value that they all get.
-fn pairs<K, V>(given: Option<&Bound<'_, PyAny>>, usual: V) -> PyResult<Vec<(K, V)>>
-where
-    K: for<'a, 'py> FromPyObject<'a, 'py, Error = PyErr>,
-    V: for<'a, 'py> FromPyObject<'a, 'py, Error: Into<PyErr>> + Clone,
-{
-    let Some(given) = given else { return Ok(Vec::new()) };
-    if let Ok(map) = given.cast::<PyMapping>() {
-        let pair = |pair: Bound<'_, PyAny>| {
-            Ok((pair.get_item(0)?.extract()?, pair.get_item(1)?.extract().map_err(Into::into)?))
-        };
-        return map.items()?.iter().map(pair).collect();
-    }
-    given.try_iter()?.map(|member| Ok((member?.extract()?, usual.clone()))).collect()
 }

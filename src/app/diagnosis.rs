@@ -31,7 +31,9 @@ fn bottleneck(
     let (timeline, path) = diagnosis::read_path(dir)?;
     let proposed = Diagnosis::of(&timeline, &path)?;
     // A run without training cannot know the work that the user's code decides.
-    let is_counted = learner.capabilities().counted_work.is_some() || plan.flower().is_some();
+    let is_counted = learner.capabilities().counted_work.is_some()
+        || plan.flower().is_some()
+        || plan.algorithms().any(|algorithm| algorithm.reads_tensors());
     if is_counted || proposed.kind == Kind::Wait || plan.schedule.is_some() {
         return Some(proposed);
     }

@@ -388,6 +388,9 @@ pub(super) fn finish(
 ) -> anyhow::Result<RunRecord> {
     let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.summary);
     let _running = recorder.take_monitor();
+    for (name, model) in &recorder.further_models {
+        save(&file::further_model(name), model.values().unwrap_or_default())?;
+    }
     let mut warnings = Vec::from_iter(recorder.close_files()?);
     warnings.extend_from_slice(result.summary.warnings());
     warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));

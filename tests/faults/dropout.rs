@@ -53,17 +53,23 @@ fn every_policy_keeps_committing_when_messages_are_lost_and_not_resent() {
 /// The failure of the slowest client ends its round, and must not cost it the next one too.
 #[test]
 fn each_client_takes_part_as_often_as_its_jobs_succeed() {
-    let run = |tier: &str, dropout: &str| {
+    let run = |policy: &str, dropout: &str| {
         let text = format!(
-            "topology: flat(4)\ntiers: {{global: {{policy: fedavg, {tier}}}}}\ntraining: {{rounds: 400}}\n{WORLD}\nfaults: {{dropout: {dropout}}}"
+            "topology: flat(4)\ntiers: {{global: {{policy: {policy}}}}}\ntraining: {{rounds: 400}}\n{WORLD}\nfaults: {{dropout: {dropout}}}"
         );
         let log = quadratic(&text).logged().1;
         [1, 2, 3, 4].map(|worker| contributions(&log, worker))
     };
-    assert!(run("", "0.3").iter().all(|count| (255..=305).contains(count)), "{:?}", run("", "0.3"));
-    let [first, second, third, slowest] = run("", "{worker4: 0.5}");
+    for policy in ["fedavg", "deadline(1s)"] {
+        let counts = run(policy, "0.3");
+        assert!(counts.iter().all(|count| (255..=305).contains(count)), "{policy}: {counts:?}");
+    }
+    let [first, second, third, slowest] = run("fedavg", "{worker4: 0.5}");
     assert!([first, second, third] == [400; 3] && (170..=230).contains(&slowest), "{slowest}");
-    assert_eq!(run("", "{global: 0.5, 'random(3)': 0}").iter().filter(|count| **count == 400).count(), 3);
+    assert_eq!(
+        run("fedavg", "{global: 0.5, 'random(3)': 0}").iter().filter(|count| **count == 400).count(),
+        3
+    );
 }
 
 #[test]

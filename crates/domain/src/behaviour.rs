@@ -92,6 +92,11 @@ pub enum Legacy {
     TargetsCountCommits,
     /// Zeros in a table of latencies are measurements, lost pings of Windows take no time, and any `up` in a name is a direction.
     UncheckedMeasurements,
+    /// `max_norm` also bounds the vectors beside an update, whatever their unit.
+    OneBoundForAllVectors,
+    /// A local server ignores the steps that a user's policy assigns to it, and loses the state of a server rule when it restarts.
+    /// Its rule may see one number for two clients.
+    PartialAlgorithmsInTrees,
 }
 
 impl Legacy {
@@ -128,6 +133,8 @@ impl Legacy {
             | Self::UnnoticedLosses
             | Self::StallsReachTheLimit
             | Self::UncheckedMeasurements
+            | Self::OneBoundForAllVectors
+            | Self::PartialAlgorithmsInTrees
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

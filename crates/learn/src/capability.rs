@@ -90,6 +90,9 @@ pub struct Counted {
     pub operations: crate::Operations,
     pub steps: f64,
     pub sleep: hcddl_domain::Span,
+    /// For the client side of an algorithm: the steps that it was assigned, and their duration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assigned: Option<(u64, hcddl_domain::Span)>,
 }
 
 /// Jobs whose work is decided by the user's code.

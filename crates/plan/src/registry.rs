@@ -129,6 +129,11 @@ pub trait Host: Send + Sync {
     fn isolated(&self, _work: &(dyn Fn() -> String + Sync)) -> Option<String> {
         None
     }
+    /// Does work in a copy of this process, if the components of these scenarios gain by that. Dropping the result ends the copy.
+    #[doc(hidden)]
+    fn fork(&self, _scenarios: &[String], _work: ForkedWork<'_>) -> Option<Box<dyn Send>> {
+        None
+    }
     /// Whether it may interrupt a simulation when it observes an evaluation. The run then waits for each one, so that it
     /// ends with the evaluated model.
     fn stops_on_evaluations(&self) -> bool {
@@ -140,6 +145,10 @@ pub trait Host: Send + Sync {
         Ok(None)
     }
 }
+
+/// It is given a test of whether components have had effects that the user's program would miss.
+#[doc(hidden)]
+pub type ForkedWork<'a> = &'a (dyn Fn(&dyn Fn() -> bool) + Sync);
 
 /// A property of a learner on which the meaning of a scenario depends.
 #[doc(hidden)]

@@ -30,7 +30,15 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     say("data", data(plan, learner));
     say("training", training(plan));
     say("ends", stop(plan));
-    for tier in &plan.tiers {
+    for (index, tier) in plan.tiers.iter().enumerate() {
+        if plan.extension().algorithms.get(index).copied().flatten().is_some_and(|own| own.abilities.rule) {
+            say(&format!("tier {}", tier.name), choice(&tier.policy));
+            say(
+                &format!("update {}", tier.name),
+                "x = rule(x, updates), by the policy's own rule".to_owned(),
+            );
+            continue;
+        }
         say(&format!("tier {}", tier.name), tier_in_words(tier, &plan.codecs));
         say(&format!("update {}", tier.name), formula::of(tier));
     }

@@ -175,6 +175,10 @@ impl Observer for Both<'_> {
         self.1.models(version, models);
     }
 
+    fn further_models(&mut self, models: &[(String, Params)]) {
+        self.0.further_models(models);
+    }
+
     fn span(&mut self, span: &TimelineSpan) {
         for observer in [&mut *self.0, &mut *self.1] {
             if observer.wants_spans() {

@@ -18,6 +18,8 @@ enum Role {
     AboveServers,
     /// Below a root with this policy.
     Local(&'static str),
+    /// In the place of both, for a policy that decides its pushes.
+    EveryTier,
 }
 
 struct Situation {
@@ -183,7 +185,20 @@ impl Laws {
         let mut coverage = Coverage::default();
         let mut scenarios = Vec::new();
         // Most bugs show in the first run of some situation.
+        let spans_tiers = self.spans_tiers()?;
         for situation in &SITUATIONS {
+            let situation = &match situation.role {
+                Role::AboveServers if spans_tiers => continue,
+                Role::Local(_) if spans_tiers => {
+                    let name = if situation.faults.is_empty() {
+                        "at both tiers"
+                    } else {
+                        "at both tiers, with faults"
+                    };
+                    Situation { name, role: Role::EveryTier, ..*situation }
+                }
+                _ => Situation { ..*situation },
+            };
             let scenario = self.scenario(situation, job, true, Span::from_seconds(length));
             match self.search(scenario.clone(), 0, 0) {
                 Err(Error::Invalid(error)) => {
@@ -206,11 +221,24 @@ impl Laws {
         Ok(coverage)
     }
 
-    fn first_timer(&self) -> Result<Option<Span>, Error> {
-        let sim = Sim {
+    fn as_a_root(&self) -> Sim {
+        Sim {
             scenario: Scenario::Yaml(self.scenario(&SITUATIONS[0], JOB, false, Span::ZERO)),
             ..self.sim.clone()
-        };
+        }
+    }
+
+    fn spans_tiers(&self) -> Result<bool, Error> {
+        Ok(self
+            .as_a_root()
+            .load(self.sim.seed, None)?
+            .plan
+            .algorithms()
+            .any(|own| own.abilities.decides_pushes))
+    }
+
+    fn first_timer(&self) -> Result<Option<Span>, Error> {
+        let sim = self.as_a_root();
         let mut loaded = sim.load(sim.seed, None)?;
         loaded.warnings.clear();
         sim.checked(&loaded, self.budget(0, 0), |runs| {
@@ -247,6 +275,10 @@ impl Laws {
             Role::AboveServers => {
                 (format!("{{name: tree, fanout: [{workers}, 1]}}"), format!("global: {{policy: {policy}}}"))
             }
+            Role::EveryTier => (
+                format!("{{name: tree, fanout: [2, {workers}]}}"),
+                format!("global: {{policy: {policy}}}, local: {{policy: {policy}}}"),
+            ),
             Role::Local(root) => (
                 format!("{{name: tree, fanout: [2, {workers}]}}"),
                 format!("global: {{policy: {root}}}, local: {{policy: {policy}}}"),

@@ -57,7 +57,7 @@ pub mod policy {
     };
     pub use hcddl_protocol::policy::{
         Assignment, BuildPolicy, Claims, Composition, Local, Policy, PolicyEvent, ServerView, TimerRequest,
-        UpdateMeta, Verdict, Why,
+        UpdateMeta, Verdict, Why, algorithm,
     };
     pub use serde_json::Error as StateError;
 }

@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// Metrics of the run, not of a model. A metric in neither list must be computed here, so a new score cannot go unchecked.
 pub const COUNTERS: &str = "epsilon* | *_s | *_s[* | updates_* | commits_after_target | pauses | skipped_* | bytes | train_loss | \
-    resends | rounds_repeated | *_updates | unknown_versions";
+    failed_jobs | resends | rounds_repeated | *_updates | unknown_versions";
 /// These need rows that the run held out by itself, or other models than the saved one.
 const WITHOUT_PREDICTIONS: &str = "val_* | decision_threshold | *_noise_std* | own_* | *[peer* | *_min | *_mean | *_max | client_* | bytes_per_point";
 

@@ -32,9 +32,7 @@ pub fn check(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
         .map_or(String::new(), |seed| format!(", hardware: [{seed}]"));
     let seeds = format!("{{data: [{data}], init: [{init}], interleaving: [{interleaving}]{hardware}}}");
     fs::write(case.path("study.yml"), format!("{{scenario: scenario.yml, seeds: {seeds}}}"))?;
-    // A study has a finer default, and would stop sooner at a target.
-    let mut sets = vec!["evaluation.every=10".to_owned()];
-    sets.extend(case.sets.iter().filter(|set| !set.starts_with("seed")).cloned());
+    let sets = Vec::from_iter(case.sets.iter().filter(|set| !set.starts_with("seed")).cloned());
     let expected = format!("{} {}", run.summary.trace_digest, run.summary.weight_digest);
     ensure!(digests(case, &sets, "study")? == expected, "the study's run is another one");
     for (index, removed) in sets.iter().enumerate() {

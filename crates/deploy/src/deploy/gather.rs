@@ -197,7 +197,12 @@ fn read_bounded(path: &Path) -> std::io::Result<String> {
 
 /// Copies the final (and best) model of the root, or of the first peer.
 fn copy_models(run: &Path, top: Option<&PathBuf>) -> anyhow::Result<()> {
-    for name in [file::MODEL, file::BEST] {
+    let entries = top.and_then(|life| fs::read_dir(life).ok()).into_iter().flatten().flatten();
+    let names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    for name in names
+        .iter()
+        .filter(|name| [file::MODEL, file::BEST].contains(&name.as_str()) || file::is_further_model(name))
+    {
         if let Some(from) = top.map(|life| life.join(name)).filter(|from| from.is_file()) {
             fs::read(&from)
                 .and_then(|bytes| hcddl_files::atomic::replace(&run.join(name), &bytes))

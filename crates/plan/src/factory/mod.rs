@@ -1,5 +1,6 @@
 //! From plan to nodes: the one place that knows which settings make which node.
 
+mod algorithm;
 mod codecs;
 mod evaluation;
 mod late;
@@ -274,6 +275,7 @@ impl<'a> Factory<'a> {
         let (row, choice) = self.registry.folds.resolve(&tier.fold)?;
         let rule = (row.build)(&choice, self.registry)?;
         let apply = self.optimizer(tier)?;
+        let algorithm = self.algorithm(id, tier, rule.as_ref());
         let uplink = match (node.parent, tier.uplink) {
             (Some(parent), Some(plan)) => {
                 let (codec_up, codec_down) = self.codecs(parent, false);
@@ -320,6 +322,8 @@ impl<'a> Factory<'a> {
             _ => Server::new(config, policy, init, None),
         };
         let server = server
+            .with_algorithm(algorithm)
+            .with_parent_steps(self.passes_steps(id))
             .with_rules(self.plan.behaviour(), has_barrier)
             .with_base_of_oldest_work(self.plan.push_staleness(id) == PushStaleness::OldestWork);
         Ok(Box::new(server.with_quorum(quorum).with_reported_sizes(self.has_reported_sizes())))
@@ -400,6 +404,7 @@ impl<'a> Factory<'a> {
         let probability = self.plan.extension().dropout.get(id.index()).copied();
         let seed = self.plan.seeds.interleaving;
         let worker = worker
+            .with_collection(self.plan.algorithm(parent).is_some_and(|above| above.abilities.collects))
             .with_dropout(probability.map(|probability| Dropout { probability, seed, worker: id }))
             .with_reported_size(self.workers_report_sizes().then(|| self.learner.shard_len(id) as u32));
         Ok(Box::new(worker))

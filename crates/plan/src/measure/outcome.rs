@@ -58,6 +58,10 @@ pub trait Observer: Send {
     #[doc(hidden)]
     fn fault(&mut self, _plan: &Plan, _now: Time, _fault: &Fault) {}
 
+    /// At the end, the models that the root's policy has besides the server's.
+    #[doc(hidden)]
+    fn further_models(&mut self, _models: &[(String, Params)]) {}
+
     /// A server pauses or continues.
     #[doc(hidden)]
     fn pause(&mut self, _plan: &Plan, _now: Time, _server: NodeId, _is_paused: bool) {}

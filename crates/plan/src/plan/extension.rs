@@ -56,6 +56,31 @@ pub struct Extension {
     pub push_staleness: Vec<PushStaleness>,
     /// The probability that a job fails, for each node; empty if none does.
     pub dropout: Vec<f64>,
+    /// For each tier.
+    pub algorithms: Vec<Option<Algorithm>>,
+}
+
+/// What a policy does beyond its verdicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Algorithm {
+    pub abilities: hcddl_protocol::policy::algorithm::Abilities,
+    pub has_client: bool,
+}
+
+impl Algorithm {
+    /// `None` of a policy that uses only the first interface.
+    #[must_use]
+    pub fn of(composition: &hcddl_protocol::policy::Composition) -> Option<Self> {
+        let has_client = composition.local.method.as_ref().is_some_and(|method| method.client().is_some());
+        let abilities = composition.policy.abilities().or(has_client.then(Default::default))?;
+        Some(Self { abilities, has_client })
+    }
+
+    /// Then its decisions, its work and its messages may depend on them.
+    #[must_use]
+    pub fn reads_tensors(self) -> bool {
+        self.abilities.rule || self.has_client
+    }
 }
 
 /// The model of the parent from which a push's staleness counts.
@@ -151,6 +176,17 @@ impl Plan {
     pub fn push_staleness(&self, server: NodeId) -> PushStaleness {
         let tier = self.nodes[server.index()].role.tier();
         tier.and_then(|tier| self.extension().push_staleness.get(tier).copied()).unwrap_or_default()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn algorithm(&self, server: NodeId) -> Option<Algorithm> {
+        *self.extension().algorithms.get(self.nodes[server.index()].role.tier()?)?
+    }
+
+    #[doc(hidden)]
+    pub fn algorithms(&self) -> impl Iterator<Item = Algorithm> {
+        self.extension().algorithms.iter().flatten().copied()
     }
 
     /// The steps of a node's training job, unless its server's policy assigns others.

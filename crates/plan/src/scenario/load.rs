@@ -103,6 +103,12 @@ impl Base {
         self.value["name"].as_str().or(self.name.as_deref()).unwrap_or("scenario")
     }
 
+    /// Reads the files that the scenario names as the release of a stored study did.
+    #[doc(hidden)]
+    pub fn read_files_as(&mut self, behaviour: hcddl_domain::behaviour::Behaviour) {
+        self.source.behaviour = behaviour;
+    }
+
     /// What was written.
     #[must_use]
     pub fn value(&self) -> &Value {

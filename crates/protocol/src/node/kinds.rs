@@ -21,5 +21,8 @@ pub const SEND: Kind = Kind::new("send");
 /// Child to server: the update of this assignment is not coming, and the child is free.
 #[doc(hidden)]
 pub const FAILED: Kind = Kind::new("failed");
+/// Server to child: finish the current step, and send the work so far.
+#[doc(hidden)]
+pub const COLLECT: Kind = Kind::new("collect");
 /// Receiver to sender: numbered messages up to here have arrived.
 pub const ACK: Kind = Kind::new("ack");

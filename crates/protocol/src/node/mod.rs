@@ -6,6 +6,7 @@
 
 pub mod backward;
 pub mod bond;
+mod collection;
 #[doc(hidden)]
 pub mod end;
 #[doc(hidden)]
@@ -117,7 +118,7 @@ pub enum Effect {
         /// What to compute.
         work: Work,
     },
-    /// Give a job up. With `keep_partial` a training job ends now with the steps it has finished.
+    /// Give a job up. With `keep_partial` a training job ends with the steps it has finished; a worker's first finishes its current one.
     Cancel {
         /// Which.
         job: JobId,

@@ -1,6 +1,7 @@
 //! The worker: trains on its shard whenever its server assigns a model, and sends what it was asked for.
 
-use super::kinds::{ASK, ASSIGN, CANCEL, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
+use super::collection::Collection;
+use super::kinds::{ASK, ASSIGN, CANCEL, COLLECT, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
 use super::work::UpdateKind;
 use super::{Cx, Effect, Effects, Event, Jobs, Node, NodeState, OptState, Outcome, Train, Trained, Work};
 use hcddl_domain::work::{Around, Extra};
@@ -51,6 +52,8 @@ pub struct WorkerState {
     queued: Option<Box<Message>>,
     /// Names of its jobs.
     jobs: Jobs,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    collection: Option<Box<Collection>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -108,6 +111,7 @@ impl Worker {
             so_far: None,
             queued: None,
             jobs: Jobs::default(),
+            collection: None,
         });
         Self { config, state, reported_size: None, dropout: None }
     }
@@ -123,6 +127,16 @@ impl Worker {
     #[must_use]
     pub fn with_dropout(self, dropout: Option<Dropout>) -> Self {
         Self { dropout, ..self }
+    }
+
+    /// Lets its server ask for the work that it has done so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_collection(mut self, is_collected: bool) -> Self {
+        if is_collected {
+            self.state.collection.get_or_insert_default();
+        }
+        self
     }
 
     /// A worker that starts again from a durable state: what it has learned to remember survives, what it was doing does
@@ -188,7 +202,11 @@ impl Worker {
         let honest = self.state.so_far.as_ref().and_then(|so_far| so_far.honest.as_ref());
         let assigned = honest.map(|honest| Box::new(honest.assigned.clone()));
         let plain = Train::new(model, steps, self.config.update);
-        out.run(job, Work::Train(Train { opt, cursor, around, extra, version, round, assigned, ..plain }));
+        let mut train = Train { opt, cursor, around, extra, version, round, assigned, ..plain };
+        if let Some(collection) = &mut self.state.collection {
+            collection.begin(job, &mut train);
+        }
+        out.run(job, Work::Train(train));
         job
     }
 
@@ -213,6 +231,9 @@ impl Worker {
     }
 
     fn trained(&mut self, trained: Trained, assignment: Head, out: &mut Effects) {
+        if let Some(collection) = &mut self.state.collection {
+            collection.end();
+        }
         // A worker that asks whether to go on has one chance to fail, as every other has.
         if self.state.so_far.is_none() && self.dropout.is_some_and(|it| it.strikes(self.state.cursor)) {
             return self.fail(trained.steps, assignment, out);
@@ -393,6 +414,9 @@ impl Node for Worker {
             }
             Event::Received { message, .. } if message.kind == GO_ON || message.kind == SEND => {
                 self.told(&message, out);
+            }
+            Event::Received { message, .. } if message.kind == COLLECT => {
+                out.0.extend(self.state.collection.as_mut().and_then(|it| it.collect(message.head.version)));
             }
             Event::Done { job, outcome } => match (self.state.phase.clone(), outcome) {
                 (Phase::Decoding(mine, head), Outcome::Decoded(model)) if mine == job => {

@@ -26,7 +26,7 @@ pub(super) const ROW: PolicyRow = PolicyRow {
 #[derive(Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Options {
-    /// Length of a round.
+    /// The longest that a round waits for its clients.
     after: Duration,
     /// Minimum number of updates needed to close a round.
     minimum: usize,
@@ -60,7 +60,14 @@ fn build(options: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
         return Err(OptionError::new("minimum", "a commit of 0 updates changes nothing", "1 or more"));
     }
     Ok(Composition {
-        policy: Box::new(Deadline { after: after.0, minimum, late, overdue: false, begun: Version(0) }),
+        policy: Box::new(Deadline {
+            after: after.0,
+            minimum,
+            late,
+            overdue: false,
+            begun: Version(0),
+            failed: None,
+        }),
         update: UpdateKind::Gradient,
         fold: choice("weighted", None),
         optimizer: choice("sgd", Some(("lr", 0.1))),
@@ -79,11 +86,14 @@ struct Deadline {
     overdue: bool,
     /// Version of the running round.
     begun: Version,
+    /// The client whose job has just failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    failed: Option<NodeId>,
 }
 
 impl Deadline {
     fn begin(&mut self, view: &ServerView<'_>) -> Verdict {
-        self.overdue = false;
+        (self.overdue, self.failed) = (false, None);
         self.begun = view.version;
         let free: Vec<NodeId> = view.free().collect();
         Verdict { timer: Some(TimerRequest::After(self.after)), ..Verdict::nothing() }.reply(free)
@@ -134,8 +144,18 @@ impl Policy for Deadline {
                 self.maybe_fold(view)
             }
             PolicyEvent::Lost(_) => self.maybe_fold(view),
+            // A client has one job in a round, or fast ones would make up for their dropout. If all have failed, it begins anew.
+            PolicyEvent::Joined(child)
+                if self.failed.take() == Some(child) && view.children[&child].holds >= self.begun =>
+            {
+                if view.children.busy_count() == 0 { self.begin(view) } else { Verdict::nothing() }
+            }
             PolicyEvent::Joined(child) => Verdict::nothing().reply([child]),
         }
+    }
+
+    fn note_failed_job(&mut self, child: NodeId) {
+        self.failed = Some(child);
     }
 
     state_is_self!();

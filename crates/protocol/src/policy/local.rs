@@ -46,6 +46,11 @@ pub struct Vectors {
 
 /// What an algorithm adds to training at its children and to the commits of their server. Pure.
 pub trait LocalMethod: Send + Sync + std::fmt::Debug {
+    /// What runs the whole job, in the place of the methods below.
+    #[doc(hidden)]
+    fn client(&self) -> Option<&dyn super::algorithm::Client> {
+        None
+    }
     /// The vectors that it keeps and exchanges.
     fn vectors(&self) -> Vectors {
         Vectors::default()
@@ -208,6 +213,9 @@ pub struct Round<'a> {
 #[doc(hidden)]
 #[must_use]
 pub fn needs_single_steps(method: &dyn LocalMethod, len: usize) -> bool {
+    if let Some(client) = method.client() {
+        return client.corrects_steps();
+    }
     if method.measures_steps() || method.extra(1) != Extra::default() {
         return true;
     }
@@ -311,7 +319,7 @@ fn slices<'a>(vectors: &'a [Params], count: usize, len: usize, what: &str) -> Re
 }
 
 /// end - model, but statistics as they are: servers average them.
-fn change(end: &[f32], model: &[f32], statistics: &[Range<usize>]) -> Vec<f32> {
+pub(super) fn change(end: &[f32], model: &[f32], statistics: &[Range<usize>]) -> Vec<f32> {
     let mut change: Vec<f32> = end.iter().zip(model).map(|(end, model)| end - model).collect();
     for range in statistics {
         change[range.clone()].copy_from_slice(&end[range.clone()]);

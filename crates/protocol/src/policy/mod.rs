@@ -2,10 +2,11 @@
 //!
 //! A server = admission (apply, weigh or drop a late update) x trigger (when to fold) x [`fold`] (how to
 //! combine) x [`optimizer`] (how to apply) x reply (who gets the new model) x uplink. A [`Policy`] decides
-//! admission, trigger and reply from ids, versions and weights; it never sees a tensor. Known algorithms
+//! admission, trigger and reply from ids, versions and weights; only the rule of an [`algorithm`] sees tensors. Known algorithms
 //! are named compositions: one file and one row of [`table`] each.
 
 mod afl;
+pub mod algorithm;
 mod async_diloco;
 mod asynchronous;
 mod basgd;
@@ -58,6 +59,7 @@ pub use children::{Child, Children};
 pub use local::{Local, LocalMethod};
 pub use verdict::{Assignment, Order, TimerRequest, Verdict, Why};
 
+use algorithm::{Abilities, AlgorithmError, Context, Decision, Event, RuleUpdate, Weights};
 use hcddl_domain::work::UpdateKind;
 use hcddl_domain::{
     Build, ByNode, ByUpdate, Choice, NodeId, Pluggable, Row, Seeds, Stream, Table, Time, UpdateId, Version,
@@ -69,6 +71,35 @@ use std::collections::BTreeMap;
 pub trait Policy: Send {
     /// Answers one event. No event comes while a fold is running: the server queues them.
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict;
+    /// What it does beyond [`Policy::on`]. With `Some`, the server calls [`Policy::decide`] in its place.
+    fn abilities(&self) -> Option<Abilities> {
+        None
+    }
+    /// Answers one event with a verdict and what goes with it. By default that is the verdict of [`Policy::on`].
+    fn decide(&mut self, event: Event, server: &Context<'_>) -> Decision {
+        match event {
+            Event::Server(event) => self.on(event, server.view).into(),
+            Event::Parent => Decision::default(),
+        }
+    }
+    /// With [`Abilities::rule`], returns the server's next model. The updates are ordered by sender, and there is at least one.
+    /// No event comes between the verdict that chose them and [`PolicyEvent::Folded`].
+    ///
+    /// # Errors
+    /// Any error ends the run.
+    fn rule(
+        &mut self,
+        model: &Weights,
+        updates: &[RuleUpdate],
+        server: &Context<'_>,
+    ) -> Result<Weights, AlgorithmError> {
+        let _ = (model, updates, server);
+        Err(AlgorithmError::Other("the policy declares a rule, but has none".to_owned()))
+    }
+    /// Named models besides the server's, which are scored and saved at the end if this is the root.
+    fn further_models(&self) -> Vec<(String, Weights)> {
+        Vec::new()
+    }
     /// A child has done what it was told to, and asks whether to go on from there: children of policies with
     /// [`Local::asks`] do. By default it sends what it has.
     fn asked(&mut self, child: NodeId, view: &ServerView<'_>) -> Verdict {
@@ -135,6 +166,9 @@ pub trait Policy: Send {
     fn count_parent_models(&mut self, models: u64) {
         let _ = models;
     }
+    /// Learns that the loss and the return of this child, which follow, stand for a job that has failed.
+    #[doc(hidden)]
+    fn note_failed_job(&mut self, _child: NodeId) {}
     /// Its state as JSON.
     fn save(&self) -> String;
     /// Continues from the state of [`Policy::save`].

@@ -1,5 +1,6 @@
 //! A policy under test: it reports each decision, beside that of a copy resumed from its saved state.
 
+use super::algorithm::{Abilities, AlgorithmError, Context, Decision, Event, RuleUpdate, Weights};
 use super::{Policy, PolicyEvent, ServerView, Verdict};
 use hcddl_domain::{NodeId, UpdateId, Version};
 use std::collections::BTreeMap;
@@ -11,7 +12,7 @@ pub const RESUMES: [u64; 4] = [2, 7, 19, 44];
 #[derive(Debug)]
 pub struct Step {
     pub server: NodeId,
-    /// `None` if a client asked how to go on.
+    /// `None` if a client asked how to go on, or the parent's model came.
     pub event: Option<PolicyEvent>,
     pub version: Version,
     /// Each update's sender and staleness.
@@ -60,8 +61,8 @@ impl Observed {
         &mut self,
         event: Option<PolicyEvent>,
         view: &ServerView<'_>,
-        question: &dyn Fn(&mut dyn Policy) -> Verdict,
-    ) -> Verdict {
+        question: &dyn Fn(&mut dyn Policy) -> Decision,
+    ) -> Decision {
         if RESUMES.contains(&self.events)
             && let Some(mut copy) = self.unused.pop()
         {
@@ -85,13 +86,13 @@ impl Observed {
             verdict: Verdict::nothing(),
             resumed: None,
         });
-        let verdict = question(self.policy.as_mut());
-        let resumed = self.copy.as_mut().map(|copy| sorted(question(copy.as_mut())));
+        let decision = question(self.policy.as_mut());
+        let resumed = self.copy.as_mut().map(|copy| sorted(question(copy.as_mut()).verdict));
         if let Some(step) = self.steps.lock().last_mut() {
-            step.verdict = sorted(verdict.clone());
+            step.verdict = sorted(decision.verdict.clone());
             step.resumed = resumed.filter(|resumed| *resumed != step.verdict);
         }
-        verdict
+        decision
     }
 }
 
@@ -104,11 +105,42 @@ fn sorted(mut verdict: Verdict) -> Verdict {
 
 impl Policy for Observed {
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
-        self.ask(Some(event), view, &|policy| policy.on(event, view))
+        self.ask(Some(event), view, &|policy| policy.on(event, view).into()).verdict
+    }
+
+    fn abilities(&self) -> Option<Abilities> {
+        self.policy.abilities()
+    }
+
+    fn decide(&mut self, event: Event, server: &Context<'_>) -> Decision {
+        let plain = if let Event::Server(event) = event { Some(event) } else { None };
+        self.ask(plain, server.view, &|policy| policy.decide(event, server))
+    }
+
+    fn rule(
+        &mut self,
+        model: &Weights,
+        updates: &[RuleUpdate],
+        server: &Context<'_>,
+    ) -> Result<Weights, AlgorithmError> {
+        let next = self.policy.rule(model, updates, server)?;
+        let resumed = self.copy.as_mut().map(|copy| copy.rule(model, updates, server)).transpose()?;
+        let differs = |other: Weights| {
+            other.values().iter().zip(next.values()).any(|(a, b)| a.to_bits() != b.to_bits())
+        };
+        if resumed.is_some_and(differs) {
+            let problem = "a copy that was resumed from its saved state returns another model; keep all state in the policy";
+            return Err(AlgorithmError::Other(problem.to_owned()));
+        }
+        Ok(next)
+    }
+
+    fn further_models(&self) -> Vec<(String, Weights)> {
+        self.policy.further_models()
     }
 
     fn asked(&mut self, child: NodeId, view: &ServerView<'_>) -> Verdict {
-        self.ask(None, view, &|policy| policy.asked(child, view))
+        self.ask(None, view, &|policy| policy.asked(child, view).into()).verdict
     }
 
     fn updates(&self, children: usize) -> usize {
@@ -119,6 +151,10 @@ impl Policy for Observed {
         self.parent_models = models;
         self.policy.count_parent_models(models);
         self.copy.iter_mut().for_each(|copy| copy.count_parent_models(models));
+    }
+
+    fn note_failed_job(&mut self, child: NodeId) {
+        self.copy.iter_mut().chain([&mut self.policy]).for_each(|policy| policy.note_failed_job(child));
     }
 
     fn save(&self) -> String {

@@ -53,6 +53,9 @@ pub struct Recorder {
     error: Option<RecordError>,
     pace: Pace,
     monitor: Option<Monitor>,
+    /// What [`Observer::further_models`] was given. Only the learner can write them.
+    #[doc(hidden)]
+    pub further_models: Vec<(String, Params)>,
 }
 
 /// What a crash of the program may cost at most.
@@ -102,6 +105,7 @@ impl Recorder {
             names: names_of_models(plan),
             error: None,
             monitor: None,
+            further_models: Vec::new(),
             pace: Pace::new(FLUSH_EVERY),
         })
     }
@@ -132,6 +136,7 @@ impl Recorder {
             names: names_of_models(plan),
             error: None,
             monitor: None,
+            further_models: Vec::new(),
             pace: Pace::new(FLUSH_EVERY),
         })
     }
@@ -224,6 +229,10 @@ impl Recorder {
 }
 
 impl Observer for Recorder {
+    fn further_models(&mut self, models: &[(String, Params)]) {
+        self.further_models = models.to_vec();
+    }
+
     fn commit(&mut self, row: &CommitRow) {
         self.attempt(|recorder| recorder.commits.push(row));
     }

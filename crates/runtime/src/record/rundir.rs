@@ -45,6 +45,19 @@ pub mod file {
     pub const MODELS: &str = "models";
     /// The folder with the model of each peer, or the personal one of each client.
     pub const OWN_MODELS: &str = "own_models";
+
+    /// The file of one of a policy's further models.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn further_model(name: &str) -> String {
+        format!("model.{}.safetensors", name.replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_further_model(file: &str) -> bool {
+        file.split('.').nth(1).is_some_and(|name| further_model(name) == file)
+    }
 }
 
 impl RunDir {

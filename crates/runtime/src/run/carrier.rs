@@ -145,6 +145,24 @@ impl<'a, R: Runner> Core<'a, R> {
         node.parent.is_none() && matches!(node.role, Role::Server(_) | Role::Peer)
     }
 
+    /// The models that a node's policy has besides the server's, if it is the root.
+    pub async fn further_models(
+        &mut self,
+        id: NodeId,
+    ) -> Result<Vec<(String, hcddl_domain::Params)>, RunError> {
+        if !self.is_top(id)
+            || !self.plan.algorithm(id).is_some_and(|algorithm| algorithm.abilities.has_further_models)
+        {
+            return Ok(Vec::new());
+        }
+        let state = self.runner.save(id).await?;
+        Ok(state
+            .as_ref()
+            .and_then(|state| state.server())
+            .map(|server| server.further_models().to_vec())
+            .unwrap_or_default())
+    }
+
     /// Puts a node in its place; who is `down` is not there for it.
     pub async fn place(
         &mut self,

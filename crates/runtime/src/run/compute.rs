@@ -239,8 +239,11 @@ impl<'a> Compute<'a> {
                 let cost = JobCost::training(&Cost { batch, ..self.step }, job.extra.with(job.steps));
                 let Around { kept, beside } = &job.around;
                 // What the node's algorithm does with its vectors, about once for each step.
-                let around = JobCost::fold(kept.len() + beside.len(), self.cost.params);
-                let times = if kept.is_empty() && beside.is_empty() { 0.0 } else { job.steps as f64 };
+                let values: usize = kept.iter().chain(beside).map(Params::len).sum();
+                let vectors =
+                    if values == 0 { 0 } else { (values + self.cost.params / 2) / self.cost.params };
+                let around = JobCost::fold(vectors, self.cost.params);
+                let times = if vectors == 0 { 0.0 } else { job.steps as f64 };
                 let (flops, bytes) = (cost.flops + times * around.flops, cost.bytes + times * around.bytes);
                 let memory = self.device(node).memory_bytes_per_second;
                 let predicted = self.predicted(node).map(seconds);
@@ -386,6 +389,13 @@ impl<'a> Compute<'a> {
             self.state.shared.remove(&flow);
         }
     }
+}
+
+/// The steps and the duration of a job that ends with the step that is running after `elapsed`.
+pub fn until_next_step(steps: u64, duration: Span, elapsed: Span) -> (u64, Span) {
+    let (all, duration) = (u128::from(steps.max(1)), u128::from(duration.0));
+    let done = (all * u128::from(elapsed.0) / duration.max(1) + 1).min(all);
+    (done as u64, Span((duration * done / all) as u64).max(elapsed))
 }
 
 /// What devices make of a step on their batches, once for each kind of device and size of batch; and the place of each node among these.

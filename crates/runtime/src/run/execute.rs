@@ -1,6 +1,7 @@
 //! Doing the work: the real computation behind a job. A pure function of the job and the run's learner and
 //! codecs, so it may run on any thread at any time.
 
+use super::client::Clients;
 use super::disclosure::SiteGate;
 use super::scoring::Evaluator;
 use hcddl_domain::behaviour::Legacy;
@@ -51,6 +52,7 @@ pub struct Tools {
     parts: Arc<[Part]>,
     /// What each node does around its training jobs.
     methods: Methods,
+    clients: Option<Arc<Clients>>,
     /// Who lies about what it has computed.
     lies: Arc<[Lie]>,
     host: Option<Arc<dyn Host>>,
@@ -84,9 +86,10 @@ impl Tools {
             parts: parts.into(),
             tensors: tensors.iter().map(|(_, shape)| shape.iter().product()).collect(),
             methods: methods(plan, registry, &tensors, &statistics)?,
+            clients: Clients::of(plan, learner.as_ref()),
             names: Arc::new(fold::Names {
-                tensors,
-                clients: registry.host.iter().flat_map(|_| &plan.nodes).map(|node| node.shard).collect(),
+                behaviour: plan.behaviour(),
+                clients: BTreeMap::new(),
                 hides_losses: plan.is_private(),
                 seed: Some(plan.seeds.data),
             }),
@@ -223,9 +226,14 @@ impl Tools {
                     })
                 };
                 let trained = match self.method(node) {
-                    Some(method) => {
-                        local::practise(method, &job, self.learner.params_len(), &self.statistics, train)
-                    }
+                    Some(method) => match method.client().zip(self.clients.as_ref()) {
+                        Some((client, clients)) => {
+                            clients.run(client, self.learner.as_ref(), node, &job, &train)
+                        }
+                        None => {
+                            local::practise(method, &job, self.learner.params_len(), &self.statistics, train)
+                        }
+                    },
                     None => train(&job),
                 };
                 self.trained(node, &job, trained)
@@ -353,6 +361,25 @@ impl Tools {
         let reached = std::mem::replace(&mut trained.tensor, Params::new(told));
         trained.honest = Some(Box::new(Honest { assigned: assigned.clone(), reached }));
         trained
+    }
+
+    /// Whether the client side of an algorithm decides what this node's jobs do.
+    #[inline]
+    pub fn has_client(&self, node: NodeId) -> bool {
+        self.clients.is_some() && self.method(node).is_some_and(|method| method.client().is_some())
+    }
+
+    /// How many times the work of its assigned steps such a job has done.
+    pub fn work_share(&self, node: NodeId, outcome: &Outcome, steps: f64) -> f64 {
+        match outcome {
+            Outcome::Trained(trained) if self.has_client(node) => {
+                // A user's loop chooses its steps.
+                let steps =
+                    if self.learner.capabilities().has_own_loop { trained.steps as f64 } else { steps };
+                hcddl_protocol::policy::algorithm::work_share(trained, steps)
+            }
+            _ => 1.0,
+        }
     }
 
     /// Whether a client may have a model of its own.

@@ -3,6 +3,7 @@
 pub mod actors;
 pub mod baselines;
 pub mod carrier;
+mod client;
 pub mod compute;
 mod disclosure;
 pub mod execute;

@@ -27,23 +27,31 @@ impl Open {
 }
 
 impl<R: Runner> Conductor<'_, R> {
-    pub(super) fn is_counted(&self, work: &JobSpec) -> bool {
+    pub(super) fn is_counted(&self, node: NodeId, work: &JobSpec) -> bool {
         !self.plan.timing_only
             && work.training().is_some()
-            && self.core.tools.learner.capabilities().counted_work.is_some()
+            && (self.core.tools.learner.capabilities().counted_work.is_some()
+                || self.core.tools.has_client(node))
             && !self.plan.behaviour().has(Legacy::DeclaredCosts)
             && self.clock.started.is_none()
             && self.gate.is_none()
     }
 
+    fn has_known_steps(&self, node: NodeId) -> bool {
+        self.compute.has_step_time(node) || self.core.tools.learner.capabilities().counted_work.is_none()
+    }
+
     pub(super) fn start_counted(&mut self, node: NodeId, job: JobId, work: JobSpec) {
-        let duration = if self.compute.has_step_time(node) {
+        let mut duration = if self.has_known_steps(node) {
             let took = self.compute.duration(self.now, node, job, &work, &mut self.rules);
             self.core.account.set_clock(self.now, node, took.clock);
             took.duration.unwrap_or_default()
         } else {
             self.compute.least_duration(node)
         };
+        let may_be_shorter = self.has_known_steps(node) && self.core.tools.has_client(node);
+        let assigned = work.training().filter(|_| may_be_shorter).map(|train| (train.steps, duration));
+        duration.0 /= assigned.map_or(1, |(steps, _)| steps.max(1));
         // What the user's code caches in its first call must not depend on which thread is faster.
         let is_first = self.jobs.serial() == 0;
         if is_first {
@@ -58,7 +66,7 @@ impl<R: Runner> Conductor<'_, R> {
             // This thread may have trained for an evaluation.
             take();
             let outcome = tools.execute(node, work);
-            count.get_or_init(take);
+            count.get_or_init(|| Counted { assigned, ..take() });
             outcome
         }));
         let key = self.jobs.insert(Job {
@@ -82,10 +90,14 @@ impl<R: Runner> Conductor<'_, R> {
         let result = std::mem::replace(&mut entry.result, Promise::Ready(Outcome::Failed(String::new())));
         let (node, job, started, bound) = (entry.node, entry.job, entry.started, entry.duration);
         let (outcome, work, mut computing) = (self.outcome_of(result), open.work(), bound);
-        if !self.compute.has_step_time(node) {
+        if let Some((steps, duration)) = work.assigned {
+            computing = bound.max(duration.scale(self.core.tools.work_share(node, &outcome, steps as f64)));
+        } else if !self.has_known_steps(node) {
             let took = self.compute.counted_duration(started, node, job, &work, &mut self.rules);
             self.core.account.set_clock(self.now, node, took.clock);
-            computing = bound.max(took.duration.unwrap_or_default());
+            // Its losses are not among the counted steps.
+            let share = self.core.tools.work_share(node, &outcome, work.steps).max(1.0);
+            computing = bound.max(took.duration.unwrap_or_default().scale(share));
         }
         let entry = self.jobs.get_mut(key)?;
         (entry.result, entry.duration) = (Promise::Ready(outcome), computing + work.sleep);

@@ -53,7 +53,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             }
             return self.end_training(Reason::Privacy);
         }
-        if self.is_counted(&work) {
+        if self.is_counted(node, &work) {
             return self.start_counted(node, job, work);
         }
         let label = work.label().into();
@@ -86,12 +86,17 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let Some(train) = keep_partial else {
             return self.show_job(&entry);
         };
-        let elapsed = now.since(entry.started).0;
-        let steps = match &self.gate {
-            Some(gate) => gate.end_of(node, job).map_or(0, |steps| steps.unwrap_or(train.steps)),
-            None => {
-                (u128::from(train.steps) * u128::from(elapsed) / u128::from(entry.duration.0.max(1))) as u64
+        let elapsed = now.since(entry.started);
+        let (steps, duration) = match &self.gate {
+            Some(gate) => (gate.end_of(node, job).map_or(0, |steps| steps.unwrap_or(train.steps)), elapsed),
+            None if self.plan.nodes[node.index()].role == hcddl_plan::plan::Role::Worker => {
+                hcddl_runtime::run::compute::until_next_step(train.steps, entry.duration, elapsed)
             }
+            None => (
+                (u128::from(train.steps) * u128::from(elapsed.0) / u128::from(entry.duration.0.max(1)))
+                    as u64,
+                elapsed,
+            ),
         };
         if steps == 0 {
             return self.show_job(&entry);
@@ -100,13 +105,12 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let partial = Train { steps: steps.min(train.steps), ..*train };
         let key = self.jobs.next_key();
         let result = self.begin(node, Work::Train(partial).into(), key, false);
-        let duration = now.since(entry.started);
         let label = entry.label;
         let started = entry.started;
         let job_entry = Job { node, job, started, duration, label, result, shared: false, open: None };
         self.jobs.insert(job_entry);
         self.core.account.job_started(now, node);
-        self.heap.push(now, Pending::JobDone { node, job, key });
+        self.heap.push(started + duration, Pending::JobDone { node, job, key });
     }
 
     fn send(&mut self, now: Time, from: NodeId, to: NodeId, message: Message) {

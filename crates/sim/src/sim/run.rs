@@ -364,6 +364,9 @@ impl<'a, R: Runner> Conductor<'a, R> {
             (models, model) = (BTreeMap::from([(NodeId(0), best.clone())]), best);
         }
         self.models.extend(self.probe.personal_models(&model));
+        let further = self.core.further_models(NodeId(0)).await?;
+        self.probe.score_further_models(&mut self.pool, &further);
+        self.observer.further_models(&further);
         let lost_updates = self.lost_updates().await?;
         let (bytes_up, bytes_down, bytes_by_tier) = self.core.account.bytes();
         let time_split = self.core.account.time_split(self.plan, self.now);

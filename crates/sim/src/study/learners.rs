@@ -67,6 +67,11 @@ impl Learners {
         }
     }
 
+    /// Gives up the learners before this one. A copy of the process does not hear when the other copies' runs are over.
+    pub fn release_before(&self, key: Key) {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner).retain(|other, _| *other >= key);
+    }
+
     /// A run is over; what no other run needs is given up.
     pub fn release(&self, key: Key) {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);

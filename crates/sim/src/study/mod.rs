@@ -15,6 +15,7 @@ pub mod design;
 pub mod dir;
 mod duplicates;
 pub mod file;
+mod forks;
 #[doc(hidden)]
 pub mod identity;
 mod learners;

@@ -2,6 +2,7 @@
 
 use super::design::{Cell, Study, predictions};
 use super::file::Keep;
+use super::forks::Fork;
 use super::learners::Learners;
 use super::live::LiveRun;
 use super::outcome::Finished;
@@ -12,6 +13,9 @@ use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
+use hcddl_plan::scenario::Written;
+use serde_json::json;
+use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -39,16 +43,28 @@ pub fn run<E>(
     let learners = Learners::new(numbers.iter().map(key), threads);
     let next = AtomicUsize::new(0);
     let (send, receive) = mpsc::channel();
+    let here =
+        |number: u64| guarded(number, || attempt(study, number, &study.cell(number), &learners, interrupt));
+    let threads = threads.min(numbers.len());
+    // Before the threads, whose locks a copy would inherit.
+    let mut forks = forks(study, threads, &|number| {
+        learners.release_before(key(&number));
+        here(number)
+    });
     std::thread::scope(|scope| {
-        for _ in 0..threads.min(numbers.len()) {
+        for _ in 0..threads {
+            let mut fork = forks.pop();
             let (send, next, numbers, learners) = (send.clone(), &next, &numbers, &learners);
             scope.spawn(move || {
                 study.registry().host.as_ref().inspect(|host| host.thread_begins());
                 while !interrupt.load(Ordering::SeqCst) {
                     let Some(number) = numbers.get(next.fetch_add(1, Ordering::SeqCst)) else { break };
-                    let cell = study.cell(*number);
-                    let finished = guarded(*number, || attempt(study, *number, &cell, learners, interrupt));
-                    learners.release(study.learner_key(&cell));
+                    let finished =
+                        fork.as_mut().and_then(|fork| fork.run(*number, interrupt)).or_else(|| {
+                            fork = None;
+                            (!interrupt.load(Ordering::SeqCst)).then(|| here(*number))?
+                        });
+                    learners.release(key(number));
                     if let Some(finished) = finished {
                         let _ = send.send(finished);
                     }
@@ -64,6 +80,25 @@ pub fn run<E>(
         }
         Ok(())
     })
+}
+
+/// One copy of this process for each thread, if the host gains by that and each can hold its own data.
+fn forks(study: &Study<'_>, threads: usize, run: &(dyn Fn(u64) -> Option<Finished> + Sync)) -> Vec<Fork> {
+    let fits = || {
+        hcddl_learn::memory::ensure(study.memory_bytes().saturating_mul(threads as u64), "parallel runs")
+            .is_ok()
+    };
+    let Some(host) = study.registry().host.as_deref().filter(|_| threads > 1 && fits()) else {
+        return Vec::new();
+    };
+    let mut scenarios = BTreeSet::new();
+    for number in (0..study.runs).step_by(study.runs_of_combination() as usize) {
+        let Ok(Written { file, .. }) = study.scenario(&study.cell(number)) else { continue };
+        let components = json!({"tiers": file.tiers, "peers": file.peers, "evaluation": file.evaluation, "model": file.model, "learner": file.learner});
+        scenarios.insert(components.to_string());
+    }
+    let scenarios = Vec::from_iter(scenarios);
+    (0..threads).map_while(|_| Fork::start(host, &scenarios, run)).collect()
 }
 
 /// One run, whatever happens in it; `None` when it was interrupted.

@@ -71,7 +71,9 @@ impl Expected<'_> {
             (Self::Nodes(nodes), ["nodes", node, rest @ ..]) if nodes.iter().any(|own| own == node) => {
                 match rest {
                     [name] => Some(OF_NODE.contains(name)),
-                    [life, name] => Some(is_life(life) && OF_LIFE.contains(name)),
+                    [life, name] => {
+                        Some(is_life(life) && (OF_LIFE.contains(name) || file::is_further_model(name)))
+                    }
                     _ => None,
                 }
             }

@@ -286,6 +286,7 @@ impl<'a> Books<'a> {
         over: &End,
         traffic: &Traffic,
         account: &mut Account,
+        further_models: &[(String, Params)],
     ) -> anyhow::Result<()> {
         let top = super::evaluates(self.plan, self.place.me);
         let time = self.probe.training_time(now, self.version.0, &mut account.metrics);
@@ -300,6 +301,10 @@ impl<'a> Books<'a> {
         let good = over.is_good && not_finite.is_none();
         let mut reason = not_finite.map_or_else(|| over.reason.clone(), Reason::Failed);
         let saved = self.probe.settle(&mut reason).unwrap_or_else(|| self.model.clone());
+        self.probe.score_further_models(&mut self.pool, further_models);
+        for (name, model) in further_models {
+            self.save_model(&file::further_model(name), model.values().unwrap_or_default())?;
+        }
         let result = NodeResult::of(self.plan, self.place.me, self.place.life, now, account)
             .with_evaluation(&self.probe, &self.model, self.version)
             .ended(reason.clone(), traffic, self.round_trips.clone());

@@ -63,6 +63,23 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
     }
 
     fn cancel_job(&mut self, now: Time, node: NodeId, job: JobId, keep_partial: Option<Box<Train>>) {
+        let is_worker = self.plan.nodes[node.index()].role == hcddl_plan::plan::Role::Worker;
+        if let Some((train, running)) =
+            keep_partial.clone().filter(|_| is_worker).zip(self.jobs.named(node, job))
+        {
+            let (started, end) = (running.started, running.not_before);
+            if end > now {
+                // Its result is held back, so the real job is ahead of the modelled one.
+                let (steps, duration) = hcddl_runtime::run::compute::until_next_step(
+                    train.steps,
+                    end.since(started),
+                    now.since(started),
+                );
+                self.jobs.cancel(node, job, false);
+                return self.repeat_shorter(job, *train, steps, (started, started + duration));
+            }
+            running.collected = Some(train);
+        }
         if self.jobs.cancel(node, job, keep_partial.is_some()) {
             self.core.account.job_ended(now, node);
         }
@@ -129,6 +146,23 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
 }
 
 impl<W: World> Stage<'_, W> {
+    /// Runs a collected job again with fewer steps, as a replay will.
+    pub(super) fn repeat_shorter(
+        &mut self,
+        job: JobId,
+        train: Train,
+        steps: u64,
+        (started, end): (Time, Time),
+    ) {
+        let (node, work) =
+            (self.me, hcddl_protocol::node::work::Work::Train(Train { steps, ..train }).into());
+        let (key, stop) = self.jobs.begin((node, job), &work, started, end);
+        if let Some(running) = self.jobs.named(node, job) {
+            running.is_shortened = true;
+        }
+        self.world.compute(&self.core.tools, Asked { node, job, key, work }, stop);
+    }
+
     /// Ten commits may take ten hours, which a power cut must not cost.
     fn is_checkpoint_overdue(&self, now: Time) -> bool {
         self.settings.checkpoint_interval.is_none()

@@ -257,12 +257,15 @@ impl<W: World> Stage<'_, W> {
 
     /// Writes what only the end knows, and tells those below that the run is over: in this order, since who has been told needs no
     /// node any more, and this one may still be killed and started again.
-    pub(super) fn say_farewell(&mut self) -> anyhow::Result<()> {
+    pub(super) fn say_farewell(
+        &mut self,
+        further_models: &[(String, hcddl_domain::Params)],
+    ) -> anyhow::Result<()> {
         let over = self.over.clone().expect("only when the run is over");
         let saved = self.world.saved(true);
         self.books.evaluate_last(&over, &mut self.core.account);
         let (now, traffic) = (self.now(), self.world.traffic());
-        let ended = self.books.finish(now, &over, &traffic, &mut self.core.account);
+        let ended = self.books.finish(now, &over, &traffic, &mut self.core.account, further_models);
         // Asked to end all at once, some below have said their last word already.
         let waiting: BTreeSet<NodeId> = &self.below() - &self.understood;
         // Without its results the run is not over: resumed, it goes on, and needs everybody.

@@ -22,6 +22,10 @@ pub(super) struct Running {
     pub steps: Option<u64>,
     /// See [`size_of`].
     pub size: (u64, u64),
+    /// Its description, once the server has asked for the work so far.
+    pub collected: Option<Box<hcddl_domain::work::Train>>,
+    /// Whether it stands for a job of more steps.
+    pub is_shortened: bool,
     stop: Arc<AtomicBool>,
 }
 
@@ -54,8 +58,33 @@ impl Jobs {
         let steps = work.training().map(|train| train.steps);
         let (started, label) = (now, work.label());
         let size = size_of(&work.encoded());
-        let running = Running { node, job, started, label, not_before, steps, size, stop: Arc::clone(&stop) };
+        let running = Running {
+            node,
+            job,
+            started,
+            label,
+            not_before,
+            steps,
+            size,
+            collected: None,
+            is_shortened: false,
+            stop: Arc::clone(&stop),
+        };
         (self.running.insert(running), stop)
+    }
+
+    pub fn named(&mut self, node: NodeId, job: JobId) -> Option<&mut Running> {
+        self.running.get_mut(self.running.named(node, job)?)
+    }
+
+    /// Holds a result back for the work that was really done; `share` is asked for the job's steps.
+    pub fn extend_pace(&mut self, result: &Done, share: impl FnOnce(u64) -> f64) {
+        if let Some(running) =
+            self.running.get_mut(result.key).filter(|running| running.not_before > running.started)
+        {
+            let share = running.steps.map_or(1.0, share);
+            running.not_before = running.started + running.not_before.since(running.started).scale(share);
+        }
     }
 
     /// Gives a job up. With `keep_partial` its result still comes, with the steps that it has finished.

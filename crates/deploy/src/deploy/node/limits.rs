@@ -24,7 +24,14 @@ pub(super) fn of(plan: &Plan, learner: &dyn Learner) -> Limits {
         let how = plan.tiers[usize::from(tier)].secure?;
         Some(secure::shares_max(how.scheme, how.threshold, node.children.len(), params))
     });
-    let limits = Limits::for_model(params.max(outputs));
+    // An algorithm may send a few models, or one for each node.
+    let may_send_values = plan.algorithms().any(|algorithm| algorithm.has_client || plan.tiers.len() > 1);
+    let values = if may_send_values {
+        params.saturating_mul(16 + plan.nodes.len()).clamp(1 << 20, ELEMENTS_MAX)
+    } else {
+        0
+    };
+    let limits = Limits::for_model(params.max(outputs).max(values));
     let frame_bytes = limits.frame_bytes.max(HEAD_BYTES + BODY_HEAD_BYTES + shares.max().unwrap_or(0));
     let scoring = learner.capabilities().scoring.filter(|_| plan.learning.sites.is_some());
     // A site's report holds one full tally, and less than that besides.

@@ -237,7 +237,8 @@ impl<'a, W: World> Stage<'a, W> {
             self.world.saved(true)?;
             self.checkpoint(self.now()).await?;
         }
-        self.say_farewell()
+        let further = self.core.further_models(self.me).await?;
+        self.say_farewell(&further)
     }
 
     /// When it wants to be woken, by its own clock, if nothing happens before.
@@ -255,6 +256,10 @@ impl<'a, W: World> Stage<'a, W> {
             // A modelled duration has the slow-down in it already.
             let (now, me, rules) = (self.now(), self.me, &mut self.rules);
             self.jobs.slow_down(&result, now, |started| rules.slowdown(started, me));
+        } else {
+            self.jobs.extend_pace(&result, |steps| {
+                self.core.tools.work_share(self.me, &result.outcome, steps as f64)
+            });
         }
         match self.jobs.held_until(&result) {
             None => Ok(()),
@@ -267,7 +272,16 @@ impl<'a, W: World> Stage<'a, W> {
     }
 
     async fn job_done(&mut self, result: Done) -> anyhow::Result<()> {
-        let Some(running) = self.jobs.finish(&result) else { return Ok(()) };
+        let Some(mut running) = self.jobs.finish(&result) else { return Ok(()) };
+        let has_client = self.core.tools.has_client(self.me);
+        // A job without a step has no update, and a client side must run to its end.
+        if let (Some(train), Outcome::Trained(trained)) = (running.collected.take(), &result.outcome)
+            && (trained.steps == 0 || has_client)
+        {
+            let steps = trained.steps.clamp(1, train.steps);
+            self.repeat_shorter(result.job, *train, steps, (running.started, Time::ZERO));
+            return Ok(());
+        }
         let Done { job, outcome, .. } = result;
         let now = self.now();
         let done = if let Outcome::Trained(trained) = &outcome { Some(trained.steps) } else { None };
@@ -276,12 +290,13 @@ impl<'a, W: World> Stage<'a, W> {
             self.fail(why);
             return Ok(());
         }
-        let mut steps = None;
+        let mut steps = running.steps.filter(|_| running.is_shortened);
         if let Outcome::Trained(trained) = &outcome {
             self.books.trained(trained, &self.core.account);
             // A user's loop cannot be cut short: it chooses its steps.
             if running.steps.is_some_and(|asked| trained.steps < asked)
                 && trained.skipped.is_none()
+                && !has_client
                 && !self.core.tools.learner.capabilities().has_own_loop
             {
                 steps = Some(trained.steps);

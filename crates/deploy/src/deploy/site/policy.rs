@@ -193,6 +193,11 @@ impl Policy {
             return Ok(());
         }
         let tier = node.parent.and_then(|parent| plan.nodes[parent.index()].role.tier());
+        if node.parent.and_then(|parent| plan.algorithm(parent)).is_some_and(|above| above.has_client) {
+            let need = "the run's policy has a client side, whose values pass none of this site's rules; use a policy without `client`";
+            Refusal::unless(self.min_count == 1, "min_count", need)?;
+            Refusal::unless(self.metrics.is_none(), "metrics", need)?;
+        }
         let is_masked = tier.is_some_and(|tier| plan.tiers[tier].secure.is_some());
         Refusal::unless(
             is_masked || !self.require_secure_aggregation,

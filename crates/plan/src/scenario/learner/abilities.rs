@@ -27,7 +27,7 @@ impl Written {
                 "choose an algorithm that only combines models, such as `fedavg`",
             ))
         };
-        for tier in &plan.tiers {
+        for (index, tier) in plan.tiers.iter().enumerate() {
             let path = format!("tiers.{}.policy", tier.name);
             let located = |error| self.source.option_error(&path, error);
             if let Some(method) = registry.method_of_tier(tier).map_err(located)? {
@@ -36,6 +36,10 @@ impl Written {
                 if can.has_own_loop && needs_single_steps(&*fitted.unwrap_or(method), learner.params_len()) {
                     return refuse(&path, &tier.policy.name, CHANGES_STEPS);
                 }
+            }
+            let algorithm = plan.extension().algorithms.get(index).copied().flatten();
+            if can.has_own_loop && algorithm.is_some_and(|algorithm| algorithm.abilities.collects) {
+                return refuse(&path, &tier.policy.name, "ends jobs between two steps");
             }
             // A client that reveals no size before it trains reveals no number of steps either.
             let rule = || {

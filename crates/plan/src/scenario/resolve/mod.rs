@@ -86,6 +86,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     let mut stop = stop::stop(&mut cx)?;
     let mut evaluation = stop::evaluation(&mut cx, &topology)?;
     evaluation.extension.push_staleness.clone_from(&tiers.push_staleness);
+    evaluation.extension.algorithms.clone_from(&tiers.algorithms);
     let expect = stop::expect(&mut cx)?;
     let placed = platform::read(&matrix::World { cx: &cx, names: &names, nodes: &nodes })?;
     let machines = machines::resolve(&mut cx, &names, &mut nodes, placed.as_ref())?;

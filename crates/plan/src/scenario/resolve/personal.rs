@@ -12,6 +12,12 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
         return;
     }
     let method = |tier: usize| cx.registry.method_of_tier(&plan.tiers[tier]).ok().flatten();
+    if (0..plan.tiers.len()).filter_map(method).any(|own| own.client().is_some() && own.personal())
+        && plan.learning.sites.is_none()
+        && !cx.source.has("evaluation.metrics")
+    {
+        plan.evaluation.metrics.push("clients".to_owned());
+    }
     let Some(tier) =
         (0..plan.tiers.len()).find(|tier| method(*tier).is_some_and(|own| own.local_ranges().is_some()))
     else {

@@ -7,7 +7,7 @@ mod written;
 
 use super::Resolver;
 use super::names::some_of;
-use crate::plan::extension::PushStaleness;
+use crate::plan::extension::{Algorithm, PushStaleness};
 use crate::plan::{Push, TierPlan, UplinkPlan};
 use hcddl_domain::Choice;
 use hcddl_domain::error::UserError;
@@ -26,6 +26,7 @@ pub(super) struct Tiers {
     pub(super) of_node: Vec<u16>,
     /// For each of `plans`.
     pub(super) push_staleness: Vec<PushStaleness>,
+    pub(super) algorithms: Vec<Option<Algorithm>>,
     /// The local optimiser that a policy brings along for its workers.
     pub(super) optimizer: Option<Choice>,
 }
@@ -79,6 +80,7 @@ pub(super) fn resolve(cx: &mut Resolver<'_>, topology: &Topology) -> Result<Tier
         }
         let index = *seen.entry((keys_of[i].clone(), shape)).or_insert_with(|| {
             tiers.plans.push(plan);
+            tiers.algorithms.push(own.algorithm);
             tiers.push_staleness.push(own.push_staleness);
             tiers.plans.len() as u16 - 1
         });
@@ -136,7 +138,8 @@ impl Above {
         Self {
             rounds: parent.composition.rounds,
             models: update == UpdateKind::Model,
-            steps: update == UpdateKind::Delta && parent.optimizer.is_none() && parent.steps_otherwise(),
+            steps: update == UpdateKind::Delta && parent.optimizer.is_none() && parent.steps_otherwise()
+                || parent.algorithm.is_some_and(|algorithm| algorithm.abilities.rule),
         }
     }
 }
@@ -258,12 +261,8 @@ impl Written {
             private: self.private,
             sampled: self.composition.claims.ignores_speed
                 && self.select.as_ref().is_none_or(|select| select.name == "uniform"),
-            remembers: self
-                .composition
-                .local
-                .method
-                .as_ref()
-                .is_some_and(|method| method.vectors().served > 0),
+            remembers: self.has_rule(cx)
+                || self.composition.local.method.as_ref().is_some_and(|method| method.vectors().served > 0),
             steps: self.composition.policy.steps(),
             max_norm: self.max_norm,
             whole_below: self.whole_below.unwrap_or(WHOLE_BELOW),
@@ -316,8 +315,11 @@ impl Written {
         } else {
             Push::Every(1)
         });
+        let is_led_by_policy = self.algorithm.is_some_and(|algorithm| algorithm.abilities.decides_pushes);
         // Clients that trained on while a push travels would spend the budget of later commits.
-        let wait = self.wait.unwrap_or(rounds || push != Push::OnRequest && super::privacy::calibrates(cx));
+        let wait = self.wait.unwrap_or(
+            rounds || is_led_by_policy || push != Push::OnRequest && super::privacy::calibrates(cx),
+        );
         let window = self.window.unwrap_or(WINDOW);
         if above.rounds && window > 1 && window != UplinkPlan::UNBOUNDED {
             let path = self.path("uplink.window");

@@ -21,6 +21,7 @@ impl Server {
             // It may have missed a fragment, so its next model is a whole one.
             (grant.offered, grant.sent) = (false, None);
         }
+        self.policy.note_failed_job(child);
         let verdict = self.ask(cx, PolicyEvent::Lost(child));
         let ends_round = !verdict.fold.is_empty();
         self.obey(cx, verdict, out);

@@ -4,17 +4,21 @@
 //! A server does one thing at a time: while a fold runs, arrivals queue, so a policy never sees a half-made
 //! commit.
 
+mod algorithm;
 mod claims;
 mod failure;
 mod inbox;
 mod parent;
 mod quorum;
+mod rule;
 mod state;
 #[cfg(test)]
 mod tests;
 mod time;
 mod update;
 
+#[doc(hidden)]
+pub use algorithm::AlgorithmConfig;
 #[doc(hidden)]
 pub use failure::FAILED_JOBS;
 pub(super) use quorum::REPEAT;
@@ -27,9 +31,10 @@ use super::uplink::{self, Uplink, UplinkConfig};
 use super::work::{OptState, Outcome, UpdateKind};
 use super::{Cx, Effects, Event, Jobs, Node, NodeState};
 use crate::attack::Lie;
+use crate::policy::algorithm::Event as AlgorithmEvent;
 use crate::policy::fold::{Counting, FoldRule};
 use crate::policy::optimizer::ServerOptimizer;
-use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, ServerView, Verdict};
+use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, Verdict};
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Task, Token, Version};
@@ -111,6 +116,8 @@ pub struct Server {
     behaviour: Behaviour,
     /// Whether a round begins only when the children can have its model.
     has_barrier: bool,
+    passes_steps: bool,
+    algorithm: Option<Box<algorithm::Algorithm>>,
 }
 
 /// The policy's one timer.
@@ -160,6 +167,8 @@ impl Server {
             postponed: None,
             is_encoding_outdated: false,
             returning: None,
+            parent_steps: 0,
+            algorithm: None,
         });
         if !state.policy.is_empty() {
             policy.load(&state.policy).expect("a state that this policy saved");
@@ -177,6 +186,8 @@ impl Server {
             quorum: None,
             behaviour: Behaviour::default(),
             has_barrier: false,
+            passes_steps: false,
+            algorithm: None,
         }
     }
 
@@ -235,26 +246,10 @@ impl Server {
     }
 
     fn ask(&mut self, cx: &Cx, event: PolicyEvent) -> Verdict {
-        self.consult(cx, |policy, view| policy.on(event, view))
-    }
-
-    fn consult(
-        &mut self,
-        cx: &Cx,
-        question: impl FnOnce(&mut dyn Policy, &ServerView<'_>) -> Verdict,
-    ) -> Verdict {
-        let state = &self.state;
-        let view = ServerView {
-            now: state.time.at(cx.now),
-            version: state.version,
-            commits: state.commits,
-            children: &state.children,
-            pending: &state.pending,
-            contributors: &state.contributors,
-            seeds: cx.seeds,
-            me: cx.me,
-        };
-        question(self.policy.as_mut(), &view)
+        if self.algorithm.is_some() {
+            return self.decide(cx, AlgorithmEvent::Server(event));
+        }
+        self.policy.on(event, &self.state.view(cx))
     }
 
     /// Hands queued inputs to the policy until a fold runs.
@@ -279,6 +274,11 @@ impl Server {
                 }
                 Input::Event(PolicyEvent::Start) if self.postpones(PolicyEvent::Start) => return,
                 Input::Event(event) => event,
+                Input::Parent => {
+                    let verdict = self.decide(cx, AlgorithmEvent::Parent);
+                    self.obey(cx, verdict, out);
+                    continue;
+                }
                 Input::Failed(child, era, version) => {
                     self.job_failed(cx, child, (era, version), out);
                     continue;
@@ -287,7 +287,7 @@ impl Server {
                     let known = &self.state.children[&child];
                     // Not one that was cancelled or lost since.
                     if known.busy && known.holds == version {
-                        let verdict = self.consult(cx, |policy, view| policy.asked(child, view));
+                        let verdict = self.policy.asked(child, &self.state.view(cx));
                         self.obey(cx, verdict, out);
                     }
                     continue;
@@ -314,6 +314,9 @@ impl Server {
         if !(verdict.cancel.is_empty() && verdict.orders.is_empty()) {
             self.command(&verdict.cancel, &verdict.orders, out);
         }
+        if self.algorithm.is_some() {
+            self.obey_requests(cx, !verdict.fold.is_empty(), out);
+        }
         if let Some(request) = verdict.timer {
             self.state.time.request(cx.now, request, out);
         }
@@ -332,6 +335,9 @@ impl Server {
             let known = &self.state.children[&child];
             if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
                 grant.offered = false;
+            }
+            if let Some(uplink) = self.uplink.as_mut().filter(|uplink| uplink.is_led_by_policy) {
+                uplink.forget(child);
             }
             // Control messages may overtake models and be overtaken: say which work is meant.
             let head = Head { version: known.holds, ..Head::default() };
@@ -418,6 +424,9 @@ impl Node for Server {
         if self.state.finished {
             return;
         }
+        if let Some(algorithm) = &mut self.algorithm {
+            algorithm.now = cx.now;
+        }
         match event {
             Event::Start => {
                 self.count_workers(cx, out);
@@ -459,6 +468,11 @@ impl Node for Server {
 
     fn save(&self) -> NodeState {
         let (policy, uplink) = (self.policy.save(), self.uplink.as_ref().map(Uplink::save));
-        NodeState::Server(Box::new(ServerState { policy, uplink, ..self.state.clone() }))
+        let mut state =
+            ServerState { policy, uplink, algorithm: self.saved_algorithm(), ..self.state.clone() };
+        if let Some(rule) = self.config.rule.as_server_rule() {
+            rule.store(&mut state.opt);
+        }
+        NodeState::Server(Box::new(state))
     }
 }

@@ -18,6 +18,13 @@ impl Server {
         self
     }
 
+    /// Sets whether the steps that the parent assigns apply to this server's clients.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_parent_steps(self, passes_steps: bool) -> Self {
+        Self { passes_steps, ..self }
+    }
+
     pub(super) fn children_wait(&self) -> bool {
         self.uplink.as_ref().is_some_and(Uplink::children_wait)
     }
@@ -32,8 +39,16 @@ impl Server {
 
     pub(super) fn heard_parent(&mut self, cx: &Cx, message: Message, out: &mut Effects) {
         let was_postponing = self.state.postponed.is_some();
+        if message.kind == crate::node::kinds::ASSIGN {
+            if self.passes_steps {
+                self.state.parent_steps = message.head.steps;
+            }
+            if let Some(algorithm) = &mut self.algorithm {
+                algorithm.state.arriving = message.clone().open().2;
+            }
+        }
         self.tell_uplink(cx, uplink::Input::Heard(message), out);
-        if was_postponing {
+        if was_postponing || self.algorithm.is_some() {
             self.pump(cx, out);
         }
     }
@@ -55,6 +70,7 @@ impl Server {
             uplink::Answer::Fail(reason) => self.finish(reason, out),
             uplink::Answer::Adopt { model, waiting } => {
                 self.adopt(model);
+                self.adopt_values();
                 for (child, assignment) in waiting {
                     self.grant(child, assignment, out);
                 }

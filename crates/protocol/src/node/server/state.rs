@@ -4,8 +4,8 @@ use super::inbox::Inbox;
 use super::time::PolicyTime;
 use crate::node::uplink::UplinkState;
 use crate::node::work::OptState;
-use crate::node::{Contribution, Jobs};
-use crate::policy::{Assignment, Children, PolicyEvent, UpdateMeta};
+use crate::node::{Contribution, Cx, Jobs};
+use crate::policy::{Assignment, Children, PolicyEvent, ServerView, UpdateMeta};
 use hcddl_domain::{ByNode, ByUpdate, Data, Era, Head, JobId, NodeId, Params, Time, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -55,9 +55,36 @@ pub struct ServerState {
     /// The child whose failed job has brought about the running aggregation.
     #[serde(default)]
     pub(super) returning: Option<NodeId>,
+    /// The steps that the parent has assigned, for clients to which the policy assigns none.
+    #[serde(default)]
+    pub(super) parent_steps: u64,
+    /// Filled in when it is saved, as the uplink is.
+    #[serde(default)]
+    pub(super) algorithm: Option<Box<super::algorithm::AlgorithmState>>,
 }
 
 impl ServerState {
+    #[inline]
+    pub(super) fn view(&self, cx: &Cx) -> ServerView<'_> {
+        ServerView {
+            now: self.time.at(cx.now),
+            version: self.version,
+            commits: self.commits,
+            children: &self.children,
+            pending: &self.pending,
+            contributors: &self.contributors,
+            seeds: cx.seeds,
+            me: cx.me,
+        }
+    }
+
+    /// See [`Policy::further_models`](crate::policy::Policy::further_models).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn further_models(&self) -> &[(String, Params)] {
+        self.algorithm.as_ref().map_or(&[], |algorithm| &algorithm.models)
+    }
+
     /// Updates that wait at this server: neither folded nor dropped.
     #[must_use]
     pub fn waiting(&self) -> u64 {
@@ -137,6 +164,8 @@ pub(super) enum Input {
     Asked(NodeId, Version),
     /// The update of a child on this version is not coming.
     Failed(NodeId, Era, Version),
+    /// The parent's model was adopted.
+    Parent,
 }
 
 /// A running fold.
@@ -146,5 +175,8 @@ pub(super) struct Folding {
     pub(super) contributions: Vec<Contribution>,
     /// Gradient steps behind them.
     pub(super) steps: u64,
+    /// The updates to which a rule has yet to be applied.
+    #[serde(default)]
+    pub(super) screened: Vec<super::rule::Screened>,
     pub(super) origin: Version,
 }

@@ -2,6 +2,7 @@
 //! its sender is handed a model.
 
 use super::claims::MedianClaims;
+use super::rule::Screened;
 use super::state::{Folding, Grant, Held, Input, ServerState};
 use super::{Server, Traffic};
 use crate::node::kinds::{ASK, ASSIGN, FAILED, PULL, READY, UPDATE};
@@ -9,7 +10,8 @@ use crate::node::parts::update_name;
 use crate::node::uplink::{self, Uplink};
 use crate::node::work::{Fold, FoldInput, Folded, Work};
 use crate::node::{Commit, Contribution, Cx, Effect, Effects, Reason};
-use crate::policy::fold::{Demands, Liars, Sender, Served};
+use crate::policy::algorithm::decode;
+use crate::policy::fold::{Demands, Liars, Screen, Sender, Served};
 use crate::policy::{Assignment, PolicyEvent, UpdateMeta, Why};
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{
@@ -45,7 +47,12 @@ impl Server {
             self.pump(cx, out);
         } else if message.kind == UPDATE {
             let (head, tensor, beside) = message.open();
-            if self.state.children[&from].era != Progress::from(head.detail).era {
+            if self.state.children[&from].era != Progress::from(head.detail).era
+                || self
+                    .algorithm
+                    .as_ref()
+                    .is_some_and(|algorithm| algorithm.has_forgotten(from, head.version))
+            {
                 // It answers a model from before the child, or this server, was lost. The policy has been told that
                 // this work is not coming and may have given the child other work since: to fold it would leave the
                 // child with two models to train on, and there is no snapshot of its own for it.
@@ -83,8 +90,20 @@ impl Server {
         let expected = self.config.method.as_ref().map_or(0, |method| method.vectors().up);
         // A void update has nothing to say beside it either.
         let strange = (tensor.len() != fragment).then_some(tensor.len());
-        let strange = strange.or_else(|| beside.iter().map(Params::len).find(|found| *found != len));
-        let strange = strange.or((beside.len() != expected).then_some(beside.len() * len));
+        let has_values =
+            self.algorithm.as_ref().is_some_and(|algorithm| algorithm.config.partners.contains(&from));
+        let strange = strange.or_else(|| match has_values {
+            true => decode(&beside).is_none().then(|| beside.iter().map(Params::len).sum()),
+            false => beside
+                .iter()
+                .map(Params::len)
+                .find(|found| *found != len)
+                .or((beside.len() != expected).then_some(beside.len() * len)),
+        });
+        if has_values && !beside.iter().all(|vector| vector.largest().is_finite()) {
+            out.push(Effect::Noticed { from, what: Strange::NotFinite });
+            (head.samples, head.steps) = (0, 0);
+        }
         if let Some(found) = strange {
             out.push(Effect::Noticed { from, what: Strange::Length(found) });
             (head.samples, head.steps) = (0, 0);
@@ -107,7 +126,7 @@ impl Server {
         arrived: Time,
         from: NodeId,
         head: &Head,
-        (tensor, beside): (Params, ThinVec<Params>),
+        (tensor, mut beside): (Params, ThinVec<Params>),
     ) -> PolicyEvent {
         let state = &mut self.state;
         let current = state.children.change(from, |child| {
@@ -125,6 +144,9 @@ impl Server {
         let Head { steps, samples, loss, .. } = *head;
         let meta = UpdateMeta { from, base, current, steps, samples, loss, arrived };
         state.pending.push(id, meta);
+        if let Some(algorithm) = &mut self.algorithm {
+            algorithm.receive((id, from), head, arrived, &tensor, &mut beside);
+        }
         // Most roots need neither, and among many children each look at a grant misses the cache.
         let is_needed = self.uplink.is_some() || self.config.rule.needs_snapshots();
         let (origin, snapshot) = match is_needed.then(|| state.grants[&from].as_ref()).flatten() {
@@ -163,12 +185,16 @@ impl Server {
     pub(super) fn drop_update(&mut self, id: UpdateId, why: Why, out: &mut Effects) {
         let meta = self.state.pending.remove(&id).expect("a policy drops pending updates only");
         self.state.held.remove(&id);
+        if let Some(algorithm) = &mut self.algorithm {
+            algorithm.state.reports.remove(&id);
+        }
         out.push(Effect::Dropped { from: meta.from, why });
     }
 
     pub(super) fn start_fold(&mut self, mut chosen: Vec<(UpdateId, f32)>, out: &mut Effects) {
         let fragment = self.fragment(self.state.version);
         self.line_up(&mut chosen, fragment.len(), out);
+        let (has_rule, mut screened) = (self.has_rule(), Vec::new());
         let state = &mut self.state;
         let mut contributions = Vec::with_capacity(chosen.len());
         let mut senders = Vec::with_capacity(chosen.len());
@@ -198,41 +224,59 @@ impl Server {
             senders.push(Sender { node, base: base.0, update: name });
             let (counts, snapshot) = (self.config.counting.of(node, samples), snapshot.map(|boxed| *boxed));
             inputs.push(FoldInput { tensor, weight, samples, counts, snapshot, steps: meta.steps, beside });
+            if has_rule {
+                screened.push(Screened { id, meta, weight, counts });
+            } else if let Some(algorithm) = &mut self.algorithm {
+                algorithm.state.reports.remove(&id);
+            }
         }
         let place = |sender: &Sender| state.children.place(sender.node).unwrap_or_default();
-        let places = match self.config.rule.knows_children() {
+        let places = match has_rule || self.config.rule.knows_children() {
             true => senders.iter().map(place).collect(),
             false => Vec::new(),
         };
-        let rule =
-            self.config.rule.for_commit(state.version.0, &mut contributions.iter().map(|one| one.loss));
         let job = state.jobs.fresh();
-        state.folding = Some(Folding { job, contributions, steps, origin });
-        let fold = Fold {
-            rule: rule.unwrap_or_else(|| Arc::clone(&self.config.rule)),
-            inputs,
-            base: state.model.clone(),
-            apply: self.config.apply.clone(),
-            opt: std::mem::take(&mut state.opt),
-            kind: self.config.update,
+        state.folding = Some(Folding { job, contributions, steps, origin, screened });
+        let mut fold = Box::new(self.fold_of(inputs));
+        if has_rule {
+            fold.rule = Arc::new(Screen);
+        } else {
+            fold.opt = std::mem::take(&mut self.state.opt);
+        }
+        fold.fragment = (fragment.len() != self.state.model.len()).then_some(fragment);
+        fold.liars = Liars::among(&self.config.lies, &senders);
+        (fold.senders, fold.places) = (senders, places);
+        out.run(job, Work::Fold(fold));
+    }
+
+    /// This server's aggregation, without the optimiser's state and the senders.
+    #[inline]
+    pub(super) fn fold_of(&self, inputs: Vec<FoldInput>) -> Fold {
+        let Self { config, state, .. } = self;
+        Fold {
+            apply: config.apply.clone(),
+            kind: config.update,
             keep_aggregate: self.uplink.as_ref().is_some_and(Uplink::forwards),
-            demands: Some(Demands { max_norm: self.config.max_norm }),
-            local: self.config.method.clone().map(|method| Served {
+            demands: Some(Demands { max_norm: config.max_norm }),
+            local: config.method.clone().map(|method| Served {
                 method,
                 vectors: state.beside.clone(),
                 children: state.children.count(),
             }),
-            fragment: (fragment.len() != state.model.len()).then_some(fragment),
-            liars: Liars::among(&self.config.lies, &senders),
-            senders,
-            by: NodeId(0),
-            places,
-        };
-        out.run(job, Work::Fold(Box::new(fold)));
+            ..Fold::combination(Arc::clone(&config.rule), inputs, state.model.clone())
+        }
     }
 
-    pub(super) fn folded(&mut self, cx: &Cx, folding: Folding, folded: Folded, out: &mut Effects) {
-        let Folding { mut contributions, steps, origin, .. } = folding;
+    pub(super) fn folded(&mut self, cx: &Cx, folding: Folding, mut folded: Folded, out: &mut Effects) {
+        let Folding { mut contributions, steps, origin, screened, .. } = folding;
+        if !screened.is_empty() {
+            folded = match self.apply_rule(cx, screened, folded) {
+                Ok(folded) => folded,
+                Err(error) => {
+                    return self.finish(Reason::Failed(format!("the policy's rule failed: {error}")), out);
+                }
+            };
+        }
         for (place, what) in &folded.strange {
             out.push(Effect::Noticed { from: contributions[*place].node, what: *what });
         }
@@ -322,7 +366,9 @@ impl Server {
         let version = self.state.version;
         let root = self.uplink.as_ref().map_or(version, Uplink::root_version);
         let detail = Task { part: assignment.part, era: self.state.children[&child].era }.into();
-        Head { version, root, steps: assignment.steps, loss: f32::NAN, detail, ..Head::default() }
+        let steps =
+            if assignment == Assignment::default() { self.state.parent_steps } else { assignment.steps };
+        Head { version, root, steps, loss: f32::NAN, detail, ..Head::default() }
     }
 
     /// Sends the model, encoded once for each version if there is a codec.
@@ -350,7 +396,11 @@ impl Server {
         self.state.children.change(child, |known| known.holds = self.state.version);
         let down = self.config.method.as_ref().map_or(0, |method| method.vectors().down);
         let beside = self.state.beside.iter().take(down).cloned();
-        out.send(child, Message::with(ASSIGN, self.head(child, assignment), "model", data).and(beside));
+        let mut message = Message::with(ASSIGN, self.head(child, assignment), "model", data).and(beside);
+        if let Some(algorithm) = &mut self.algorithm {
+            message = message.and(algorithm.send(child, self.state.version, &self.state.model));
+        }
+        out.send(child, message);
     }
 
     /// The part of the model that a child does not have: what the last round has changed, if it got all before that.

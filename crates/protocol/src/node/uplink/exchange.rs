@@ -20,7 +20,7 @@ impl Uplink {
             Push::Every(k) => self.state.commits.count >= k,
             Push::OnRequest => self.state.requested,
         };
-        if due {
+        if due && !self.is_led_by_policy || self.state.wanted.is_some() {
             self.push_and_wait(below, out);
         }
         self.merge(below, out);
@@ -72,6 +72,7 @@ impl Uplink {
             return;
         }
         state.requested = false;
+        state.beside = state.wanted.take().unwrap_or_default();
         state.pushes += 1;
         state.unanswered += 1;
         let commits = &state.commits;
@@ -129,7 +130,7 @@ impl Uplink {
     /// Sends a push that is ready.
     pub(super) fn send(&mut self, data: Data, head: Head, below: &mut Below<'_>, out: &mut Effects) {
         let message = Message::with(UPDATE, head, body_name(self.config.plan.send), data);
-        out.send(self.config.parent, message);
+        out.send(self.config.parent, message.and(std::mem::take(&mut self.state.beside)));
         self.push_if_due(below, out);
     }
 
@@ -258,7 +259,7 @@ impl Uplink {
         state.root_version = head.root;
         state.era = Progress::from(head.detail).era;
         state.milestone = milestone;
-        state.requested = self.config.plan.push == Push::OnRequest;
+        state.requested = self.config.plan.push == Push::OnRequest && !self.is_led_by_policy;
         // Answers are counted when they come and settled here: one that was replaced on its way is an answer as well.
         state.unanswered = state.unanswered.saturating_sub(std::mem::take(&mut state.answers));
         Answer::Adopt { model, waiting: state.holdback.open() }

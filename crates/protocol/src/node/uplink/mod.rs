@@ -18,7 +18,7 @@ mod unpushed;
 pub use plan::{BuildPush, Push, UplinkConfig, UplinkPlan, push_table};
 pub use state::UplinkState;
 
-use super::kinds::{ASSIGN, PULL, READY};
+use super::kinds::{ASSIGN, COLLECT, PULL, READY};
 use super::work::{Fold, FoldInput, Outcome, UpdateKind, Work};
 use super::{Contribution, Effects, Jobs, Reason};
 use crate::policy::Assignment;
@@ -38,6 +38,8 @@ pub(super) struct Uplink {
     pub reported_sizes: bool,
     /// Whether a push is based on the oldest work in it, instead of the model that was adopted last.
     pub is_based_on_oldest_work: bool,
+    /// Whether it pushes only when it is asked to.
+    pub is_led_by_policy: bool,
     state: UplinkState,
 }
 
@@ -72,6 +74,8 @@ pub(super) enum Input<'a> {
         /// Their aggregate, if the uplink forwards those.
         aggregate: Option<Params>,
     },
+    /// The policy wants a push with these values.
+    Push { beside: thin_vec::ThinVec<Params>, after_commit: bool },
     /// The server has done everything that a commit brings about, and may be adopted into again.
     Settled,
     /// The server has adopted what it was told to, and its children have it.
@@ -107,6 +111,7 @@ impl Uplink {
             forwards,
             reported_sizes: false,
             is_based_on_oldest_work: false,
+            is_led_by_policy: false,
             state: state.unwrap_or_else(|| UplinkState::new(init)),
         }
     }
@@ -167,7 +172,20 @@ impl Uplink {
                 out.send(self.config.parent, Message::control(PULL, message.head));
             }
             Input::Heard(message) if message.kind == ASSIGN => return self.heard(message, &mut below, out),
+            // A push that is on its way answers the request, and a policy that decides its pushes keeps doing so.
+            Input::Heard(message)
+                if message.kind == COLLECT && self.state.unanswered == 0 && !self.is_led_by_policy =>
+            {
+                let push = Input::Push { beside: Default::default(), after_commit: below.is_folding };
+                return self.on(push, below, out);
+            }
             Input::Heard(_) => {}
+            Input::Push { beside, after_commit } => {
+                self.state.wanted = Some(beside);
+                if !after_commit && self.state.commits.count > 0 {
+                    self.push_and_wait(&mut below, out);
+                }
+            }
             Input::Done(job, outcome) => return self.done(job, outcome, &mut below, out),
             Input::Committed { contributions, steps, origin, aggregate } => {
                 self.state.commits.steps = self.state.commits.steps.saturating_add(steps);
@@ -179,7 +197,9 @@ impl Uplink {
             }
             Input::Settled => return self.take_deferred(&mut below, out),
             Input::Adopted => {
-                let is_due = std::mem::take(&mut self.state.due) || self.state.requested;
+                let is_due = std::mem::take(&mut self.state.due)
+                    || self.state.requested
+                    || self.state.wanted.is_some();
                 if is_due && self.state.commits.count > 0 {
                     self.push_and_wait(&mut below, out);
                 }

@@ -5,6 +5,7 @@ use crate::policy::Assignment;
 use hcddl_domain::{Era, Head, JobId, NodeId, Params, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use thin_vec::ThinVec;
 
 /// Everything an uplink knows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,6 +43,10 @@ pub struct UplinkState {
     pub(super) residual: Option<Params>,
     /// Pushes so far; names the stream of a randomised codec.
     pub(super) pushes: u64,
+    /// The values for a push that the policy or the parent has asked for.
+    pub(super) wanted: Option<ThinVec<Params>>,
+    /// The values for the push that is being prepared.
+    pub(super) beside: ThinVec<Params>,
 }
 
 /// Between the children and the model that they would get.
@@ -127,6 +132,8 @@ impl UplinkState {
             arriving: None,
             residual: None,
             pushes: 0,
+            wanted: None,
+            beside: ThinVec::new(),
         }
     }
 
@@ -212,6 +219,10 @@ struct Stored {
     mixing: Option<Mixing>,
     residual: Option<Params>,
     pushes: u64,
+    #[serde(default)]
+    wanted: Option<ThinVec<Params>>,
+    #[serde(default)]
+    beside: ThinVec<Params>,
 }
 
 /// How far a push is.
@@ -256,6 +267,8 @@ impl From<UplinkState> for Stored {
             mixing,
             residual: state.residual,
             pushes: state.pushes,
+            wanted: state.wanted,
+            beside: state.beside,
         }
     }
 }
@@ -289,6 +302,8 @@ impl From<Stored> for UplinkState {
             arriving,
             residual: stored.residual,
             pushes: stored.pushes,
+            wanted: stored.wanted,
+            beside: stored.beside,
         }
     }
 }

@@ -6,6 +6,7 @@
 //! about are told.
 
 use super::linear::distance;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::work::{FoldInput, UpdateKind};
 use hcddl_domain::{Params, Strange};
 use hcddl_kernels::{Isa, elementwise};
@@ -14,6 +15,8 @@ use std::ops::Range;
 /// How many times longer than the model an update is surely a fault: what training changes in one update is a small
 /// part of the model.
 const ABSURD: f64 = 1e4;
+/// How many times the median norm a vector beside an update may have.
+const VECTOR_SPREAD: f64 = 2.0;
 
 /// What a server demands of its inputs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -31,6 +34,7 @@ pub(super) fn admit(
     model: &Params,
     kind: UpdateKind,
     statistics: &[Range<usize>],
+    behaviour: Behaviour,
 ) -> Vec<(usize, Strange)> {
     let Some(base) = model.values() else { return Vec::new() };
     let from = if kind == UpdateKind::Model { model.largest() } else { 0.0 };
@@ -40,6 +44,7 @@ pub(super) fn admit(
     let parameters = between(statistics, base.len());
     let mut strange = Vec::new();
     let mut place = 0;
+    let bounds = vector_bounds(demands, inputs, behaviour);
     inputs.retain_mut(|input| {
         let Some(values) = input.tensor.values() else { return true };
         let change = (kind == UpdateKind::Model).then(|| distance(values, base));
@@ -54,10 +59,11 @@ pub(super) fn admit(
             }
             input.tensor = Params::new(shorter);
         }
-        let what = match input.beside.iter_mut().all(|vector| bound(vector, demands)) {
-            true => what,
-            false => Some(Strange::NotFinite),
-        };
+        let what =
+            match input.beside.iter_mut().zip(&bounds).all(|(vector, max_norm)| bound(vector, *max_norm)) {
+                true => what,
+                false => Some(Strange::NotFinite),
+            };
         strange.extend(what.map(|what| (place, what)));
         place += 1;
         what != Some(Strange::NotFinite)
@@ -72,10 +78,27 @@ fn is_harmless(input: &FoldInput, from: f32) -> bool {
     longest < ABSURD / 2.0 && input.beside.iter().all(|vector| vector.largest().is_finite())
 }
 
-/// Shortens what came beside an update as the update itself; false if it is not finite.
-fn bound(vector: &mut Params, demands: Demands) -> bool {
+/// The largest norm of each vector beside the updates. A control variate is a gradient and no change of the model, so `max_norm`
+/// says nothing about its size. The majority of the commit does, if there is one.
+fn vector_bounds(demands: Demands, inputs: &[FoldInput], behaviour: Behaviour) -> Vec<Option<f64>> {
+    let of_vector = |index: usize| {
+        let max_norm = demands.max_norm?;
+        let sent = inputs.iter().filter_map(|input| input.beside.get(index)?.values());
+        let mut norms: Vec<f64> =
+            sent.map(|values| squares(values).sqrt()).filter(|norm| norm.is_finite()).collect();
+        if norms.len() < 3 || behaviour.has(Legacy::OneBoundForAllVectors) {
+            return Some(max_norm);
+        }
+        norms.sort_by(f64::total_cmp);
+        Some(max_norm.max(VECTOR_SPREAD * norms[(norms.len() - 1) / 2]))
+    };
+    (0..inputs.iter().map(|input| input.beside.len()).max().unwrap_or(0)).map(of_vector).collect()
+}
+
+/// Clips what came beside an update; false if it is not finite.
+fn bound(vector: &mut Params, max_norm: Option<f64>) -> bool {
     let norm = squares(vector.values().unwrap_or(&[])).sqrt();
-    if let Some(max) = demands.max_norm.filter(|max| norm.is_finite() && norm > *max) {
+    if let Some(max) = max_norm.filter(|max| norm.is_finite() && norm > *max) {
         let factor = (max / norm) as f32;
         *vector = Params::new(vector.values().unwrap_or(&[]).iter().map(|value| factor * value).collect());
     }
@@ -135,6 +158,16 @@ fn about_squares(values: &[f32]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn admit(
+        demands: Demands,
+        inputs: &mut Vec<FoldInput>,
+        model: &Params,
+        kind: UpdateKind,
+        statistics: &[Range<usize>],
+    ) -> Vec<(usize, Strange)> {
+        super::admit(demands, inputs, model, kind, statistics, Behaviour::default())
+    }
 
     fn input(values: &[f32]) -> FoldInput {
         FoldInput::new(Params::new(values.to_vec()), 1.0, 1)

@@ -27,6 +27,7 @@ mod private;
 mod q_fair;
 mod robust;
 mod run;
+mod screen;
 mod side;
 mod statistics;
 mod sum;
@@ -51,6 +52,11 @@ pub use counting::Counting;
 pub use judge::Demands;
 pub use linear::linear;
 pub use run::run;
+#[doc(hidden)]
+pub use run::{Admission, run_with};
+pub(crate) use screen::Screen;
+#[doc(hidden)]
+pub use screen::ServerRule;
 pub use sum::Sum;
 pub use weighted::Weighted;
 
@@ -171,15 +177,14 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
     fn with_noise(&self, _source: NoiseSource, _expected: Option<usize>) -> Option<Arc<dyn FoldRule>> {
         None
     }
-    /// The rule for the commit that follows `version`, if it wants to know more of the updates than their values.
     #[doc(hidden)]
-    fn for_commit(&self, _version: u64, _losses: &mut dyn Iterator<Item = f32>) -> Option<Arc<dyn FoldRule>> {
+    fn as_server_rule(&self) -> Option<&dyn ServerRule> {
         None
     }
     /// Does a job. A rule in another language overrides it, to keep its own kind of state around [`run`].
     #[doc(hidden)]
-    fn run_job(&self, job: Fold, statistics: &[Range<usize>], _names: &Names) -> Folded {
-        run(job, statistics)
+    fn run_job(&self, job: Fold, statistics: &[Range<usize>], names: &Names) -> Folded {
+        run_with(job, statistics, Admission::Due(names.behaviour))
     }
     /// What a state vector holds before the first fold, on this model. Of a rule that [keeps wholes](Self::keeps_wholes) it may
     /// have any length.
@@ -193,9 +198,9 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Names {
-    pub tensors: Vec<(String, Vec<usize>)>,
-    /// The client id of each node.
-    pub clients: Vec<Option<u32>>,
+    pub behaviour: hcddl_domain::behaviour::Behaviour,
+    /// The numbers by which a server rule knew its clients before it saw their IDs.
+    pub clients: std::collections::BTreeMap<NodeId, usize>,
     /// Losses carry no noise, so private training must not depend on them.
     pub hides_losses: bool,
     /// For the rule's random draws; `None` where they must be secret, since they may be privacy noise.

@@ -4,6 +4,7 @@ use super::linear::distance;
 use super::side::SideInputs;
 use super::{Fold, Origin, Served, Slice, collude, judge};
 use crate::policy::local::Round;
+use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::work::{Folded, UpdateKind};
 use hcddl_domain::{Params, Strange};
 use std::ops::Range;
@@ -22,9 +23,23 @@ use std::ops::Range;
 ///
 /// Of a fragment of the model only that part and its part of the optimiser's state change.
 #[must_use]
-pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
+pub fn run(fold: Fold, statistics: &[Range<usize>]) -> Folded {
+    run_with(fold, statistics, Admission::Due(Behaviour::default()))
+}
+
+/// Whether attacks and bounds have yet to be applied to the inputs.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum Admission {
+    Due(Behaviour),
+    Done,
+}
+
+#[doc(hidden)]
+#[must_use]
+pub fn run_with(mut fold: Fold, statistics: &[Range<usize>], admission: Admission) -> Folded {
     let commit = fold.opt.step + 1;
-    let Some(fragment) = fold.fragment.take() else { return run_whole(fold, statistics, commit) };
+    let Some(fragment) = fold.fragment.take() else { return run_whole(fold, statistics, commit, admission) };
     let within = |range: &Range<usize>| {
         let (start, end) = (range.start.max(fragment.start), range.end.min(fragment.end));
         (start < end).then(|| start - fragment.start..end - fragment.start)
@@ -36,7 +51,7 @@ pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
     // Fragments have their turns one after the other: this one has had that many.
     let fragments = (base.len() as f64 / fragment.len().max(1) as f64).round().max(1.0) as u64;
     fold.opt.step = opt.step / fragments;
-    let mut folded = run_whole(fold, &statistics, commit);
+    let mut folded = run_whole(fold, &statistics, commit, admission);
     folded.opt.step = commit;
     folded.model = base.with(&fragment, &folded.model);
     let slots = folded.opt.slots.iter().enumerate();
@@ -48,7 +63,29 @@ pub fn run(mut fold: Fold, statistics: &[Range<usize>]) -> Folded {
     folded
 }
 
-fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
+/// Leaves the inputs that the server takes, and their places.
+pub(super) fn admit(
+    fold: &mut Fold,
+    statistics: &[Range<usize>],
+    behaviour: Behaviour,
+) -> Vec<(usize, Strange)> {
+    let Fold { inputs, base, kind, demands, liars, places, .. } = fold;
+    if let Some(base) = base.values().filter(|_| !liars.is_empty()) {
+        collude::apply(liars, inputs, base, *kind, statistics);
+    }
+    let strange = demands
+        .map(|demands| judge::admit(demands, inputs, base, *kind, statistics, behaviour))
+        .unwrap_or_default();
+    let mut is_refused = (0..).map(|place| strange.contains(&(place, Strange::NotFinite)));
+    places.retain(|_| is_refused.next() == Some(false));
+    strange
+}
+
+fn run_whole(mut fold: Fold, statistics: &[Range<usize>], commit: u64, admission: Admission) -> Folded {
+    let strange = match admission {
+        Admission::Due(behaviour) => admit(&mut fold, statistics, behaviour),
+        Admission::Done => Vec::new(),
+    };
     let Fold {
         rule,
         mut inputs,
@@ -60,16 +97,11 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
         demands,
         local,
         fragment: _,
-        liars,
+        liars: _,
         senders: _,
         by,
         mut places,
     } = fold;
-    if let Some(base) = base.values().filter(|_| !liars.is_empty()) {
-        collude::apply(&liars, &mut inputs, base, kind, statistics);
-    }
-    let admit = |demands| judge::admit(demands, &mut inputs, &base, kind, statistics);
-    let strange = demands.map(admit).unwrap_or_default();
     let weights = rule.weights(&inputs);
     opt.step += 1;
     let served = || local.as_ref().map(|local| local.vectors.clone()).unwrap_or_default();
@@ -84,12 +116,8 @@ fn run_whole(fold: Fold, statistics: &[Range<usize>], commit: u64) -> Folded {
         let aggregate = keep_aggregate.then(|| Params::absent(len));
         return Folded { model: base, opt, served: served(), aggregate, weights, strange };
     };
-    let refused = |place: &usize| strange.contains(&(*place, Strange::NotFinite));
-    match places.is_empty() {
-        true => places = (0..inputs.len()).collect(),
-        false => {
-            places = (0..places.len()).filter(|place| !refused(place)).map(|place| places[place]).collect()
-        }
+    if places.is_empty() {
+        places = (0..inputs.len()).collect();
     }
     let turned = kind != UpdateKind::Gradient && rule.is_about_gradients();
     let mut deltas: Vec<Vec<f32>> = match kind {

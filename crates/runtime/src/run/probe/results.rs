@@ -150,6 +150,20 @@ impl Probe<'_> {
         }
     }
 
+    /// Adds the test scores of a policy's further models to the last evaluation's.
+    pub fn score_further_models(&mut self, pool: &mut Pool, models: &[(String, Params)]) {
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let mut parts = Vec::new();
+        for (name, model) in models.iter().filter(|_| self.evaluates) {
+            self.measure(pool, model, &format!("[{name}]"), &mut parts);
+        }
+        for Measured { prefix, suffix, handles } in parts {
+            let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
+            let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
+            self.state.last.extend(scorer.values(&tally).into_iter().map(named));
+        }
+    }
+
     /// The time of a run that is over `now` after these commits. What followed that time is added to the metrics.
     pub fn training_time(&self, now: Time, commits: u64, metrics: &mut Values) -> Time {
         let (missed, since) = self.state.missed;

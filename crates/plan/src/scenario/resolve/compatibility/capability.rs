@@ -26,6 +26,9 @@ pub(super) enum Capability {
     StaticGraph,
     ParameterServer,
     Samples,
+    Tensors,
+    OwnRule,
+    OwnPushes,
 }
 
 /// A capability in an error message.
@@ -100,6 +103,14 @@ impl Capability {
                 "an algorithm that mixes with its current neighbours, such as `d_psgd`",
             ),
             Self::ParameterServer => ("a server", "a topology with servers, such as `flat(4)`"),
+            Self::Tensors => {
+                ("the values of the model", "a run that trains, or a policy without `rule` and `client`")
+            }
+            Self::OwnRule => (
+                "its rule to decide the next model",
+                "no `aggregator`, `optimizer` or `schedule` at this tier",
+            ),
+            Self::OwnPushes => ("to decide its own pushes", "no `uplink.push` with this policy"),
             Self::Samples => ("a dataset", "a scenario with `model` and `dataset`"),
         };
         Description { name, allowed }
@@ -125,6 +136,8 @@ impl Capability {
                 | Self::AccountedGradients
                 | Self::SgdSteps
                 | Self::OwnAggregator
+                | Self::OwnRule
+                | Self::OwnPushes
         )
     }
 }

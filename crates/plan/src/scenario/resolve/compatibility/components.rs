@@ -1,12 +1,13 @@
 //! Declarations of registered components, read from the methods and claims of their traits.
 
 use super::capability::Capability::{
-    AccountedGradients, CompleteRounds, Compression, Differences, FixedCohorts, IndividualUpdates,
-    LocalTraining, OwnAggregator, OwnUpdateKind, ParameterServer, PrivateLosses, Rounds, Samples, SgdSteps,
-    StaticGraph, UnfragmentedUpdates, UnshardedModel, UnsplitModel, UpdatesOnly, WholeGradients,
-    WorkerClients,
+    AccountedGradients, Broadcast, CompleteRounds, Compression, Differences, DirectUpdates, FixedCohorts,
+    IndividualUpdates, LocalTraining, OwnAggregator, OwnPushes, OwnRule, OwnUpdateKind, ParameterServer,
+    PrivateLosses, Rounds, Samples, SgdSteps, StaticGraph, Tensors, UnfragmentedUpdates, UnshardedModel,
+    UnsplitModel, UpdatesOnly, WholeGradients, WorkerClients,
 };
 use super::{Declaration, Resolver, Server};
+use crate::plan::extension::Algorithm;
 use crate::plan::{PeerPlan, Plan};
 use crate::scenario::aliases::standard_component;
 use hcddl_domain::error::UserError;
@@ -23,8 +24,26 @@ pub(super) fn policy(cx: &Resolver<'_>, server: &Server<'_>) -> Declaration {
     let streams = method.is_some_and(|method| method.streams());
     let sends_gradients =
         method.is_some_and(|method| method.extra(1) != Extra::default() && !method.personal());
+    let Algorithm { abilities, has_client } = Algorithm::of(&server.composition).unwrap_or_default();
+    // A policy that pushes is written for every tier of a tree.
+    let spans_tiers = has_client && abilities.decides_pushes;
     Declaration::new(cx, &server.keys.path("policy"), &server.tier.policy.name)
-        .needs_if(method.is_some() || local.asks, &[WorkerClients, OwnUpdateKind, WholeGradients])
+        .needs_if((method.is_some() || local.asks) && !spans_tiers, &[WorkerClients])
+        .needs_if(method.is_some() || local.asks, &[OwnUpdateKind, WholeGradients])
+        .needs_if(abilities.rule, &[OwnRule])
+        .needs_if(
+            abilities.rule || has_client,
+            &[Tensors, IndividualUpdates, LocalTraining, UnshardedModel, UnsplitModel],
+        )
+        .needs_if(has_client && server.tier.traffic.is_between_children(), &[Broadcast])
+        .needs_if(abilities.collects, &[UnshardedModel, UnsplitModel, WholeGradients, DirectUpdates])
+        .needs_if(abilities.decides_pushes, &[OwnPushes])
+        .consumes_if(
+            has_client,
+            &[UpdatesOnly, AccountedGradients],
+            "has a client side, which may send values without noise",
+        )
+        .consumes_if(abilities.decides_pushes, &[UpdatesOnly], "may push values without noise")
         .needs_if(method.is_some(), &[UnshardedModel])
         .needs_if(method.is_some_and(|method| method.measures_steps()), &[SgdSteps])
         .needs_if(sends_vectors || streams || claims.weighs, &[IndividualUpdates])

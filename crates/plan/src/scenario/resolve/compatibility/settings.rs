@@ -2,8 +2,8 @@
 
 use super::capability::Capability::{
     AccountedGradients, Broadcast, CompleteRounds, Differences, DirectUpdates, FixedCohorts,
-    IndividualUpdates, LocalTraining, OwnUpdateKind, ParameterServer, PrivateLosses, Rounds, Samples,
-    StaticGraph, UnshardedModel, UnsplitModel, WholeGradients, WorkerClients,
+    IndividualUpdates, LocalTraining, OwnPushes, OwnRule, OwnUpdateKind, ParameterServer, PrivateLosses,
+    Rounds, Samples, StaticGraph, Tensors, UnshardedModel, UnsplitModel, WholeGradients, WorkerClients,
 };
 use super::{Declaration, Resolver, Server};
 use crate::plan::{LocalWork, Plan, Traffic};
@@ -37,7 +37,13 @@ pub(super) fn of_server(cx: &Resolver<'_>, plan: &Plan, server: &Server<'_>) -> 
     });
     let all =
         [Some(topology), secure, clipping, traffic(cx, server), Some(update(cx, server)), private_below];
-    all.into_iter().flatten().collect()
+    let overrides =
+        [("fold", OwnRule), ("optimizer", OwnRule), ("schedule", OwnRule), ("uplink.push", OwnPushes)].map(
+            |(key, capability)| {
+                server.keys.written(key).map(|_| declare(key).consumes(&[capability], "decides that too"))
+            },
+        );
+    all.into_iter().chain(overrides).flatten().collect()
 }
 
 fn traffic(cx: &Resolver<'_>, server: &Server<'_>) -> Option<Declaration> {
@@ -133,6 +139,7 @@ pub(super) fn of_training(cx: &Resolver<'_>, plan: &Plan, trains_here: bool) -> 
                 DirectUpdates,
             ])
         }),
+        plan.timing_only.then(|| declare("timing_only").consumes(&[Tensors], "computes none")),
         learning.environment.is_some().then(|| without_samples("environment")),
         learning.learner.is_some().then(|| without_samples("learner")),
     ];

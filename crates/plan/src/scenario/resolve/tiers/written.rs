@@ -1,7 +1,7 @@
 //! What is written for a server, before what follows from it is decided.
 
 use super::{Below, Keys, Resolver};
-use crate::plan::extension::PushStaleness;
+use crate::plan::extension::{Algorithm, PushStaleness};
 use crate::plan::{Push, Secure, Traffic};
 use crate::registry::Declared;
 use crate::scenario::file::TierFile;
@@ -21,6 +21,7 @@ pub(super) struct Written {
     paths: Keys,
     pub(super) policy: Choice,
     pub(super) composition: Composition,
+    pub(super) algorithm: Option<Algorithm>,
     pub(super) select: Option<Choice>,
     /// Whether children with more samples take part more often, so that these must not count once more.
     pub(super) drawn_by_samples: bool,
@@ -53,7 +54,13 @@ impl Written {
         let sync = Pick::text("sync");
         let (policy, path) = find(file, keys, "policy", |t| t.policy.as_ref())
             .unwrap_or((&sync, format!("tiers.{}.policy", keys[0])));
-        let (mut composition, policy) = cx.build(policy, &path)?;
+        let (mut composition, policy) =
+            cx.build(policy, &path).map_err(|error| explain_missing_python(policy, error))?;
+        let algorithm = Algorithm::of(&composition);
+        if algorithm.is_some_and(|algorithm| algorithm.abilities.rule) {
+            // It is never run, but its server then counts each update by its sender's dataset.
+            composition.fold = Choice::named("weighted");
+        }
         if !cx.source.behaviour.has(Legacy::OneDefaultRate) {
             let own = cx.registry.optimizers.resolve(&composition.optimizer);
             composition.optimizer = match own.map_err(|error| cx.source.option_error(&path, error))?.1 {
@@ -128,6 +135,7 @@ impl Written {
         };
         Ok(Self {
             push_staleness,
+            algorithm,
             // What its children send is not known yet: see `compatibility`.
             compress_up: cx.codec(up, false)?,
             compress_down: cx.codec(down, true)?,
@@ -233,6 +241,19 @@ impl Written {
         Ok(())
     }
 
+    /// Whether its policy or its aggregator is a user's rule.
+    pub(super) fn has_rule(&self, cx: &Resolver<'_>) -> bool {
+        let named = || cx.rebuild(&cx.registry.folds, &self.composition.fold, "").ok();
+        self.algorithm.is_some_and(|algorithm| algorithm.abilities.rule)
+            || !cx.source.behaviour.has(Legacy::PartialAlgorithmsInTrees)
+                && self
+                    .fold
+                    .as_ref()
+                    .map(|(.., rule)| Arc::clone(rule))
+                    .or_else(named)
+                    .is_some_and(|rule| rule.as_server_rule().is_some())
+    }
+
     pub(super) fn path(&self, key: &str) -> String {
         self.paths.path(key)
     }
@@ -301,6 +322,20 @@ impl Written {
             }
         }
         Ok(())
+    }
+}
+
+fn explain_missing_python(policy: &Pick<dyn hcddl_protocol::policy::Policy>, error: UserError) -> UserError {
+    const IN_PYTHON: &str =
+        "aso_fed async_hfl ca2fl fadas fedac fedat fedcompass ifca mifa mtgc pisces port safa";
+    match policy.choice() {
+        Ok(Choice { name, .. }) if IN_PYTHON.split(' ').any(|known| known == name) && error.message.starts_with("unknown policy") => UserError {
+            message: format!("`{name}` is written in Python, and this program has no Python"),
+            allowed: String::new(),
+            next_step: "install the Python package (`pip install ./python` in a clone), and use its `hcddl` command".to_owned(),
+            ..error
+        },
+        _ => error,
     }
 }
 

@@ -14,6 +14,7 @@ pub(super) fn warn(cx: &mut Resolver<'_>, server: &Server<'_>) {
         no_staleness(server, &policy),
         interrupted_stream(server, &policy),
         unprotected_losses(cx, server, &policy),
+        unbounded_values(server, &policy),
     ];
     cx.warnings.extend(warnings.into_iter().flatten());
 
@@ -96,6 +97,18 @@ fn interrupted_stream(server: &Server<'_>, policy: &str) -> Option<String> {
             "{policy} never merges a fragment here, because a local server always sends its whole model; use it on the \
              global server, or use `diloco`"
         )
+    })
+}
+
+fn unbounded_values(server: &Server<'_>, policy: &str) -> Option<String> {
+    let (path, method) = (server.keys.written("max_norm")?, server.composition.local.method.as_ref()?);
+    if method.client().is_some() {
+        return Some(format!(
+            "`{path}` bounds the updates, but not the values that the clients of {policy} send beside them"
+        ));
+    }
+    (method.vectors().up > 0 && server.composition.policy.updates(server.clients.workers) < 3).then(|| {
+        format!("`{path}` also clips the extra vectors of {policy}, which may stop it from learning; with three clients in a round, they bound each other instead")
     })
 }
 
