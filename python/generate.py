@@ -159,12 +159,15 @@ def reference() -> str:
 
     lines = ["# Python reference", "", NOTICE, "", "Start with the [guide](how-to/use-python.md).", ""]
     for name in hcddl.__all__:
-        if name not in ("laws", "test", "trackers"):
+        if name not in ("algorithms", "laws", "test", "trackers"):
             lines += entry(f"hcddl.{name}", getattr(hcddl, name))
     lines += entry("hcddl.laws.check", hcddl.laws.check)
     lines += entry("hcddl.laws.LawBroken", hcddl.laws.LawBroken)
     for name in hcddl.test.__all__:
         lines += entry(f"hcddl.test.{name}", getattr(hcddl.test, name))
+    for name in hcddl.algorithms.__all__:
+        # Their methods are those of `Policy`.
+        lines += entry(f"hcddl.algorithms.{name}", getattr(hcddl.algorithms, name))[:8]
     for name in hcddl.trackers.__all__:
         lines += entry(f"hcddl.trackers.{name}", getattr(hcddl.trackers, name))
     for module, names in (("torch", ["learner", "client", "model", "arrays"]), ("jax", ["model", "JaxModel"]), ("flower", ["run_app", "simulate", "start_simulation"])):

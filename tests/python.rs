@@ -19,18 +19,22 @@ pub fn interpreter(root: &Path) -> PathBuf {
     python
 }
 
+/// In the profile of this test.
+fn build(target: &str) {
+    let here = std::env::current_exe().unwrap();
+    let folder = here.iter().nth_back(2).unwrap().to_str().unwrap();
+    let profile = if folder == "debug" { "dev" } else { folder };
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["build", target, "--profile", profile]);
+    let built = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+}
+
 /// Builds the module, so that no test meets a stale one. It lies beside the libraries that this test was linked with.
 pub fn module() -> PathBuf {
     static BUILD: Once = Once::new();
     let here = std::env::current_exe().unwrap();
-    BUILD.call_once(|| {
-        let folder = here.iter().nth_back(2).unwrap().to_str().unwrap();
-        let profile = if folder == "debug" { "dev" } else { folder };
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.args(["build", "--package=hcddl-python", "--profile", profile]);
-        let built = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
-        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-    });
+    BUILD.call_once(|| build("--package=hcddl-python"));
     let name = format!("{}_hcddl{}", std::env::consts::DLL_PREFIX, std::env::consts::DLL_SUFFIX);
     here.parent().unwrap().join(name)
 }
@@ -45,6 +49,7 @@ fn the_package_passes_its_tests_from_a_to_m() {
 #[test]
 #[ignore = "needs Python: run scripts/python.sh"]
 fn the_package_passes_its_tests_from_n_to_z() {
+    build("--example=custom_algorithm");
     test_package(&["--ignore-glob=*/test_[a-m]*.py", "python/tests"]);
 }
 
@@ -59,11 +64,13 @@ fn test_package(selection: &[&str]) {
     let python = interpreter(root);
     let folder = tempfile::tempdir().unwrap();
     let package = folder.path().join("hcddl");
-    std::fs::create_dir(&package).unwrap();
-    for entry in std::fs::read_dir(root.join("python/hcddl")).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_some_and(|ending| ending == "py") {
-            std::fs::copy(&path, package.join(path.file_name().unwrap())).unwrap();
+    for part in ["", "algorithms"] {
+        std::fs::create_dir(package.join(part)).unwrap();
+        for entry in std::fs::read_dir(root.join("python/hcddl").join(part)).unwrap() {
+            let path = entry.unwrap().path();
+            if path.extension().is_some_and(|ending| ending == "py") {
+                std::fs::copy(&path, package.join(part).join(path.file_name().unwrap())).unwrap();
+            }
         }
     }
     std::fs::copy(module(), package.join("_hcddl.abi3.so")).unwrap();

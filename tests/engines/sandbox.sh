@@ -14,7 +14,7 @@ mkdir -p /run/{home,tmp,work,package/hcddl}
 repository="$(cd "$(dirname "$0")/../.." && pwd)"
 venv="$(cd "$repository" && cd "${HCDDL_TEST_VENV:-target/python}" && pwd)"
 HCDDL_BIN="$(realpath "${HCDDL_BIN:-$repository/target/debug/hcddl}")"
-cp "$repository"/python/hcddl/*.py /run/package/hcddl
+cp -r "$repository"/python/hcddl/algorithms "$repository"/python/hcddl/*.py /run/package/hcddl
 ln -s "${HCDDL_BIN%/*}/deps/lib_hcddl.so" /run/package/hcddl/_hcddl.abi3.so
 
 unset "${!RAY_@}" "${!SLURM_@}" "${!SBATCH_@}"

@@ -8,7 +8,7 @@ lab=$here/lab.sh python=$1 libraries=$PWD/libraries
 # The hosts' user cannot read the controller's files.
 mkdir -m 700 controller controller/hcddl controller/wheels
 mkdir "$libraries" installed
-cp "$here"/../../python/hcddl/*.py controller/hcddl/
+cp -r "$here"/../../python/hcddl/algorithms "$here"/../../python/hcddl/*.py controller/hcddl/
 strip -o controller/hcddl/_hcddl.abi3.so "$2"
 cp -rl controller/hcddl installed/
 printf '#!/bin/sh\nPYTHONPATH=%s exec python3 -m hcddl "$@"\n' "$PWD/installed:$libraries" >installed/command
