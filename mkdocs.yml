@@ -82,6 +82,7 @@ nav:
       - Synchronous policies: algorithms/synchronous.md
       - Asynchronous policies: algorithms/asynchronous.md
       - Hierarchical training: algorithms/hierarchical.md
+      - Published algorithms in Python: algorithms/published.md
       - Client selection: algorithms/client-selection.md
       - Personalisation: algorithms/personalisation.md
       - Byzantine robustness: algorithms/robustness.md
@@ -101,6 +102,7 @@ nav:
       - component-options.md
       - Which settings work together: compatibility.md
       - Python: python-reference.md
+      - The policy interface: policy-interface.md
       - pretrained.md
       - inventories.md
       - downloads.md

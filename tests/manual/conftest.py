@@ -24,7 +24,7 @@ def environment(tmp_path_factory):
     home = tmp_path_factory.mktemp("home")
     package = home / "lib/hcddl"
     package.mkdir(parents=True)
-    for source in (ROOT / "python/hcddl").glob("*.py"):
+    for source in [*(ROOT / "python/hcddl").glob("*.py"), ROOT / "python/hcddl/algorithms"]:
         (package / source.name).symlink_to(source)
     (package / "_hcddl.abi3.so").symlink_to(module)
     return {

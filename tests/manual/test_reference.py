@@ -111,5 +111,8 @@ def test_every_public_python_name_is_explained(shell):
             json.loads(listed[1]) if listed else re.findall(r"^(?:def|class) ([A-Za-z]\w*)", read(module), re.MULTILINE)
         )
         names = [name for name in names if name != module.stem] + [f"{module.stem}.{name}" for name in own]
+    names.remove("algorithms")
+    shipped = shell("python -c 'import hcddl; print(*hcddl.algorithms.__all__)'").split()
+    names += [f"algorithms.{name}" for name in shipped]
     wanted = [f"## `hcddl.{name}`" for name in names] + [f"- `{field}`: " for field in fields]
     assert [text for text in wanted if text not in read(DOCS / "python-reference.md")] == []
