@@ -58,6 +58,9 @@ class Adapter:
         derived = {"start", "delta" if self.update == "model" else "model"}
         self.uses_start = self.has_rule and declared("uses_start", derived & code.rule.names)
         self.decides_pushes = declared("decides_pushes")
+        if self.decides_pushes and "push" not in code.on.keywords:
+            message = f"`{self._name}` sets `decides_pushes`, but its `on` has no `Verdict(push=...)`"
+            warn(f"{message}; without a push, the parent never commits")
         self.hears_parent = self.decides_pushes or declared("hears_parent")
         self.collects = declared("collects", "collect" in code.on.keywords)
         corrections = {"prox", "shift", "lr_scale"} & code.client.strings or "gradient" in code.client.names

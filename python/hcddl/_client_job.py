@@ -21,9 +21,9 @@ class ClientJob:
         model: The server's `Weights`.
         version: Their version.
         extra: The values of the server's `Job`.
-        steps: The number of steps that the policy or the scenario asks for.
+        steps: The number of steps that the policy or the scenario asks for. `collect` can make it smaller.
         dataset_size: The worker's number of training samples.
-        lr: The learning rate. After `train` it is the mean rate of those steps, with schedule and momentum.
+        lr: The mean learning rate of the job's steps under `training.schedule`. After `train` it includes momentum.
         state: A dictionary that the worker keeps from job to job. It is empty at first, and after the worker restarts.
         personal: Set it to the `Weights` with which this client is scored, if those are not the server's.
     """
@@ -72,7 +72,10 @@ class ClientJob:
         return trained
 
     def gradient(self, model: Weights, batch: int | None = None) -> Weights:
-        """The gradient at a model: of the job's batch with this number from 0, or else of all training samples."""
+        """The gradient at a model: of the job's batch with this number from 0, or else of all training samples.
+
+        `training.clip_norm` applies to it. Weight decay and momentum belong to the optimiser, which only `train` uses.
+        """
         gradient: Weights = self._trainer.gradient(as_weights(model, self.model, "`model`"), batch)
         return gradient
 

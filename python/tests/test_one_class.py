@@ -309,3 +309,25 @@ def test_the_algorithms_resume_under_drawn_features(seed, tmp_path):
     hcddl.simulate(BASE, policy=name, set=keys, out=tmp_path / "run", on_round=lambda row: row["version"] >= stop)
     assert hcddl.resume(tmp_path / "run").summary.weight_digest == whole.summary.weight_digest
     assert whole.summary.commits == 14
+
+
+def test_a_client_knows_its_scheduled_rate_before_it_trains():
+    class Steps(hcddl.Rounds):
+        def client(self, job):
+            return job.model - job.lr * job.gradient(job.model, 0)
+
+    keys = {"training.local.steps": 1, "training.schedule": "cosine(6)"}
+    assert_close(simulate(Steps, set=keys), simulate("fedavg", set=keys))
+
+
+def test_a_rule_draws_no_warning_about_weights():
+    class Weighted(hcddl.Rounds):
+        def weight(self, update):
+            return update.dataset_size
+
+        def rule(self, model, updates):
+            return model + average([update.delta for update in updates], [update.weight for update in updates])
+
+    run = simulate(Weighted)
+    assert_close(run, simulate("fedavg"))
+    assert not run.summary.result["warnings"]

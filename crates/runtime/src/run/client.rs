@@ -10,7 +10,8 @@ use std::sync::Arc;
 pub(super) struct Clients {
     layout: Arc<Layout>,
     /// Of each node.
-    rates: Vec<f32>,
+    rates: Vec<f64>,
+    schedule: Arc<dyn hcddl_learn::schedule::RateSchedule>,
     seed: u64,
 }
 
@@ -22,7 +23,8 @@ impl Clients {
         let own = plan.nodes.iter().map(|node| learning.own.get(&node.shard?)?.optimizer.as_ref());
         Some(Arc::new(Self {
             layout: Arc::new(Layout::new(learner.params_len(), learner.tensors(), learner.statistics())),
-            rates: own.map(|own| own.unwrap_or(&learning.rule.optimizer).lr() as f32).collect(),
+            rates: own.map(|own| own.unwrap_or(&learning.rule.optimizer).lr()).collect(),
+            schedule: Arc::clone(&learning.rule.schedule),
             seed: plan.seeds.data,
         }))
     }
@@ -35,12 +37,14 @@ impl Clients {
         job: &Train,
         train: &dyn Fn(&Train) -> Result<Trained, String>,
     ) -> Result<Trained, String> {
+        let (epoch, steps) = (learner.batches_per_epoch(node), job.steps.max(1));
+        let factors: f64 = (0..steps).map(|step| self.schedule.factor(job.cursor + step, epoch)).sum();
         let site = Site {
             node,
             layout: &self.layout,
             dataset_size: learner.shard_len(node) as u64,
-            epoch: learner.batches_per_epoch(node),
-            lr: self.rates[node.index()],
+            epoch,
+            lr: (self.rates[node.index()] * f64::from(job.lr_scale) * (factors / steps as f64)) as f32,
             seed: self.seed,
             train,
             loss: &|model| training_loss(learner, node, model),

@@ -25,8 +25,15 @@ impl WeightCheck {
         let built_in = hcddl_protocol::policy::table();
         let is_own = |name: &str| built_in.rows().iter().all(|row| row.name != name);
         let tiers = plan.tiers.iter().enumerate();
-        let own = tiers.filter(|(_, tier)| {
-            matches!(tier.fold.name.as_str(), "mean" | "weighted") && is_own(&tier.policy.name)
+        let own = tiers.filter(|(index, tier)| {
+            let has_rule = plan
+                .extension()
+                .algorithms
+                .get(*index)
+                .copied()
+                .flatten()
+                .is_some_and(|own| own.abilities.rule);
+            !has_rule && matches!(tier.fold.name.as_str(), "mean" | "weighted") && is_own(&tier.policy.name)
         });
         Self(own.map(|(index, _)| (index, Commits::default())).collect())
     }

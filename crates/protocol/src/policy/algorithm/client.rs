@@ -100,7 +100,7 @@ pub struct ClientJob<'a> {
     pub steps: u64,
     /// The worker's training samples.
     pub dataset_size: u64,
-    /// The learning rate. After [`ClientJob::train`] it is the mean of those steps, with schedule and momentum.
+    /// The mean learning rate of the job's steps under the schedule. After [`ClientJob::train`] it includes momentum.
     pub lr: f32,
     /// What the worker keeps from job to job. It is empty at first, and after the worker has restarted.
     pub state: Values,

@@ -76,7 +76,11 @@ impl Written {
                 if !composition.policy.choose_by(selector) {
                     let name = &policy.name;
                     drawn_by_samples = false;
-                    cx.without_effect(&path, &format!("all clients participate under this `{name}`"));
+                    let why = match composition.policy.abilities() {
+                        Some(_) => format!("`{name}` chooses its clients itself"),
+                        None => format!("all clients participate under this `{name}`"),
+                    };
+                    cx.without_effect(&path, &why);
                 }
                 Some(choice)
             }

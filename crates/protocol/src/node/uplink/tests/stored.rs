@@ -69,6 +69,8 @@ fn it_is_stored_as_before_and_goes_on() {
     mixing
     residual
     pushes
+    wanted
+    beside
     ");
     let of = |name: &str| forms.iter().map(|form| form[name].to_string()).collect::<Vec<_>>().join("\n");
     let kept = ["gate_closed", "gated", "adopting", "deferred", "mixing", "pushing"];
