@@ -5,6 +5,7 @@ use super::state::{BASELINE, Phase};
 use super::task::Task;
 use hcddl_domain::behaviour::{Behaviour, Legacy, Revision};
 use hcddl_plan::measure::evaluation::DETAILED;
+use hcddl_plan::scenario::file::EvaluationFile;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -62,7 +63,10 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
     let written = scenario["evaluation"].take();
     let is_as_written = phase == Phase::Test && !rules.behaviour.has(Legacy::UncheckedSearch);
     let every = if is_as_written && candidate == BASELINE && own.every > 0 {
-        task.scenario["evaluation"].get("every").cloned().unwrap_or(own.every.into())
+        let grows = task.plan.extension().evaluation_interval.is_some()
+            && !rules.behaviour.has(Legacy::TargetsCountCommits);
+        let default = if grows { Value::Null } else { EvaluationFile::default().every.into() };
+        task.scenario["evaluation"].get("every").cloned().unwrap_or(default)
     } else {
         written["every"].clone()
     };
@@ -78,6 +82,7 @@ pub fn apply(task: &Task<'_>, phase: Phase, candidate: usize, scenario: &mut Val
     let mut evaluation = json!({"every": every, "metrics": metrics, "at_start": at_start});
     if let Some(keys) = evaluation.as_object_mut() {
         keys.retain(|key, _| key != "metrics" || !is_at_sites || written.get(key).is_some());
+        keys.retain(|_, value| !value.is_null());
         keys.extend(
             ["noise_multiplier", "threshold"]
                 .into_iter()
