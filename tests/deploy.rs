@@ -401,6 +401,12 @@ fn the_loss_of_a_worker_for_good_ends_as_the_policy_says() {
     assert_eq!(gathered.summary.commits, 300, "{}", run.logs());
     assert!(gathered.warnings.iter().any(|warning| warning.contains("worker3 left no result")));
     assert_eq!(run.replayed(), 300);
+    // As if its device had stayed off.
+    std::fs::remove_dir_all(run.dir.path().join("nodes/worker3")).unwrap();
+    let without = gather::gather(run.dir.path(), &run.plan, Some(run.learner.as_ref())).unwrap();
+    assert!(without.summary.client_fits >= 300);
+    assert!(without.summary.bytes_up as f64 > 0.98 * gathered.summary.bytes_up as f64);
+    assert!(without.warnings[0].contains("committed in round") && !without.warnings[0].contains("log.txt"));
 }
 
 /// The masks of who is killed in the middle of a round are taken out of the sum by those who are left.

@@ -377,3 +377,26 @@ fn a_stage_of_a_table_uses_no_later_one() {
         }
     }
 }
+
+#[test]
+fn only_conversions_read_scores_times_and_ends_from_a_summary() {
+    let converting =
+        ["record/released.rs", "deploy/block.rs", "read/unfinished.rs", "tests.rs", "api/main.rs"];
+    let fields = ["accuracy", "loss", "metrics", "best", "reason", "virtual_time_s", "time_to_target_s"];
+    let mut all = Vec::new();
+    for folder in ["crates", "src", "python/src"] {
+        sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut all);
+    }
+    all.retain(|path| {
+        let text = fs::read_to_string(path).unwrap();
+        let lines = text.lines().take_while(|line| *line != "mod tests {").map(str::trim);
+        let code: String = lines.filter(|line| !line.starts_with("//")).collect();
+        let mut read = code
+            .split("summary.")
+            .skip(1)
+            .filter_map(|rest| rest.split(|c: char| !c.is_alphabetic() && c != '_').next());
+        read.any(|field| fields.contains(&field))
+            && !converting.iter().any(|name| path.to_string_lossy().ends_with(name))
+    });
+    assert!(all.is_empty(), "read the run's record in {all:?}");
+}

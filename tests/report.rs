@@ -149,7 +149,7 @@ fn a_study_in_figures_tables_and_words() {
             "Answer",
             "Results",
             "Learning curves",
-            "Time to accuracy",
+            "Time to target",
             "Where the variance comes from",
             "Divergence between interleavings",
             "Staleness and participation",
@@ -310,7 +310,7 @@ fn hostile_names_stay_text() {
     read["dropped_updates"] = serde_json::json!({EVIL: 3});
     read["metrics"] = serde_json::json!({EVIL: 4.0});
     let read = serde_json::from_value(read).unwrap();
-    let stored = hcddl_plan::measure::record::RunRecord::of(&read, false).beside(&read);
+    let stored = hcddl_plan::measure::record::RunRecord::of(&read, false).stored();
     fs::write(&summary, stored.to_string()).unwrap();
     harmless(&report(&[at.join("a")]), "a run");
     for command in [["report", "a", "--out", "r"].as_slice(), &["compare", "a", "a"]] {

@@ -127,7 +127,7 @@ fn led(entry: &str, durations: &Arc<Recorded>) -> String {
     };
     let imposed = Imposed { durations: Some(Arc::clone(durations)), ..Imposed::default() };
     match run_imposed(parts, Start::New, imposed).unwrap().0 {
-        Ended::Result(result) => result.summary.trace_digest,
+        Ended::Result(result) => result.record.summary().trace_digest,
         Ended::Reached(_) => unreachable!("no order is imposed"),
     }
 }

@@ -247,7 +247,10 @@ fn a_failed_run_is_recorded_and_the_others_go_on() {
     assert!(error.contains("by another process"), "{error}");
     drop(first);
     let table = tables_of_runs(&out);
-    assert_eq!(table.lines().filter(|line| line.contains(",failed,")).count(), 12);
+    assert_eq!(
+        table.lines().filter(|line| line.contains(",failed,") && !line.contains(",stalled,")).count(),
+        12
+    );
     assert!(table.contains("stalled,\"worker") || table.contains("stalled,worker"), "{table}");
     // Failed runs alone are tried again.
     let mut again = StudyDir::open(&out, json, &[]).unwrap();

@@ -212,12 +212,11 @@ class Adapter:
         client = Client(shard, version, step, from_floats(state))
         return _Job(self._learner, client, self._watch, SecretSeed if is_secret else int, self._new_meter())
 
-    def evaluate(self, *arguments: Any) -> Any:
-        return run_as(Client(), self._evaluate, *arguments)
-
-    def evaluate_client(self, params: Vector, shard: int, state: Vector | None) -> Any:
-        """The loss, the accuracy and the samples. Changes of the state are dropped."""
-        return run_as(Client(state=from_floats(state)), self._evaluate, params, shard, False, False)[:3]
+    def evaluate(
+        self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool, state: Vector | None
+    ) -> Any:
+        """Changes of a client's state are dropped."""
+        return run_as(Client(state=from_floats(state)), self._evaluate, params, shard, on_validation, with_outputs)
 
     def _evaluate(
         self, params: Vector, shard: int | None, on_validation: bool, with_outputs: bool

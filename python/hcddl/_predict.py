@@ -55,10 +55,13 @@ def as_file(data: Any, folder: Path, documents: bool = False) -> Path:
 
 
 def as_table(
-    text: list[tuple[str, list[str]]], numbers: list[tuple[str, list[float]]], identifiers: list[tuple[str, list[str]]]
+    text: list[tuple[str, list[str]]],
+    numbers: list[tuple[str, list[float]]],
+    identifiers: list[tuple[str, list[str]]],
+    scores: str,
 ) -> pa.Table:
     columns = {name: pa.array(values) for name, values in [*text, *numbers, *identifiers]}
     # Integer classes stay comparable with the user's label column; `007` stays text.
     if numbers and all(re.fullmatch(r"probability_(0|-?[1-9][0-9]{0,17})", name) for name, _ in numbers):
         columns["prediction"] = columns["prediction"].cast(pa.int64())
-    return pa.table(columns)
+    return pa.table(columns, metadata=None if scores == "null" else {"scores": scores})

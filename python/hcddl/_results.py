@@ -190,9 +190,20 @@ class Run(_Directory):
         if not path.is_file():
             raise HcddlError(f"`{self.dir}` has no summary.json: the run has not ended")
         summary = Summary(**json.loads(path.read_text(encoding="utf-8")))
-        # Runs of 0.3.0 and before stored none.
-        summary.result = summary.result or json.loads(run_record(self.dir))
+        # Runs up to 0.4.0 stored no objective.
+        if "objective" not in (summary.result or {}):
+            summary.result = json.loads(run_record(self.dir))
         return summary
+
+    @property
+    def objective(self) -> str | None:
+        """The metric by which the run is judged; `None` before its end, or if it has no scores."""
+        return ((self.summary.result or {}).get("objective") or {}).get("metric")
+
+    @property
+    def score(self) -> float | None:
+        """The final value of the objective."""
+        return (self.summary.result or {}).get("score")
 
     @property
     def accuracy(self) -> float | None:
@@ -345,9 +356,10 @@ class Run(_Directory):
 
     def __repr__(self) -> str:
         summary = self.summary
-        accuracy = "" if summary.accuracy is None else f", accuracy {summary.accuracy:.4f}"
+        name, value = (self.objective, self.score) if self.objective else ("accuracy", self.accuracy)
+        score = "" if value is None else f", {name} {value:.4f}"
         state = "" if self.state == "ended" else f" ({self.state})"
-        return f"<Run {summary.name}{state}: {summary.commits} commits in {summary.virtual_time_s:.3f} virtual s{accuracy}>"
+        return f"<Run {summary.name}{state}: {summary.commits} commits in {summary.virtual_time_s:.3f} virtual s{score}>"
 
 
 class Plot:

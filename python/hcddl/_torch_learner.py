@@ -160,7 +160,8 @@ class _TorchLearner:
         self._scored = Scored(kind, *found.shape, held_out, sum(data.held_out(None)), sites)
         self._notes += found.notes
         if sites and (own := sorted(found.metrics - {"loss", "accuracy"})):
-            self._notes.append(f"sites report only the built-in metrics, so {own} are left out")
+            keys = "`evaluation.objective`, `evaluation.best` or `training.target`"
+            self._notes.append(f"sites report your metrics {own} only if {keys} names them")
         if found.outside_state:
             self._parallel = False
             self._notes.append(_outside_state.warning(found.outside_state, is_late=False))

@@ -259,8 +259,13 @@ class Trainer:
         metrics = _numbers(evaluating(self.task.evaluate, self.replica.module, Loader(lambda _: batches)), "evaluate")
         if "loss" not in metrics:
             raise ValueError(f"`evaluate` must return a `loss`, found only {list(metrics)}")
-        if kept is not None:
-            evaluating(kept.extend, (self.meaning.predictions(*self.outputs(one)) for one in batches))
+        lacks_accuracy = self.meaning.has_classes and "accuracy" not in metrics
+        if kept is not None or lacks_accuracy:
+            pairs = [] if kept is None else kept
+            evaluating(pairs.extend, (self.meaning.predictions(*self.outputs(one)) for one in batches))
+            if lacks_accuracy:
+                hits = torch.cat([rows.argmax(1) == targets for rows, targets in pairs])
+                metrics["accuracy"] = int(hits.sum()) / max(len(hits), 1)
         return metrics
 
     def _means(self, batches: Batches, kept: list[Any] | None) -> dict[str, float]:

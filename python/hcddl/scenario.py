@@ -157,6 +157,12 @@ class Training(TypedDict, total=False):
     """Under differential privacy, what the model of `init_from` was trained on. `--from` resets it."""
 
 
+class Goal(TypedDict, total=False):
+    """Keys of a scenario."""
+    minimize: str
+    """A metric of which less is better."""
+
+
 class Evaluation(TypedDict, total=False):
     """Metrics and evaluation frequency."""
     every: Union[Union[int, str], None]
@@ -182,9 +188,13 @@ class Evaluation(TypedDict, total=False):
     baselines: bool
     """After the run, train a model at each site alone and compare it with the federated one. A simulation
     also trains one on the pooled samples."""
-    best: str
-    """How the best model is chosen if the dataset has a validation split: lowest `val_loss` or highest
-    `val_accuracy`."""
+    best: Union[Union[str, Goal], None]
+    """The metric on the validation set that chooses the best model and drives `patience`, such as `val_auroc`
+    or `{minimize: val_NAME}`."""
+    objective: Union[Union[str, Goal], None]
+    """The metric by which the run is judged, in its first sentence, in studies and in reports. A metric of
+    your own needs its direction, as in `{minimize: NAME}` or `{maximize: NAME}`. Default: the metric of the
+    target, or else the one that suits the task."""
     noise_multiplier: Union[float, None]
     """Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's
     largest effect. 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the

@@ -158,6 +158,8 @@ pub fn report(py: Python<'_>, directory: PathBuf, out: Option<PathBuf>, stop: St
 }
 
 type Columns<T> = Vec<(String, Vec<T>)>;
+/// Texts, numbers, identifiers, and the scores as JSON.
+type Predicted = (Columns<String>, Columns<f64>, Columns<String>, String);
 
 /// Applies a model to a file and returns the text columns, the numeric ones and the identifiers.
 #[pyfunction]
@@ -169,13 +171,15 @@ pub fn predict(
     data_options: Vec<String>,
     base: Option<PathBuf>,
     stop: Stop<'_>,
-) -> Outcome<(Columns<String>, Columns<f64>, Columns<String>)> {
+) -> Outcome<Predicted> {
     let mut options = app::PredictOptions::new(model, input);
     (options.data_options, options.base) = (data_options, base);
     let own = &mut options.generate;
     (own.max_tokens, own.temperature, own.seed, own.chat) = generate;
     call(py, stop, false, move |cx| {
-        app::predict(cx, &options).map(|table| (table.text, table.numbers, table.identifiers))
+        app::predict(cx, &options).map(|table| {
+            (table.text, table.numbers, table.identifiers, serde_json::json!(table.scores).to_string())
+        })
     })
 }
 

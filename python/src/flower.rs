@@ -49,10 +49,7 @@ pub fn counted(work: &Bound<'_, PyAny>, working_set: f64) -> PyResult<String> {
 pub fn summary_table(summary: &str) -> PyResult<String> {
     let table = || -> serde_json::Result<String> {
         let stored = summary.parse()?;
-        Ok(hcddl::report::terminal::of_record(
-            &RunRecord::read(&stored, false)?,
-            &serde_json::from_value(stored)?,
-        ))
+        Ok(hcddl::report::terminal::of_record(&RunRecord::read(&stored, false)?))
     };
     table().map_err(|error| PyValueError::new_err(error.to_string()))
 }

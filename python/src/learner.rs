@@ -15,25 +15,24 @@ pub use build::build;
 use crate::failure::Failure;
 use crate::fold::write;
 use crate::{cost, state};
-use hcddl::domain::digest::{Digest, of_bytes, of_values};
+use hcddl::domain::digest::{Digest, of_bytes};
 use hcddl::domain::noise::NoiseSource;
 use hcddl::domain::operation::{Kind, Operation};
+use hcddl::domain::work::DIVERGED;
 use hcddl::domain::{NodeId, Params, Stream};
-use hcddl::learn::capability::{Capabilities, CustomMetrics, DataFingerprint, ReportedSizes};
+use hcddl::learn::capability::{Capabilities, DataFingerprint, ReportedSizes};
 use hcddl::learn::kernels::Isa;
 use hcddl::learn::local::{Buffers, LocalRule, NotFinite, Site, Statistic, StepLoss, run, skipped};
 use hcddl::learn::privacy::Noise;
 use hcddl::learn::tally::Statistics;
 use hcddl::learn::{Cost, EvalPart, GoOn, Learner, Operations, Split, Train, Trained, optimizer};
-use hcddl::measure::metrics::Values;
 use hcddl::node::work::UpdateKind;
 use numpy::PyArray1;
 use pyo3::exceptions::PyValueError;
 use pyo3::intern;
 use pyo3::prelude::*;
-use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 #[derive(Clone, Copy, Debug)]
 struct Shard {
@@ -77,8 +76,6 @@ struct InPython {
     frozen_checksum: Option<u32>,
     /// The names of the numbers that its training loop returns.
     reported: Vec<String>,
-    /// The custom metrics of evaluated models, by their digests.
-    metrics: Mutex<BTreeMap<u128, Values>>,
 }
 
 impl InPython {
@@ -218,7 +215,7 @@ impl InPython {
         }
         Err(format!(
             "`train` returned a model with values that are not finite (the loss is {}); \
-             `training.not_finite: skip` skips such updates",
+             {DIVERGED} skips such updates",
             trained.loss
         ))
     }
@@ -296,7 +293,6 @@ impl Learner for InPython {
         }
         capabilities.private_training = Some(self);
         capabilities.user_code = Some(self);
-        capabilities.custom_metrics = Some(self);
         capabilities.has_own_loop = !self.gradients;
         capabilities.counted_work = self.counts_work.then_some(self);
         capabilities.scoring = self.scored.is_some().then_some(self);
@@ -344,13 +340,6 @@ impl Learner for InPython {
 
     fn tensors(&self) -> Vec<(String, Vec<usize>)> {
         self.tensors.clone()
-    }
-}
-
-impl CustomMetrics for InPython {
-    fn of_evaluated(&self, model: &[f32]) -> Values {
-        let known = self.metrics.lock().unwrap_or_else(PoisonError::into_inner);
-        known.get(&of_values(model).0).cloned().unwrap_or_default()
     }
 }
 

@@ -5,11 +5,13 @@ use crate::app::{Context, Ending, Overrides, session, simulate};
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_plan::measure::outcome::{Observer, RunnerKind, Silent, SimOptions};
 use hcddl_plan::plan::Plan;
-use hcddl_replay::replay::again::{Again, Keep, again};
+use hcddl_replay::replay::again::{self, Keep};
 use hcddl_replay::replay::{Logs, ReplayError};
 use hcddl_runtime::record::repeat::Repeat;
 use hcddl_runtime::record::rundir::file;
 use hcddl_runtime::record::{Recorder, RecorderOptions, RunDir};
+use hcddl_sim::sim::Simulated;
+use hcddl_sim::sim::order_gate::Kept;
 
 pub(super) fn execute(
     options: &ReplayOptions,
@@ -32,8 +34,8 @@ pub(super) fn execute(
     let engine = SimOptions { threads: options.threads, runner: RunnerKind::Direct, ..SimOptions::default() };
     let flag = cx.interrupt();
     let new_plan = changed.as_ref().map(|changed| &changed.plan);
-    let run = |observer: &mut dyn Observer| -> Result<Again, ReplayError> {
-        again(plan, new_plan, cx.registry, &learner, &logs, &keep, &engine, observer, &flag)
+    let run = |observer: &mut dyn Observer| -> Result<(Simulated, Kept), ReplayError> {
+        again::simulate(plan, new_plan, cx.registry, &learner, &logs, &keep, &engine, observer, &flag)
             .inspect_err(|_| session.explain_difference())
     };
     let done = match &options.out {
@@ -51,25 +53,20 @@ pub(super) fn execute(
             let seeds = [plan.seeds.data, plan.seeds.init, plan.seeds.interleaving];
             let mut repeat = Repeat::new(command, dir.path(), &text, seeds);
             repeat.repeat = again.join(" ");
-            let done = run(&mut recorder)?;
-            for warning in
-                simulate::finish(&dir, &variant.plan, recorder, &mut repeat, learner.as_ref(), &done.result)?
-                    .warnings
-            {
-                cx.warn(&warning);
-            }
+            let mut done = run(&mut recorder)?;
+            simulate::finish(&dir, &variant.plan, recorder, &mut repeat, learner.as_ref(), &mut done.0)?;
+            done.0.record.warnings.iter().for_each(|warning| cx.warn(warning));
             cx.note("run directory", &dir.path().display().to_string());
             done
         }
     };
-    let mut result = Replay::new(Ending::of(&done.result.summary.end()));
+    let mut result = Replay::new(Ending::of(&done.0.record.end));
     describe(&mut result, plan, &keep, &done, logs.end().seconds());
-    result.summary = Some(done.result.summary);
+    result.summary = Some(done.0.record.summary());
     Ok(result)
 }
 
-fn describe(result: &mut Replay, plan: &Plan, keep: &Keep, done: &Again, real: f64) {
-    let kept = &done.kept;
+fn describe(result: &mut Replay, plan: &Plan, keep: &Keep, (done, kept): &(Simulated, Kept), real: f64) {
     if keep.order {
         let until = keep.until.map_or(String::new(), |until| {
             format!(", until input {} of {}", until.inputs, plan.nodes[until.node.index()].name)
@@ -80,7 +77,7 @@ fn describe(result: &mut Replay, plan: &Plan, keep: &Keep, done: &Again, real: f
         );
         result.note("order", text);
     }
-    let virtual_time = done.result.summary.virtual_time_s;
+    let virtual_time = done.record.time_s.unwrap_or(0.0);
     let text = if keep.durations {
         "jobs and messages took as long as in the run"
     } else {

@@ -2,8 +2,10 @@
 //!
 //! The curve is read from the stored evaluations, so it includes those from before a resume.
 
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
+use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::rundir::file;
+use hcddl_sim::study::entry::Entry;
 use hcddl_sim::study::{Study, StudyDir, StudyError};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,33 +26,42 @@ const NOT_LEARNED: &str = "check the learning rate, the number of rounds and the
 /// Versions and the values of a metric.
 type Curve = [(u64, f64)];
 
-/// The warnings about a run's directory. `classes` may load data and is called only if it matters.
-pub(super) fn of_run(dir: &Path, summary: &Summary, classes: impl FnOnce() -> Option<usize>) -> Vec<String> {
-    // Other endings are reported already. The loss of reinforcement learning does not measure progress.
-    if !summary.reason.is_complete() || summary.metrics.contains_key("reward") || is_noisy(summary) {
-        return Vec::new();
-    }
+/// Adds to a record what the run's whole curve shows. `classes` may load data and is called only if it matters.
+pub(super) fn review(
+    dir: &Path,
+    plan: &Plan,
+    record: &mut RunRecord,
+    classes: impl FnOnce() -> Option<usize>,
+) {
     let text = std::fs::read_to_string(dir.join(file::METRICS)).unwrap_or_default();
     let curve = |metric: &str| -> Vec<(u64, f64)> {
         let rows = hcddl_files::columns::read(&text, ["version", metric]);
         rows.filter_map(|[version, value]| Some((version.parse().ok()?, value.parse().ok()?))).collect()
     };
-    let course =
-        has_plain_curve(summary).then(|| diagnose(&curve("accuracy"), &curve("loss"), classes)).flatten();
-    course.into_iter().chain(hcddl_report::doubts(summary)).collect()
+    if plan.learning.init_from.is_some() || plan.learning.model.name == "pretrained" {
+        let first = record.objective.as_ref().and_then(|objective| curve(&objective.metric).first().copied());
+        record.initial_score =
+            first.filter(|(version, value)| *version == 0 && value.is_finite()).map(|(_, value)| value);
+    }
+    // Other endings are reported already. The loss of reinforcement learning does not measure progress.
+    if record.end.is_complete() && record.value("reward").is_none() && !is_noisy(record) {
+        let course =
+            has_plain_curve(record).then(|| diagnose(&curve("accuracy"), &curve("loss"), classes)).flatten();
+        record.warnings.extend(course.into_iter().chain(hcddl_report::doubts(record)));
+    }
 }
 
 /// The end of the curve says nothing about a version that was kept from before, and accuracy jumps with a threshold.
-fn has_plain_curve(summary: &Summary) -> bool {
-    summary
+fn has_plain_curve(record: &RunRecord) -> bool {
+    record
         .evaluation
         .as_ref()
         .is_none_or(|details| !details.is_noisy && !details.is_best && details.best_threshold.is_none())
 }
 
 /// Privacy noise on the scores would look like a collapse.
-fn is_noisy(summary: &Summary) -> bool {
-    summary.evaluation.as_ref().is_some_and(|evaluation| evaluation.is_noisy)
+fn is_noisy(record: &RunRecord) -> bool {
+    record.evaluation.as_ref().is_some_and(|evaluation| evaluation.is_noisy)
 }
 
 /// The warnings about a study's finished runs, one for each combination of levels.
@@ -61,7 +72,7 @@ pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>,
     }
     let mut classes_by_learner = BTreeMap::new();
     let mut found: BTreeMap<u64, (String, u64)> = BTreeMap::new();
-    dir.each(|run| {
+    dir.entries(|Entry { finished: run, record, .. }| {
         let cell = study.cell(run.run);
         let load = || {
             let written = study.scenario(&cell).ok()?;
@@ -72,7 +83,7 @@ pub(super) fn of_study(study: &Study<'_>, dir: &StudyDir) -> Result<Vec<String>,
         let accuracy: Vec<_> = points().filter_map(|point| Some((point.version, point.accuracy?))).collect();
         let loss: Vec<_> = points().filter_map(|point| Some((point.version, point.loss?))).collect();
         if let Some(text) =
-            diagnose(&accuracy, &loss, classes).filter(|_| run.summary.as_ref().is_none_or(has_plain_curve))
+            diagnose(&accuracy, &loss, classes).filter(|_| record.as_ref().is_none_or(has_plain_curve))
         {
             let first = format!("run {} ({}): {text}", run.run, study.levels(&cell));
             found.entry(cell.combination).or_insert((first, 0)).1 += 1;

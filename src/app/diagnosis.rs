@@ -7,7 +7,7 @@ use crate::app::Context;
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_plan::measure::evaluation::evaluates;
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_report::read::commits::Commits;
@@ -26,7 +26,7 @@ fn bottleneck(
     dir: &Path,
     plan: &Plan,
     learner: &Arc<dyn Learner>,
-    summary: &Summary,
+    record: &RunRecord,
 ) -> Option<Diagnosis> {
     let (timeline, path) = diagnosis::read_path(dir)?;
     let proposed = Diagnosis::of(&timeline, &path)?;
@@ -39,7 +39,7 @@ fn bottleneck(
     }
     let real = commit_times(dir, plan)?;
     let simulate = |registry: &Registry| {
-        search::best(&Baseline::new(registry, plan, learner, summary, &real)?, &timeline, &path)
+        search::best(&Baseline::new(registry, plan, learner, record, &real)?, &timeline, &path)
     };
     // Users' code must see only the run that they asked for.
     let unwatched = Registry { around: None, ..registry.clone() };
@@ -72,10 +72,10 @@ pub(super) fn of_simulation(
     dir: &RunDir,
     plan: &Plan,
     learner: &Arc<dyn Learner>,
-    summary: &Summary,
+    record: &RunRecord,
 ) -> anyhow::Result<Vec<(&'static str, String)>> {
     let mut notes = Vec::new();
-    if let Some(diagnosis) = bottleneck(cx.registry, dir.path(), plan, learner, summary) {
+    if let Some(diagnosis) = bottleneck(cx.registry, dir.path(), plan, learner, record) {
         dir.write(diagnosis::FILE, &hcddl_files::json(&diagnosis))?;
         notes.push(("bottleneck", diagnosis.to_string()));
     }
@@ -83,7 +83,7 @@ pub(super) fn of_simulation(
     if central.each_s > 0.0 {
         let rows = std::fs::read_to_string(dir.join(hcddl_runtime::record::rundir::file::METRICS))?;
         let count = rows.lines().skip(1).count();
-        let (pause, after) = central.delays(count, summary.virtual_time_s);
+        let (pause, after) = central.delays(count, record.time_s.unwrap_or(0.0));
         let pause = (pause > 0.0)
             .then(|| format!(" and pause training for {} (raise `evaluation.every`)", seconds(pause)));
         let text = format!(

@@ -5,7 +5,7 @@ use hcddl_files::atomic::Replacement;
 use hcddl_learn::data::raw::{Inputs, Preprocessing};
 pub use hcddl_learn::saved::GenerateOptions;
 use hcddl_learn::saved::SavedModel;
-use hcddl_report::export::predictions::{History, Predictions};
+use hcddl_report::export::predictions::{History, Predictions, Scores};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
@@ -68,20 +68,26 @@ impl PredictOptions {
 /// The model cannot be loaded, the input does not fit it, or the output cannot be written.
 pub fn predict(cx: &Context<'_>, options: &PredictOptions) -> Result<Predictions, Error> {
     let mut all: Option<Predictions> = None;
-    in_parts(cx, options, &mut |part| {
+    let scores = in_parts(cx, options, &mut |part| {
         match &mut all {
             Some(all) => all.append(part),
             None => all = Some(part),
         }
         Ok(())
     })?;
-    Ok(all.expect("an input without samples is refused"))
+    let mut all = all.expect("an input without samples is refused");
+    all.scores = scores;
+    Ok(all)
 }
 
 type Sink<'a> = &'a mut dyn FnMut(Predictions) -> anyhow::Result<()>;
 
 /// As [`predict()`], without keeping the rows of a table or the images of a folder.
-pub(crate) fn in_parts(cx: &Context<'_>, options: &PredictOptions, sink: Sink<'_>) -> Result<(), Error> {
+pub(crate) fn in_parts(
+    cx: &Context<'_>,
+    options: &PredictOptions,
+    sink: Sink<'_>,
+) -> Result<Option<Scores>, Error> {
     cx.call(|| {
         let mut out = options.out.as_deref().map(|path| create(path, options)).transpose()?;
         let (mut model, mut is_first) = (model::load(cx, &options.model, options.base.as_deref())?, true);
@@ -107,14 +113,14 @@ pub(crate) fn in_parts(cx: &Context<'_>, options: &PredictOptions, sink: Sink<'_
             out.iter_mut().try_for_each(|out| part.write_part(out, std::mem::take(&mut is_first)))?;
             sink(part)
         };
-        match model.network.is_generative() && !options.follow
+        let scores = match model.network.is_generative() && !options.follow
             || options.generate != GenerateOptions::default()
         {
-            true => write(generate(cx, &model, options)?)?,
+            true => write(generate(cx, &model, options)?).map(|()| None)?,
             false => infer(cx, &model, options, &mut write)?,
-        }
+        };
         out.map(Replacement::keep).transpose()?;
-        Ok(())
+        Ok(scores)
     })
 }
 
@@ -130,7 +136,7 @@ fn infer(
     model: &SavedModel,
     options: &PredictOptions,
     sink: Sink<'_>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Option<Scores>> {
     let (path, mut order) = (options.input.as_path(), InputOrder::default());
     let (input, mut before, mut outcome) = (path.display(), 0, Ok(()));
     let mut history = History::default();
@@ -179,7 +185,8 @@ fn infer(
     if let Preprocessing::Table(schema) = &model.signature.preprocessing {
         history.warnings(schema).iter().for_each(|warning| cx.warn(warning));
     }
-    Ok(())
+    let of_run = hcddl_report::read::run::record(&options.model).ok().and_then(|record| record.objective);
+    Ok(history.scores(model, of_run.as_ref()))
 }
 
 /// A log is predicted in the order of time, and written in that of its rows.

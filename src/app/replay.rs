@@ -283,7 +283,7 @@ fn simulated(options: &ReplayOptions, scenario: &Overrides, cx: &Context<'_>) ->
     session.check_inputs(Some(learner.as_ref()))?;
     let engine = SimOptions { threads: options.threads, runner: RunnerKind::Direct, ..SimOptions::default() };
     let interrupt = Arc::clone(&cx.token.0);
-    let again = session.run(learner, &engine, &mut Silent, interrupt, None)?.summary;
+    let again = session.run(learner, &engine, &mut Silent, interrupt, None)?.record.summary();
     cx.check_cancelled()?;
     let mut result = Replay::new(Ending::Done);
     let mut equal = true;

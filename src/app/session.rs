@@ -18,7 +18,7 @@ use hcddl_plan::scenario::load::Base;
 use hcddl_plan::scenario::{self, Written};
 use hcddl_runtime::record::provenance::Provenance;
 use hcddl_runtime::run::RunError;
-use hcddl_sim::sim::RunResult;
+use hcddl_sim::sim::Simulated;
 use hcddl_sim::sim::checkpoint::Checkpoint;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -218,8 +218,8 @@ impl Session<'_> {
         observer: &mut dyn Observer,
         interrupt: Arc<AtomicBool>,
         resume: Option<Checkpoint>,
-    ) -> Result<RunResult, RunError> {
-        hcddl_sim::sim::run(&self.plan, self.cx.registry, learner, options, observer, interrupt, resume)
+    ) -> Result<Simulated, RunError> {
+        hcddl_sim::sim::record(&self.plan, self.cx.registry, learner, options, observer, interrupt, resume)
     }
 }
 

@@ -20,7 +20,7 @@ use hcddl_report::read::unfinished::Unfinished;
 use hcddl_runtime::record::repeat::Repeat;
 use hcddl_runtime::record::rundir::{file, file_name};
 use hcddl_runtime::record::{Recorder, RecorderOptions, RunDir, checkpoint};
-use hcddl_sim::sim::RunResult;
+use hcddl_sim::sim::Simulated;
 use hcddl_sim::sim::checkpoint::Checkpoint;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -259,34 +259,33 @@ fn run(
         execute(&mut recorder)
     };
     cx.emit(Event::ProgressEnded);
-    let result = ran?;
-    let record = finish(&dir, &session.plan, recorder, &mut repeat, learner.as_ref(), &result)?;
+    let mut result = ran?;
+    finish(&dir, &session.plan, recorder, &mut repeat, learner.as_ref(), &mut result)?;
     if session.plan.extension().saves_own_models {
         save_own_models(&dir, &session.plan, learner.as_ref(), &result)?;
     }
     if session.plan.evaluation.per_node {
         save_peers(&dir, &session.plan.name)?;
     }
-    let notes = match result.summary.reason.is_complete() {
-        true => super::diagnosis::of_simulation(cx, &dir, &session.plan, &learner, &result.summary)?,
+    let notes = match result.record.end.is_complete() {
+        true => super::diagnosis::of_simulation(cx, &dir, &session.plan, &learner, &result.record)?,
         false => Vec::new(),
     };
-    if is_resumed || result.summary.wall_time_s >= WORTH_SYNCING_S {
+    if is_resumed || result.record.totals.wall_time_s >= WORTH_SYNCING_S {
         dir.sync()?;
     }
-    let run = SimulatedRun { dir: dir.path().to_owned(), summary: result.summary, record };
+    let run =
+        SimulatedRun { dir: dir.path().to_owned(), summary: result.record.summary(), record: result.record };
     cx.emit(Event::SimulationEnded(&run));
     run.record.warnings.iter().for_each(|warning| cx.warn(warning));
     notes.iter().for_each(|(topic, text)| cx.step(topic, text));
     cx.step("run directory", &dir.path().display().to_string());
-    Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.summary.end()), runs: vec![run] })
+    Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.record.end), runs: vec![run] })
 }
 
 fn has_failed(dir: &RunDir) -> bool {
-    let summary = std::fs::read(dir.join(file::SUMMARY))
-        .ok()
-        .and_then(|bytes| serde_json::from_slice::<Summary>(&bytes).ok());
-    summary.is_some_and(|summary| matches!(summary.reason, Reason::Failed(_)))
+    hcddl_report::read::run::record(dir.path())
+        .is_ok_and(|record| matches!(record.end.into(), Reason::Failed(_)))
 }
 
 /// Opens every output, so that a full disk or a missing permission shows before the first event.
@@ -346,25 +345,25 @@ fn save_model(
     file: &str,
     learner: &dyn Learner,
     values: &[f32],
-    summary: &Summary,
+    record: &RunRecord,
 ) -> anyhow::Result<()> {
     if let Some(app) = learner.capabilities().app {
         return Ok(safetensors::save(&dir.join(file), &app.tensors(), values)?);
     }
     let bytes = safetensors::model_to_bytes(learner, values).map_err(anyhow::Error::msg)?;
-    Ok(dir.write(file, &summary.label_model(file, &bytes).unwrap_or(bytes))?)
+    Ok(dir.write(file, &record.label_model(file, &bytes).unwrap_or(bytes))?)
 }
 
 fn save_own_models(
     dir: &RunDir,
     plan: &Plan,
     learner: &dyn Learner,
-    result: &RunResult,
+    result: &Simulated,
 ) -> anyhow::Result<()> {
     std::fs::create_dir_all(dir.join(file::OWN_MODELS))?;
-    let mut summary = result.summary.clone();
+    let mut record = result.record.clone();
     // A personal model learns from its client's data beyond what an aggregator protects.
-    summary.privacy.retain(|_, _| plan.peers.is_some());
+    record.privacy.retain(|_, _| plan.peers.is_some());
     let own = result.models.iter().filter_map(|(id, model)| Some((&plan.nodes[id.index()], model.values()?)));
     own.filter(|(node, _)| node.role.trains()).try_for_each(|(node, values)| {
         save_model(
@@ -372,7 +371,7 @@ fn save_own_models(
             &format!("{}/{}.safetensors", file::OWN_MODELS, file_name(&node.name)),
             learner,
             values,
-            &summary,
+            &record,
         )
     })
 }
@@ -384,23 +383,22 @@ pub(super) fn finish(
     mut recorder: Recorder,
     repeat: &mut Repeat,
     learner: &dyn Learner,
-    result: &RunResult,
-) -> anyhow::Result<RunRecord> {
-    let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.summary);
+    result: &mut Simulated,
+) -> anyhow::Result<()> {
     let _running = recorder.take_monitor();
-    for (name, model) in &recorder.further_models {
+    let further_models = std::mem::take(&mut recorder.further_models);
+    result.record.warnings.splice(..0, recorder.close_files()?);
+    super::collapse::review(dir.path(), plan, &mut result.record, || learner.classes());
+    let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.record);
+    for (name, model) in &further_models {
         save(&file::further_model(name), model.values().unwrap_or_default())?;
     }
-    let mut warnings = Vec::from_iter(recorder.close_files()?);
-    warnings.extend_from_slice(result.summary.warnings());
-    warnings.extend(super::collapse::of_run(dir.path(), &result.summary, || learner.classes()));
-    let record = RunRecord::new(plan, &result.summary, false, warnings);
-    dir.write(file::SUMMARY, &hcddl_files::json(&record.beside(&result.summary)))?;
-    repeat.finish(&result.summary);
+    dir.write(file::SUMMARY, &hcddl_files::json(&result.record.stored()))?;
+    repeat.finish(&result.record.summary());
     dir.write(file::REPEAT, &repeat.to_json())?;
     if let Some(values) = result.model.values() {
         save(file::MODEL, values)?;
-        hcddl_report::run::series::csv(learner, values, &result.summary)
+        hcddl_report::run::series::csv(learner, values, &result.record)
             .map(|text| dir.write(file::SERIES, &text))
             .transpose()?;
     }
@@ -416,7 +414,7 @@ pub(super) fn finish(
     if let Some(values) = result.best.as_ref().and_then(Params::values) {
         save(file::BEST, values)?;
     }
-    Ok(record)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -263,9 +263,14 @@ fn execute(cx: &Context<'_>, options: &StudyOptions, designed: &Designed<'_>) ->
     let interrupt = cx.interrupt();
     let (mut failed, mut warnings) = (Vec::new(), BTreeSet::new());
     let work = Work { study, dir: out, runs: pending, parallel: options.threads, data: data.clone() };
-    let ran = options.engine.run(cx, work, &mut |finished| {
-        dir.push(&finished)?;
-        warnings.extend(finished.summary.iter().flat_map(|summary| summary.warnings().to_vec()));
+    let ran = options.engine.run(cx, work, &mut |entry| {
+        dir.append(&entry)?;
+        let finished = entry.finished;
+        if let Some(record) = entry.record {
+            warnings.extend(record.evaluation.into_iter().flat_map(|details| details.warnings));
+            // The others quote a run's own figures, so one run speaks for all.
+            warnings.extend(record.warnings.into_iter().filter(|_| finished.run == 0 && !record.is_deployed));
+        }
         if finished.status == Status::Failed {
             failed.push((finished.run, finished.reason.clone()));
         }

@@ -93,13 +93,13 @@ fn attempt(
     };
     let ran = session.run(learner, &engine, &mut Silent, Arc::clone(interrupt), None);
     ran.iter()
-        .flat_map(|ran| ran.summary.warnings())
+        .flat_map(|ran| &ran.record.warnings)
         .for_each(|warning| cx.warn(&format!("{}: {warning}", file.display())));
     (
         seeds,
         ran.map_or_else(
             |error| vec![error.to_string()],
-            |ran| verdict::failures(&session.plan.expect, &ran.summary),
+            |ran| verdict::unmet(&session.plan.expect, &ran.record),
         ),
     )
 }

@@ -60,7 +60,7 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
         follow: args.follow,
         base: args.base,
     };
-    let (mut rows, mut labelled, mut correct) = (0, 0, 0.0);
+    let mut rows = 0;
     let mut has_reader = true;
     let outcome = app::predict::in_parts(&context(registry), &options, &mut |part| {
         if options.out.is_none() {
@@ -70,23 +70,15 @@ pub fn execute(args: PredictArgs, registry: &Registry) -> anyhow::Result<Ending>
             // An endless input would otherwise outlive `| head`.
             anyhow::ensure!(has_reader, "standard output is closed");
         }
-        (rows, labelled, correct) = (
-            rows + part.rows(),
-            labelled + part.accuracy.map_or(0, |_| part.labelled),
-            correct + part.correct(),
-        );
+        rows += part.rows();
         Ok(())
     });
-    if has_reader {
-        outcome?;
-    }
-    let Some(out) = options.out else { return Ok(Ending::Done) };
-    output::result(&format!("{}: {rows} predictions\n", out.display()))?;
-    if labelled > 0 {
-        output::result(&format!(
-            "accuracy {:.4} on the {labelled} with a known label\n",
-            correct / labelled as f64
-        ))?;
+    let scores =
+        if has_reader { outcome? } else { None }.map(|scores| scores.to_string()).unwrap_or_default();
+    match options.out {
+        Some(out) => output::result(&format!("{}: {rows} predictions\n{scores}", out.display()))?,
+        // Standard output holds the table.
+        None => scores.lines().for_each(|line| output::note("score", line)),
     }
     Ok(Ending::Done)
 }

@@ -145,8 +145,8 @@ impl Observer for Printer {
     fn on(&self, event: Event<'_>) {
         let text = match event {
             Event::NextScenario(name) if !self.json => format!("\n{name}\n"),
-            Event::SimulationEnded(run) if self.json => hcddl_files::json(&run.record.beside(&run.summary)),
-            Event::SimulationEnded(run) => hcddl_report::terminal::of_record(&run.record, &run.summary),
+            Event::SimulationEnded(run) if self.json => hcddl_files::json(&run.record.stored()),
+            Event::SimulationEnded(run) => hcddl_report::terminal::of_record(&run.record),
             _ => return self.terminal.on(event),
         };
         if let Err(error) = output::result(&text) {

@@ -67,7 +67,7 @@ pub mod lead {
         let parts = Parts { plan, registry, learner, options, observer, director: None, interrupt };
         let imposed = Imposed { order: guide.order, durations: guide.recorded, streams: true };
         Ok(match run_imposed(parts, Start::New, imposed)? {
-            (Ended::Result(result), kept) => (Led::Ended(result), kept),
+            (Ended::Result(result), kept) => (Led::Ended(Box::new((*result).into())), kept),
             (Ended::Reached(checkpoint), kept) => (Led::Reached(checkpoint), kept),
         })
     }
@@ -88,7 +88,7 @@ pub mod lead {
         let parts = Parts { plan, registry, learner, options, observer, director: None, interrupt };
         let start = Start::Elsewhere { from: Box::new(from), changed: changed.to_vec() };
         match run_imposed(parts, start, Imposed { order: None, durations: recorded, streams: true })?.0 {
-            Ended::Result(result) => Ok(*result),
+            Ended::Result(result) => Ok((*result).into()),
             Ended::Reached(_) => unreachable!("only an imposed order stops a run at an event"),
         }
     }

@@ -259,7 +259,8 @@ groups:
     evaluation.keep_models: *flags
     evaluation.fine_tune: ['1', '2']
     evaluation.baselines: *flags
-    evaluation.best: [val_loss, val_accuracy]
+    evaluation.best: [val_loss, val_accuracy, val_auroc]
+    evaluation.objective: [auroc, balanced_accuracy]
     evaluation.noise_multiplier: ['1', '2']
     evaluation.keep: [last, best]
     evaluation.patience: ['1', '9']

@@ -109,6 +109,7 @@ impl ReadText for Fields {
             format!("{} texts are truncated to {} tokens, as in training", rows.truncated, self.length)
         }));
         Ok(Inputs {
+            targets: Vec::new(),
             identifiers: Vec::new(),
             places: Vec::new(),
             samples: rows.into_samples(true),

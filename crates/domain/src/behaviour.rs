@@ -97,6 +97,8 @@ pub enum Legacy {
     /// A local server ignores the steps that a user's policy assigns to it, and loses the state of a server rule when it restarts.
     /// Its rule may see one number for two clients.
     PartialAlgorithmsInTrees,
+    /// Sites get no federated model to compare their baselines with, and built-in personal models are scored only on request.
+    SeparateHeadlines,
 }
 
 impl Legacy {
@@ -135,6 +137,7 @@ impl Legacy {
             | Self::UncheckedMeasurements
             | Self::OneBoundForAllVectors
             | Self::PartialAlgorithmsInTrees
+            | Self::SeparateHeadlines
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

@@ -5,6 +5,10 @@ use super::{NodeId, Params, Strange};
 use serde::{Deserialize, Serialize};
 use thin_vec::ThinVec;
 
+/// The released `Learner` and `Reason` carry a failure as text. This mark in it encodes a divergence, so it must never change.
+#[doc(hidden)]
+pub const DIVERGED: &str = "`training.not_finite: skip`";
+
 /// What a training job returns in its tensor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]

@@ -141,7 +141,15 @@ pub trait UserCode {
     /// What a client keeps after this job, if its evaluation can use that.
     fn state_after(&self, trained: &Trained) -> Option<hcddl_domain::Params>;
     /// Evaluates a model on a client's samples, with that state.
-    fn tally_with_state(&self, model: &[f32], node: NodeId, state: &hcddl_domain::Params) -> Tally;
+    fn tally_with_state(
+        &self,
+        model: &[f32],
+        node: NodeId,
+        state: &hcddl_domain::Params,
+        wanted: Statistics,
+    ) -> Tally;
+    /// As [`crate::Learner::evaluate`], with the metrics of the user's code.
+    fn measure(&self, model: &[f32], split: Split, wanted: Statistics) -> Tally;
     /// The numbers that an update reports, or their mean in a model.
     fn reported(&self, values: &[f32]) -> std::collections::BTreeMap<String, f64>;
     /// Of the weights that are neither sent nor saved.
@@ -180,6 +188,11 @@ pub trait Scoring {
     #[doc(hidden)]
     fn validate(&self, _model: &[f32], _node: NodeId, _wanted: Statistics) -> Tally {
         Tally::default()
+    }
+    /// The tallies of a site's test samples in groups that err independently of each other, and that are the same for every model.
+    #[doc(hidden)]
+    fn grouped(&self, _model: &[f32], _node: NodeId, _wanted: Statistics) -> Vec<Tally> {
+        Vec::new()
     }
     /// The test and validation samples of a site, or all of them.
     #[doc(hidden)]

@@ -7,6 +7,7 @@ use super::optimizer::{self, LocalOptimizer};
 use super::privacy::Privacy;
 use super::schedule::{self, RateSchedule};
 use hcddl_domain::Params;
+use hcddl_domain::work::DIVERGED;
 use hcddl_domain::work::{Around, Train, Trained, UpdateKind};
 use hcddl_kernels::Isa;
 use serde::{Deserialize, Serialize};
@@ -201,7 +202,7 @@ pub fn run(
         }
         Err(Fault::NotFinite { what, step }) => Err(format!(
             "{what} at step {step} of {}; try a smaller learning rate, `training.clip_norm`, or \
-             `training.not_finite: skip` to skip such updates",
+             {DIVERGED} to skip such updates",
             job.steps
         )),
         Err(Fault::Failed(why)) => Err(why),

@@ -3,6 +3,7 @@
 
 mod clipped;
 mod deviation;
+mod paired;
 mod threshold;
 mod uncertainty;
 
@@ -10,6 +11,7 @@ mod uncertainty;
 pub use {
     clipped::ClippedSums,
     deviation::{REFERENCES, anomaly_score},
+    paired::{GROUPS, paired_margins},
 };
 
 use crate::EvalPart;
@@ -55,6 +57,21 @@ pub struct Statistics {
     pub residuals: bool,
 }
 
+impl Statistics {
+    /// These, and what a metric needs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(mut self, metric: &str) -> Self {
+        match metric {
+            "auroc" => self.histograms = true,
+            "mae" | "r2" => self.residuals = true,
+            "f1" | "balanced_accuracy" | "confusion_matrix" => self.confusion = true,
+            _ => {}
+        }
+        self
+    }
+}
+
 /// The statistics of some predictions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
@@ -75,6 +92,9 @@ pub struct Tally {
     /// The count and the absolute errors of each naive forecast.
     #[serde(default)]
     references: Vec<[f64; 2]>,
+    /// The means of what a user's code has measured. A site's report carries them in its appendix.
+    #[serde(skip)]
+    own_metrics: BTreeMap<String, f64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -120,6 +140,34 @@ impl Tally {
         EvalPart { loss_sum: self.loss_sum, correct: self.correct, count: self.count }
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_metrics(&self) -> &BTreeMap<String, f64> {
+        &self.own_metrics
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_own_metrics(self, own_metrics: BTreeMap<String, f64>) -> Self {
+        Self { own_metrics, ..self }
+    }
+
+    /// A metric by its name, if the tally has what it needs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn score(&self, metric: &str, classes: usize) -> Option<f64> {
+        self.own_metrics.get(metric).copied().or_else(|| match metric {
+            "loss" => Some(self.loss_sum / self.count as f64),
+            "accuracy" | "reward" => Some(self.correct / self.count as f64),
+            "auroc" => self.auroc(),
+            "f1" => self.f1(classes),
+            "balanced_accuracy" => self.balanced_accuracy(),
+            "mae" => self.mae(),
+            "r2" => self.r2(),
+            _ => None,
+        })
+    }
+
     /// The standard deviations of the privacy noise on the mean loss and on the accuracy, if there is any.
     #[must_use]
     pub fn noise(&self) -> Option<[f64; 2]> {
@@ -133,6 +181,13 @@ impl Tally {
         self.loss_sum += other.loss_sum;
         self.correct += other.correct;
         add(&mut self.count, other.count);
+        for (name, value) in &other.own_metrics {
+            let weight = other.count as f64 / self.count.max(1) as f64;
+            self.own_metrics
+                .entry(name.clone())
+                .and_modify(|mean| *mean += weight * (value - *mean))
+                .or_insert(*value);
+        }
         self.variances = [0, 1].map(|sum| self.variances[sum] + other.variances[sum]);
         other.errors.iter().for_each(|errors| self.errors.get_or_insert_default().merge(errors));
         for (key, count) in &other.confusion {
@@ -285,7 +340,9 @@ impl Tally {
 
 impl Task {
     /// Tallied classes, and regression targets.
-    fn sizes(self) -> (usize, usize) {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sizes(self) -> (usize, usize) {
         match self {
             Self::Classification(classes) => (classes.min(CLASSES_MAX), 0),
             Self::Regression(targets) => (0, targets),

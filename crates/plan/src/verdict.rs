@@ -1,9 +1,11 @@
 //! Whether a run did what its scenario expects: `hcddl test`.
 
 use crate::measure::outcome::Summary;
+use crate::measure::record::{Figure, RunRecord};
+use crate::measure::score::{Better, Score};
 use crate::plan::Expect;
 use hcddl_domain::Span;
-use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 
 /// The counter of the seconds from the last commit to the time limit, if that was long and only timers were left.
 #[doc(hidden)]
@@ -12,12 +14,12 @@ pub const TIMERS_ONLY_S: &str = "timers_only_s";
 /// Such a run is not known to have stalled, because a timer may yet lead to a commit.
 #[doc(hidden)]
 #[must_use]
-pub fn kept_alive_by_timers(summary: &Summary) -> Option<String> {
-    let silence = Span::from_seconds(*summary.metrics.get(TIMERS_ONLY_S)?);
+pub fn kept_alive_by_timers(record: &RunRecord) -> Option<String> {
+    let silence = Span::from_seconds(record.value(TIMERS_ONLY_S)?);
     Some(format!(
         "only timers kept the run alive for its last {silence}, after {} commits; check that the policy aggregates and replies, \
          and that its timer is shorter than `training.max_time`",
-        summary.commits
+        record.totals.commits
     ))
 }
 
@@ -25,56 +27,60 @@ pub fn kept_alive_by_timers(summary: &Summary) -> Option<String> {
 /// unless it stalled.
 #[must_use]
 pub fn failures(expect: &Expect, summary: &Summary) -> Vec<String> {
-    let mut failures = Vec::new();
-    if let Some(why) = summary.reason.problem() {
-        failures.push(format!("training stopped early: {why}"));
-    }
-    failures.extend(kept_alive_by_timers(summary));
-    if summary.reason == Reason::Interrupted {
+    unmet(expect, &RunRecord::of(summary, false))
+}
+
+/// As [`failures`].
+#[doc(hidden)]
+#[must_use]
+pub fn unmet(expect: &Expect, record: &RunRecord) -> Vec<String> {
+    let (mut failures, totals) = (Vec::new(), &record.totals);
+    failures.extend(record.end.problem().map(|why| format!("training stopped early: {why}")));
+    failures.extend(kept_alive_by_timers(record));
+    if record.end == End::Interrupted {
         failures.push("interrupted".to_owned());
     }
-    at_least(&mut failures, "accuracy", summary.accuracy, expect.accuracy_min);
-    at_least(&mut failures, "reward", summary.metrics.get("reward").copied(), expect.reward_min);
-    at_most(&mut failures, "loss", summary.loss, expect.loss_max);
-    at_most(&mut failures, "time to target in s", summary.time_to_target_s, expect.time_to_target_s_max);
-    at_most(&mut failures, "virtual time in s", Some(summary.virtual_time_s), expect.virtual_time_s_max);
-    at_most(&mut failures, "mean staleness", Some(summary.staleness.mean), expect.staleness_mean_max);
-    if let Some(least) = expect.commits_min
-        && summary.commits < least
-    {
-        failures.push(format!("commits is {}, expected at least {least}", summary.commits));
+    let staleness = record.measured(Figure::Staleness, totals.staleness.mean);
+    for (what, value, better, bound) in [
+        ("accuracy", record.value("accuracy"), Better::Higher, expect.accuracy_min),
+        ("reward", record.value("reward"), Better::Higher, expect.reward_min),
+        ("loss", record.value("loss"), Better::Lower, expect.loss_max),
+        (TIME_TO_TARGET, record.time_to_target_s, Better::Lower, expect.time_to_target_s_max),
+        ("virtual time in s", record.time_s, Better::Lower, expect.virtual_time_s_max),
+        ("mean staleness", staleness, Better::Lower, expect.staleness_mean_max),
+        (
+            "commits",
+            Some(totals.commits as f64),
+            Better::Higher,
+            expect.commits_min.map(|least| least as f64),
+        ),
+    ] {
+        failures.extend(bound.and_then(|bound| compare(what, value, better, bound)));
     }
-    if expect.no_lost_update && summary.lost_updates > 0 {
-        failures.push(format!("{} update(s) were lost, expected none", summary.lost_updates));
+    if expect.no_lost_update && totals.lost_updates > 0 {
+        failures.push(format!("{} update(s) were lost, expected none", totals.lost_updates));
     }
-    equal(&mut failures, "weight digest", &summary.weight_digest, expect.weight_digest.as_deref());
-    equal(&mut failures, "trace digest", &summary.trace_digest, expect.trace_digest.as_deref());
+    equal(&mut failures, "weight digest", &totals.weight_digest, expect.weight_digest.as_deref());
+    equal(&mut failures, "trace digest", &totals.trace_digest, expect.trace_digest.as_deref());
     failures
 }
 
-fn at_least(failures: &mut Vec<String>, what: &str, value: Option<f64>, least: Option<f64>) {
-    compare(failures, what, value, least, "at least", |value, least| value >= least);
-}
+const TIME_TO_TARGET: &str = "time to target in s";
 
-fn at_most(failures: &mut Vec<String>, what: &str, value: Option<f64>, most: Option<f64>) {
-    compare(failures, what, value, most, "at most", |value, most| value <= most);
-}
-
-/// A value that was never measured fails too, and so does one that is not a number.
-fn compare(
-    failures: &mut Vec<String>,
-    what: &str,
-    value: Option<f64>,
-    bound: Option<f64>,
-    how: &str,
-    holds: impl Fn(f64, f64) -> bool,
-) {
-    match (value, bound) {
-        (_, None) => {}
-        (Some(value), Some(bound)) if holds(value, bound) => {}
-        (Some(value), Some(bound)) => failures.push(format!("{what} is {value}, expected {how} {bound}")),
-        (None, Some(bound)) => failures.push(format!("{what} was never reached, expected {how} {bound}")),
-    }
+/// A value that was never measured fails too, and so does one that the metric cannot have.
+fn compare(what: &str, value: Option<f64>, better: Better, bound: f64) -> Option<String> {
+    let found = match value {
+        Some(value) if better.cost(value) <= better.cost(bound) => {
+            return Score::of(what).out_of_range(value);
+        }
+        Some(value) => format!("is {value}"),
+        None if what == TIME_TO_TARGET => "was never reached".to_owned(),
+        None => "was not measured".to_owned(),
+    };
+    Some(format!(
+        "{what} {found}, expected at {} {bound}",
+        if better == Better::Higher { "least" } else { "most" }
+    ))
 }
 
 fn equal(failures: &mut Vec<String>, what: &str, value: &str, expected: Option<&str>) {
@@ -126,11 +132,11 @@ mod tests {
         bad.lost_updates = 1;
         bad.loss = Some(f64::NAN);
         bad.time_to_target_s = None;
-        bad.reason = Reason::Stalled("worker2 is gone".to_owned());
+        bad.reason = hcddl_protocol::node::Reason::Stalled("worker2 is gone".to_owned());
         insta::assert_snapshot!(failures(&expect, &bad).join("\n"), @r#"
         training stopped early: worker2 is gone
         accuracy is 0.94321, expected at least 0.99
-        reward was never reached, expected at least 1
+        reward was not measured, expected at least 1
         loss is NaN, expected at most 0.1
         time to target in s was never reached, expected at most 1
         virtual time in s is 90, expected at most 1

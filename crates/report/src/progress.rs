@@ -1,7 +1,10 @@
 //! The progress bar on stderr.
 
 use hcddl_domain::{NodeId, Params, Time, Version};
+use hcddl_plan::measure::evaluation::THRESHOLD;
+use hcddl_plan::measure::objective::{Objective, Task};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
+use hcddl_plan::measure::score::BUILT_IN;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan, StopPlan};
 use hcddl_protocol::node::{Effect, Event};
@@ -60,8 +63,11 @@ impl Observer for Bar {
     fn commit(&mut self, _: &CommitRow) {}
 
     fn evaluation(&mut self, row: &EvaluationRow) {
-        let score = |name: &'static str| Some((name, *row.values.get(name)?));
-        self.score = score("accuracy").or(score("reward")).or(self.score);
+        let is_measured = |name: &str| row.values.contains_key(name);
+        let objective = Objective::for_task(Task::of(is_measured(THRESHOLD), None), is_measured);
+        let score =
+            BUILT_IN.iter().find(|score| objective.as_ref().is_some_and(|own| own.metric == score.name));
+        self.score = score.map(|score| (score.name, row.values[score.name])).or(self.score);
     }
 
     fn span(&mut self, _: &TimelineSpan) {}
@@ -75,7 +81,7 @@ impl Observer for Bar {
         let per_second = events as f64 / (now - self.counted.0).as_secs_f64().max(1e-9);
         self.counted = (now, progress.events);
         self.bar.set_position(position(&self.stop, progress));
-        let score = progress.accuracy.map(|value| ("accuracy", value)).or(self.score);
+        let score = self.score.or(progress.accuracy.map(|value| ("accuracy", value)));
         let text = message(&self.stop, progress, score, per_second);
         self.bar.set_message(match self.working.take() {
             Some(working) => format!("{}, {working}", text.split(',').next().unwrap_or_default()),

@@ -4,12 +4,12 @@ use crate::export::predictions::ALARM_EXCESS;
 use hcddl_learn::data::readers::{listed, quoted};
 use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteSummary, THRESHOLD};
 use hcddl_plan::measure::metrics::Values;
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 
-/// The metrics in the order of their columns.
-pub(crate) const METRICS: [&str; 7] = ["accuracy", "auroc", "f1", "balanced_accuracy", "r2", "mae", "loss"];
-/// Further columns of the table of sites.
-const OF_LOGS: [&str; 4] = ["mae_no_change", "coverage", "alarm_rate", "false_alarm_rate"];
+use crate::figure::Quantity;
+use hcddl_learn::tally::REFERENCES;
+use hcddl_plan::measure::objective::Objective;
+use hcddl_plan::measure::score::{BUILT_IN, Better, Score};
 /// Larger confusion matrices are left to summary.json.
 const CLASSES_SHOWN: usize = 20;
 /// A site with fewer test samples may score badly by chance.
@@ -17,6 +17,27 @@ const JUDGED_SAMPLES_MIN: u64 = 50;
 
 /// Rules that count the classes, and thresholds from the sites' validation samples, would have no noise.
 const PRIVATE_REMEDY: &str = "a rare class needs a written weight, as in `dataset.class_weights: {rare: 5}`";
+
+/// The scores that curves and comparisons of these runs show: their objective, and the loss.
+pub(crate) fn leading(records: &[&RunRecord]) -> Vec<(String, Quantity)> {
+    let scored = || records.iter().filter(|record| record.score().is_some());
+    let is_measured =
+        |metric: &str| scored().count() > 0 && scored().all(|record| record.value(metric).is_some());
+    let objective = Objective::common(scored().flat_map(|record| &record.objective), is_measured);
+    let names =
+        objective.map(|own| own.metric).filter(|name| name != "loss").into_iter().chain(["loss".to_owned()]);
+    let largest = |name: &str| records.iter().filter_map(|record| record.value(name)).reduce(f64::max);
+    names.map(|name| (name.clone(), Quantity::of_score(&name, largest(&name)))).collect()
+}
+
+/// The scores that tables of sites and models may have, with the objective first.
+pub(crate) fn columns(record: &RunRecord) -> Vec<&str> {
+    let first = record.objective.as_ref().map(|objective| objective.score().name);
+    first
+        .into_iter()
+        .chain(BUILT_IN.iter().map(|score| score.name).filter(|name| Some(*name) != first))
+        .collect()
+}
 
 /// A table whose first column holds names.
 pub(crate) struct Grid {
@@ -58,8 +79,8 @@ pub(crate) fn noise(values: &Values, metric: &str) -> String {
 }
 
 /// What stands beside a headline score: its class, its interval and the score of a constant prediction.
-pub(crate) fn context(summary: &Summary, metric: &str) -> String {
-    let Some(details) = summary.evaluation.as_ref().filter(|details| !details.are_own_models) else {
+pub(crate) fn context(record: &RunRecord, metric: &str) -> String {
+    let Some(details) = record.evaluation.as_ref().filter(|details| !details.are_own_models) else {
         return String::new();
     };
     let parts = [
@@ -77,14 +98,14 @@ pub(crate) fn context(summary: &Summary, metric: &str) -> String {
 
 /// Warnings about a model that never predicts some class, or that is no better than a constant.
 #[must_use]
-pub fn doubts(summary: &Summary) -> Vec<String> {
-    let Some(details) = summary.evaluation.as_ref().filter(|details| !details.are_own_models) else {
+pub fn doubts(record: &RunRecord) -> Vec<String> {
+    let Some(details) = record.evaluation.as_ref().filter(|details| !details.are_own_models) else {
         return Vec::new();
     };
     if details.is_noisy {
-        return Vec::from_iter(of_noisy_scores(summary, details));
+        return Vec::from_iter(of_noisy_scores(record, details));
     }
-    let remedy = if summary.privacy.is_empty() {
+    let remedy = if record.privacy.is_empty() {
         "add such samples, or see `dataset.class_weights` and `evaluation.threshold`"
     } else {
         PRIVATE_REMEDY
@@ -105,12 +126,12 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
         .then(|| format!("the model never predicts {} on the test samples; {remedy}", listed(&ignored, 5)));
     // With a rare class, a useful model may be less accurate than a constant.
     let trivial = ["auroc", "r2", "balanced_accuracy"].into_iter().find_map(|metric| {
-        let (score, trivial) = (summary.metrics.get(metric)?, details.trivial.get(metric)?);
+        let (score, trivial) = (&record.value(metric)?, details.trivial.get(metric)?);
         let verdict = if score <= trivial { "is" } else { "may be" };
         (details.intervals.get(metric).map_or(score, |interval| &interval[0]) <= trivial).then(|| {
             format!(
                 "the model {verdict} no better than a constant prediction: {metric} {score:.3}{}",
-                context(summary, metric)
+                context(record, metric)
             )
         })
     });
@@ -118,7 +139,7 @@ pub fn doubts(summary: &Summary) -> Vec<String> {
         .filter(|_| details.quantile.is_none())
         .into_iter()
         .chain(trivial.or_else(|| of_sites(details)))
-        .chain(details.quantile.into_iter().flat_map(|share| of_log(&summary.metrics, share)))
+        .chain(details.quantile.into_iter().flat_map(|share| of_log(record.scores(), share)))
         .collect()
 }
 
@@ -134,14 +155,14 @@ fn of_sites(details: &EvaluationSummary) -> Option<String> {
     (!names.is_empty()).then(|| format!("at {}, the model is no better than a constant of that site; `evaluation.baselines` shows what a site can do alone", listed(&names, 5)))
 }
 
-fn of_noisy_scores(summary: &Summary, details: &EvaluationSummary) -> Option<String> {
+fn of_noisy_scores(record: &RunRecord, details: &EvaluationSummary) -> Option<String> {
     let metric = ["auroc", "r2", "balanced_accuracy", "accuracy"]
         .into_iter()
         .find(|metric| details.trivial.contains_key(*metric))?;
-    let score = summary.metrics.get(metric)?;
+    let score = record.value(metric)?;
     // The trivial accuracy has noise too.
     let deviations = if metric == "accuracy" { 4.0 } else { 2.0 };
-    let least = score - deviations * summary.metrics.get(&format!("{metric}_noise_std"))?;
+    let least = score - deviations * record.value(&format!("{metric}_noise_std"))?;
     let remedy = if metric == "accuracy" {
         format!("{PRIVATE_REMEDY}, and the metric `auroc`")
     } else {
@@ -150,8 +171,8 @@ fn of_noisy_scores(summary: &Summary, details: &EvaluationSummary) -> Option<Str
     (least <= details.trivial[metric]).then(|| {
         format!(
             "the model may be no better than a constant prediction: {metric} {score:.3}{}{}; {remedy}",
-            noise(&summary.metrics, metric),
-            context(summary, metric)
+            noise(record.scores(), metric),
+            context(record, metric)
         )
     })
 }
@@ -176,7 +197,10 @@ fn of_log(scores: &Values, share: f64) -> impl Iterator<Item = String> {
     naive.into_iter().chain(coverage).chain(alarms)
 }
 
-pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
+pub(crate) fn sites(record: &RunRecord) -> Option<Grid> {
+    let (evaluation, mut metrics) = (record.evaluation.as_ref()?, columns(record));
+    // One naive forecast is enough beside each site.
+    metrics.retain(|metric| *metric != "mae_yesterday");
     let row = |site: &SiteSummary| {
         let sizes = [site.train_samples, site.test_samples].map(|count| Some(count.to_string()));
         let share = evaluation.commit_shares.get(&site.node).map(|share| format!("{:.0} %", 100.0 * share));
@@ -184,14 +208,13 @@ pub(crate) fn sites(evaluation: &EvaluationSummary) -> Option<Grid> {
             site.name.clone(),
             sizes
                 .into_iter()
-                .chain(METRICS.map(|metric| cell(&site.metrics, metric)))
-                .chain(OF_LOGS.map(|metric| cell(&site.metrics, metric)))
+                .chain(metrics.iter().map(|metric| cell(&site.metrics, metric)))
                 .chain([share])
                 .collect(),
         )
     };
     let rows: Vec<_> = evaluation.sites.iter().filter(|site| site.test_samples > 0).map(row).collect();
-    let columns = [&["train", "test"][..], &METRICS, &OF_LOGS, &["commits"]].concat();
+    let columns = [&["train", "test"][..], &metrics, &["commits"]].concat();
     let caption = if evaluation.are_own_models {
         "Each peer's own model on its test samples"
     } else {
@@ -209,52 +232,83 @@ pub(crate) fn confusion(caption: &str, classes: &[String], matrix: &[Vec<u64>]) 
     grid(caption, "true \\ predicted", &classes.iter().map(String::as_str).collect::<Vec<_>>(), &rows)
 }
 
-/// By how much the federated model is better at a site, with the ends of an interval (R. Newcombe, 1998). That takes the two
-/// scores for independent, so it errs on the wide side.
-fn gain(site: &SiteSummary, metric: &str) -> Option<[f64; 3]> {
-    let federated = (*site.metrics.get(metric)?, *site.intervals.get(metric)?);
-    let alone = (*site.alone.get(metric)?, *site.alone_intervals.get(metric)?);
+/// By how much the federated model is better at a site, with the ends of an interval.
+fn gain(site: &SiteSummary, metric: &str, better: Better) -> Option<[f64; 3]> {
+    let (federated, alone) = (*site.metrics.get(metric)?, *site.alone.get(metric)?);
+    let gain = better.cost(alone - federated);
+    if let Some(margin) = site.gain_margins.get(metric) {
+        return Some([gain, gain - margin, gain + margin]);
+    }
+    // Unless one process scored both models, the scores count as independent (R. Newcombe, 1998), which errs on the wide side.
+    let (federated, alone) =
+        ((federated, *site.intervals.get(metric)?), (alone, *site.alone_intervals.get(metric)?));
     let ((a, [a_low, a_high]), (b, [b_low, b_high])) =
-        if metric == "mae" { (alone, federated) } else { (federated, alone) };
+        if better == Better::Lower { (alone, federated) } else { (federated, alone) };
     let length = |x: f64, y: f64| (x * x + y * y).sqrt();
-    Some([a - b, a - b - length(a - a_low, b_high - b), a - b + length(a_high - a, b - b_low)])
+    Some([gain, gain - length(a - a_low, b_high - b), gain + length(a_high - a, b - b_low)])
 }
 
-/// One metric of the baselines and the federated model, on each site's own test samples.
-pub(crate) fn baselines_by_site(evaluation: &EvaluationSummary, metric: &str) -> Option<Grid> {
+/// For each metric, beginning with the objective: the baselines and the federated model on each site's own test samples.
+pub(crate) fn baselines_by_site(record: &RunRecord) -> impl Iterator<Item = Grid> {
+    columns(record).into_iter().filter(|metric| !REFERENCES.contains(metric)).filter_map(|metric| {
+        let better =
+            Score::of(metric).better.or(record.objective.as_ref().map(|objective| objective.better))?;
+        verdict(record.evaluation.as_ref()?, metric, better)
+    })
+}
+
+fn verdict(evaluation: &EvaluationSummary, metric: &str, direction: Better) -> Option<Grid> {
+    let is_paired = evaluation.sites.iter().any(|site| site.gain_margins.contains_key(metric));
+    let heading = if is_paired { "gain (95 %)" } else { "gain (95 %, unpaired)" };
     let compared = evaluation
         .sites
         .iter()
         .filter(|site| site.alone.contains_key(metric) && site.metrics.contains_key(metric))
         .count();
-    let gains = || evaluation.sites.iter().filter_map(|site| gain(site, metric));
+    let gains = || evaluation.sites.iter().filter_map(|site| gain(site, metric, direction));
     let better = gains().filter(|[_, low, _]| *low > 0.0).count();
     let worse = gains().filter(|[.., high]| *high < 0.0).count();
     let caption = match gains().next() {
         Some(_) => format!(
             "On each site's own test samples, federating clearly improved {metric} at {better} of {compared} sites and worsened it at {worse}"
         ),
-        None => "Each model on each site's own test samples".to_owned(),
+        None => {
+            let is_ahead = |site: &&SiteSummary| {
+                site.metrics
+                    .get(metric)
+                    .zip(site.alone.get(metric))
+                    .is_some_and(|(own, alone)| direction.cost(own - alone) < 0.0)
+            };
+            let ahead = evaluation.sites.iter().filter(is_ahead).count();
+            format!(
+                "The federated model has the {} {} at {ahead} of {compared} sites; without an interval, that may be chance",
+                direction.word(),
+                hcddl_domain::text::in_line(metric)
+            )
+        }
     };
     let row = |site: &SiteSummary| {
         let scores = [&site.alone, &site.metrics, &site.pooled].map(|values| cell(values, metric));
-        let gain =
-            gain(site, metric).map(|[gain, low, high]| format!("{gain:+.3} ({low:+.3} to {high:+.3})"));
+        let gain = gain(site, metric, direction)
+            .map(|[gain, low, high]| format!("{gain:+.3} ({low:+.3} to {high:+.3})"));
         (site.name.clone(), scores.into_iter().chain([gain]).collect())
     };
     let rows: Vec<_> = evaluation.sites.iter().map(row).collect();
-    grid(&caption, metric, &["alone", "federated", "pooled", "gain (95 %)"], &rows).filter(|_| compared > 0)
+    grid(&caption, metric, &["alone", "federated", "pooled", heading], &rows).filter(|_| compared > 0)
 }
 
 /// Every model on all test samples, which only a simulation can measure.
-pub(crate) fn baselines_overall(evaluation: &EvaluationSummary, federated: &Values) -> Option<Grid> {
+pub(crate) fn baselines_overall(record: &RunRecord) -> Option<Grid> {
+    let (evaluation, federated, mut metrics) =
+        (record.evaluation.as_ref()?, record.scores(), columns(record));
+    metrics.retain(|metric| !REFERENCES.contains(metric));
     let alone = evaluation.sites.iter().map(|site| (format!("{} alone", site.name), &site.alone_overall));
     let models = [("federated".to_owned(), federated), ("pooled".to_owned(), &evaluation.pooled)]
         .into_iter()
         .chain(alone);
     let rows: Vec<_> = models
         .filter(|(_, values)| !values.is_empty())
-        .map(|(name, values)| (name, METRICS.map(|metric| cell(values, metric)).to_vec()))
+        .map(|(name, values)| (name, metrics.iter().map(|metric| cell(values, metric)).collect()))
         .collect();
-    grid("Each model on all test samples", "model", &METRICS, &rows).filter(|_| rows.len() > 1)
+    grid("Each model on all test samples", "model", &metrics, &rows).filter(|_| rows.len() > 1)
 }

@@ -1,10 +1,11 @@
 //! The final table on stdout.
 
-use crate::scores::{self, Grid, METRICS};
+use crate::scores::{self, Grid};
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::text::in_cell;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, WORST_SITE};
-use hcddl_plan::measure::outcome::{Staleness, Summary, TimeSplit};
+use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::outcome::{Staleness, TimeSplit};
 use hcddl_plan::measure::record::{Figure, RunRecord};
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ pub fn counted(count: usize, noun: &str) -> String {
 /// The results of a run as tables for people; ends in a line break.
 #[must_use]
 pub fn table(summary: &Summary) -> String {
-    of_record(&RunRecord::of(summary, false), summary)
+    of_record(&RunRecord::of(summary, false))
 }
 
 const UNKNOWN: &str = "unknown";
@@ -26,20 +27,13 @@ const UNKNOWN: &str = "unknown";
 /// The same with all that the run's record knows.
 #[doc(hidden)]
 #[must_use]
-pub fn of_record(record: &RunRecord, summary: &Summary) -> String {
-    let target = summary.evaluation.as_ref().and_then(|details| details.target.as_ref());
+pub fn of_record(record: &RunRecord) -> String {
     let mut text =
-        format!("{record}\n{}: ended {}\n{}\n", summary.name, record.ended(), results(record, summary));
-    if let Some(target) = target.filter(|target| !summary.metrics.contains_key(&target.metric)) {
-        text += &format!(
-            "note: the last evaluation has no `{}`, which `training.target` names\n",
-            in_cell(&target.metric, 80)
-        );
+        format!("{record}\n{}: ended {}\n{}\n", record.totals.name, record.ended(), results(record));
+    if !record.totals.time_split.is_empty() {
+        text.push_str(&format!("{}\n", split(record, &record.totals.time_split)));
     }
-    if !summary.time_split.is_empty() {
-        text.push_str(&format!("{}\n", split(record, &summary.time_split)));
-    }
-    text.extend(summary.evaluation.iter().map(|details| evaluation(summary, details)));
+    text.extend(record.evaluation.iter().map(|details| evaluation(record, details)));
     text
 }
 
@@ -54,14 +48,15 @@ const OVERHEADS: [(&str, &str); 4] = [
 /// Rows of a table of sites; the report has all.
 const ROWS_SHOWN: usize = 24;
 
-fn evaluation(summary: &Summary, details: &EvaluationSummary) -> String {
+fn evaluation(record: &RunRecord, details: &EvaluationSummary) -> String {
     let grids = [
         scores::confusion("Confusion matrix", &details.classes, &details.confusion_matrix),
-        scores::sites(details),
-        METRICS.into_iter().find_map(|metric| scores::baselines_by_site(details, metric)),
-        scores::baselines_overall(details, &summary.metrics),
+        scores::sites(record),
+        scores::baselines_by_site(record).next(),
+        scores::baselines_overall(record),
     ];
-    let caveats = details.caveats(summary.commits).into_iter().map(|caveat| format!("note: {caveat}\n"));
+    let caveats =
+        details.caveats(record.totals.commits).into_iter().map(|caveat| format!("note: {caveat}\n"));
     grids.iter().flatten().map(grid).chain(caveats).collect()
 }
 
@@ -77,46 +72,32 @@ fn grid(Grid { caption, header, rows }: &Grid) -> String {
     format!("{caption}\n{table}\n")
 }
 
-fn results(record: &RunRecord, summary: &Summary) -> Table {
+fn results(record: &RunRecord) -> Table {
     let mut rows: Vec<(String, String)> = Vec::new();
     let mut row = |name: &str, value: String| rows.push((name.to_owned(), value));
-    if let Some(accuracy) = summary.accuracy {
-        row(
-            "accuracy",
-            format!(
-                "{accuracy:.4}{}{}",
-                scores::noise(&summary.metrics, "accuracy"),
-                scores::context(summary, "accuracy")
-            ),
-        );
-    }
-    if let Some(loss) = summary.loss {
-        row("loss", format!("{loss:.4}{}", scores::noise(&summary.metrics, "loss")));
-    }
-    for (name, value) in &summary.metrics {
+    let (named, order) = (record.objective.as_ref().map(|own| &own.metric), scores::columns(record));
+    let mut values = Vec::from_iter(record.scores().iter().chain(&record.counters));
+    values.sort_by_key(|(name, _)| {
+        (Some(*name) != named, order.iter().position(|own| own == name).unwrap_or(usize::MAX), *name)
+    });
+    for (name, value) in values {
+        let is_named =
+            Some(name) == named || record.target.as_ref().is_some_and(|target| target.metric == *name);
         // Values of single nodes are in metrics.csv: a table of a thousand peers helps nobody.
-        if name != "accuracy"
-            && name != "loss"
-            && !name.ends_with("_noise_std")
-            && !name.contains('[')
-            && (!name.contains(WORST_SITE)
-                || summary
-                    .evaluation
-                    .iter()
-                    .flat_map(|details| &details.target)
-                    .any(|target| target.metric == *name))
-            && OVERHEADS.iter().all(|(metric, _)| metric != name)
-        {
-            row(
-                name,
-                number(*value) + &scores::noise(&summary.metrics, name) + &scores::context(summary, name),
-            );
+        let is_detail = name.ends_with("_noise_std") || name.contains('[') || name.contains(WORST_SITE);
+        if is_named || !is_detail && OVERHEADS.iter().all(|(metric, _)| metric != name) {
+            let text = if is_named || order.contains(&name.as_str()) {
+                hcddl_plan::measure::score::text(*value)
+            } else {
+                number(*value)
+            };
+            row(name, text + &scores::noise(record.scores(), name) + &scores::context(record, name));
         }
-        if let Some(terms) = summary.privacy.get(name) {
+        if let Some(terms) = record.privacy.get(name) {
             terms.phrases().into_iter().for_each(|phrase| row("", phrase));
         }
     }
-    if let Some(best) = summary.best.as_ref().filter(|_| !record.model.is_best) {
+    if let Some(best) = record.best.as_ref().filter(|_| !record.model.is_best) {
         row("best model", format!("version {} of {}", best.version.0, seconds(best.virtual_time_s)));
         let both = |accuracy: f64, loss: f64| match accuracy.is_finite() {
             true => format!("accuracy {accuracy:.4}, loss {loss:.4}"),
@@ -125,7 +106,7 @@ fn results(record: &RunRecord, summary: &Summary) -> Table {
         row("  validation", both(best.val_accuracy, best.val_loss));
         row("  test", both(best.accuracy, best.loss));
     }
-    if let Some(time) = summary.time_to_target_s {
+    if let Some(time) = record.time_to_target_s {
         row("time to target", format!("{}{}", record.bound_of_target(), seconds(time)));
     }
     row(
@@ -133,38 +114,43 @@ fn results(record: &RunRecord, summary: &Summary) -> Table {
         record.time_s.map_or(UNKNOWN.into(), seconds),
     );
     for (metric, label) in OVERHEADS {
-        summary.metrics.get(metric).into_iter().for_each(|time| row(label, seconds(*time)));
+        record.value(metric).into_iter().for_each(|time| row(label, seconds(time)));
     }
-    row("commits", summary.commits.to_string());
-    row("client fits", summary.client_fits.to_string());
+    row("commits", record.totals.commits.to_string());
+    row("client fits", record.totals.client_fits.to_string());
     row(
         "staleness",
-        record.measured(Figure::Staleness, &summary.staleness).map_or(UNKNOWN.into(), staleness),
+        record.measured(Figure::Staleness, &record.totals.staleness).map_or(UNKNOWN.into(), staleness),
     );
-    row("bytes up", bytes(summary.bytes_up));
-    row("bytes down", bytes(summary.bytes_down));
-    for (tier, sent) in &summary.bytes_by_tier {
+    row("bytes up", bytes(record.totals.bytes_up));
+    row("bytes down", bytes(record.totals.bytes_down));
+    for (tier, sent) in &record.totals.bytes_by_tier {
         row(&format!("  {tier}"), bytes(*sent));
     }
-    for (why, dropped) in &summary.dropped_updates {
+    for (why, dropped) in &record.totals.dropped_updates {
         row(&format!("dropped: {why}"), dropped.to_string());
     }
-    if summary.lost_updates > 0 {
-        row("lost updates", summary.lost_updates.to_string());
+    if record.totals.lost_updates > 0 {
+        row("lost updates", record.totals.lost_updates.to_string());
     }
     // Of a deployed run it is told apart, with its source.
-    if !record.is_deployed && (summary.energy_j > 0.0 || !summary.energy_by_host_j.is_empty()) {
+    if !record.is_deployed && (record.totals.energy_j > 0.0 || !record.totals.energy_by_host_j.is_empty()) {
         row(
             "energy",
-            format!("{} ({} above idle)", joules(summary.energy_j), joules(summary.energy_marginal_j)),
+            format!(
+                "{} ({} above idle)",
+                joules(record.totals.energy_j),
+                joules(record.totals.energy_marginal_j)
+            ),
         );
     }
-    row("events", summary.events.to_string());
-    row("trace digest", summary.trace_digest.clone());
-    for (name, text) in [("weight digest", &summary.weight_digest), ("kernels", &summary.kernels)] {
+    row("events", record.totals.events.to_string());
+    row("trace digest", record.totals.trace_digest.clone());
+    for (name, text) in [("weight digest", &record.totals.weight_digest), ("kernels", &record.totals.kernels)]
+    {
         row(name, if text.is_empty() { UNKNOWN.into() } else { text.clone() });
     }
-    row("wall time", record.time_s.map_or(UNKNOWN.into(), |_| seconds(summary.wall_time_s)));
+    row("wall time", record.time_s.map_or(UNKNOWN.into(), |_| seconds(record.totals.wall_time_s)));
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     for (name, value) in rows {

@@ -8,7 +8,7 @@ use hcddl_plan::measure::outcome::{
     CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, TimelineSpan,
 };
 use hcddl_plan::registry::Registry;
-use hcddl_protocol::node::Reason;
+use hcddl_protocol::node::end::End;
 use hcddl_runtime::record::checkpoint;
 use hcddl_sim::sim::RunResult;
 use hcddl_sim::sim::checkpoint::Checkpoint;
@@ -112,7 +112,7 @@ impl Plain {
     fn continued(&self, at: u64, dir: &Path) -> Result<(RunResult, u64), String> {
         let mut before = Log { interrupt_at: Some(at), ..Log::default() };
         let first = run_with(&self.scenario(), 2, RunnerKind::Actors, &mut before, Some(dir), None)?;
-        if first.summary.reason != Reason::Interrupted {
+        if hcddl_plan::measure::record::RunRecord::of(&first.summary, false).end != End::Interrupted {
             // It was in its last commit already.
             return Ok((first, before.commits));
         }

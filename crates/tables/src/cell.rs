@@ -214,3 +214,11 @@ fn trimmed(text: &str) -> Cell<'_> {
         text => Cell::Text(text),
     }
 }
+
+/// Whether a label marks an anomaly.
+pub(crate) fn is_anomalous(label: &str) -> bool {
+    let value = label.parse().ok().or_else(|| boolean(label));
+    value.map_or(!["normal", "ok", "good", "none", "off"].contains(&label.to_lowercase().as_str()), |value| {
+        value != 0.0
+    })
+}

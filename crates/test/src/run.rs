@@ -98,19 +98,20 @@ impl Sim {
         let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
         let mut history = History::default();
         let result = caught(|| {
-            hcddl_sim::sim::run(plan, &self.registry, learner, &options, &mut history, interrupt, None)
+            hcddl_sim::sim::record(plan, &self.registry, learner, &options, &mut history, interrupt, None)
         })
         .map_err(|panic| loaded.failure(vec![format!("panicked: {panic}")], None))?
         .map_err(Error::of_simulator)?;
-        let missed = self.failures(&plan.expect, &result.summary);
+        let summary = result.record.summary();
+        let missed = self.failures(&plan.expect, &summary);
         // An exception is the cause of whatever else went wrong.
         let reasons = self.registry.take_problem().map_or(missed, |problem| vec![problem]);
         if !reasons.is_empty() {
             return Err(loaded.failure(reasons, None).into());
         }
         Ok(Run {
-            warnings: [&loaded.warnings, result.summary.warnings()].concat(),
-            summary: result.summary,
+            warnings: [loaded.warnings.clone(), result.record.warnings].concat(),
+            summary,
             commits: history.commits,
             evaluations: history.evaluations,
             nodes: plan.nodes.iter().map(|node| node.name.to_string()).collect(),

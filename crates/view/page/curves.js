@@ -47,7 +47,7 @@ function notes(runs, axis, charts) {
   const found = runs.filter(lacksAxis).map(lack);
   if (!charts.size && !found.length) found.push("No evaluations to show.");
   const seeds = Math.max(0, ...runs.map((run) => run.seeds?.length ?? 0));
-  if (seeds) found.push(`A line is the median of up to ${seeds + 1} seeds, and its band their range.`);
+  if (seeds) found.push(`A line is the mean of up to ${seeds + 1} seeds, and its band their range.`);
   if (runs.some(({ curves }) => curves.count > curves.rows.length)) found.push("Long curves are thinned evenly.");
   if ([...charts.values()].some((lines) => lines.length > LINES_MAX))
     found.push(`A chart has the first ${LINES_MAX} lines.`);

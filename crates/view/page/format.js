@@ -32,6 +32,7 @@ export const number = orDash((value) => {
 
 /** The key, label and format of the figures that every run has. */
 export const FIGURES = [
+  ["score", "Objective", (score, run) => (score == null ? number(score) : `${run.objective.metric} ${number(score)}`)],
   ["accuracy", "Accuracy", percent],
   ["loss", "Loss", number],
   ["commits", "Commits", count],

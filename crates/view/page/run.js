@@ -28,7 +28,7 @@ function figures(run) {
       h(
         "dd",
         {},
-        format(run[key]),
+        format(run[key], run),
         hasGoal && [
           h("small", {}, ` of ${count(run.rounds)}`),
           h("progress", { value: run.commits, max: run.rounds, "aria-label": "Progress" }),

@@ -19,7 +19,7 @@ const figure = ([key, label, format]) => ({
   label,
   isNumber: true,
   value: (run) => run[key],
-  cell: (run) => format(run[key]),
+  cell: (run) => format(run[key], run),
 });
 const text = (label, value) => ({ label, value, cell: (run) => String(value(run)) });
 

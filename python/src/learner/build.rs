@@ -9,7 +9,7 @@ use hcddl::learn::local::Statistic;
 use hcddl::learn::plan::LearningPlan;
 use hcddl::learn::{Cost, Learner, Operations};
 use pyo3::prelude::*;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 /// Makes a learner of a class that derives from `hcddl.Learner`.
 pub fn build(
@@ -99,7 +99,6 @@ fn read(
         fingerprint: adapter.getattr("fingerprint")?.extract()?,
         frozen_checksum: adapter.getattr("frozen_checksum")?.extract()?,
         reported: adapter.getattr("reported")?.extract()?,
-        metrics: Mutex::default(),
         adapter: adapter.unbind(),
     })
 }

@@ -2,17 +2,15 @@
 
 use super::InPython;
 use crate::cost;
-use hcddl::domain::NodeId;
-use hcddl::domain::digest::of_values;
+use hcddl::domain::{NodeId, Params};
 use hcddl::learn::capability::{PooledTrainer, Scoring};
 use hcddl::learn::privacy::Noise;
-use hcddl::learn::tally::{Statistics, Tally, Task};
+use hcddl::learn::tally::{GROUPS, Statistics, Tally, Task};
 use hcddl::learn::{EvalPart, Operations, Split};
 use hcddl::measure::metrics::Values;
 use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::intern;
 use pyo3::prelude::*;
-use std::sync::PoisonError;
 
 /// A `hcddl._learner.Scored`.
 #[derive(Debug, FromPyObject)]
@@ -36,29 +34,45 @@ impl InPython {
         on_validation: bool,
         wanted: Statistics,
     ) -> Tally {
+        self.evaluated(model, split, (on_validation, None), wanted, |tally, _| tally)
+    }
+
+    /// Evaluates a model, perhaps with a client's state, and hands its tally and its outputs to `read`.
+    pub(super) fn evaluated<T: Default>(
+        &self,
+        model: &[f32],
+        split: Split,
+        (on_validation, state): (bool, Option<&Params>),
+        wanted: Statistics,
+        read: impl FnOnce(Tally, Option<(&[f32], &[f32])>) -> T,
+    ) -> T {
         let shard = match split {
             Split::Shard(node) => self.shard(node),
             Split::Test | Split::Validation => None,
         };
         let doing = || format!("the learner `{}` evaluated a model", self.name);
         let tally = self.failure.call(doing, |py| {
-            let arguments =
-                (PyArray1::from_slice(py, model), shard, on_validation, wanted != Statistics::default());
+            let state = state.and_then(Params::values).map(|values| PyArray1::from_slice(py, values));
+            let arguments = (
+                PyArray1::from_slice(py, model),
+                shard,
+                on_validation,
+                wanted != Statistics::default(),
+                state,
+            );
             let answer = self.adapter.bind(py).call_method1(intern!(py, "evaluate"), arguments)?;
             let (loss, score, count, metrics, outputs): (f64, f64, u64, Values, Outputs<'_>) =
                 answer.extract()?;
-            if split == Split::Test && !metrics.is_empty() {
-                self.metrics
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert(of_values(model).0, metrics);
-            }
+            let outputs = outputs
+                .as_ref()
+                .map(|(outputs, targets)| PyResult::Ok((outputs.as_slice()?, targets.as_slice()?)))
+                .transpose()?;
             let mut tally =
                 Tally::from(EvalPart { loss_sum: loss * count as f64, correct: score * count as f64, count });
             if let Some(((outputs, targets), scored)) = outputs.zip(self.scored.as_ref()) {
-                scored.count(&mut tally, wanted, outputs.as_slice()?, targets.as_slice()?);
+                scored.count(&mut tally, wanted, outputs, targets);
             }
-            Ok(tally)
+            Ok(read(tally.with_own_metrics(metrics), outputs))
         });
         tally.unwrap_or_default()
     }
@@ -78,7 +92,25 @@ impl Scored {
         }
     }
 
-    fn count(&self, tally: &mut Tally, wanted: Statistics, outputs: &[f32], targets: &[f32]) {
+    /// The user's loss is known only as a whole, so the groups have none.
+    fn grouped(&self, wanted: Statistics, outputs: &[f32], targets: &[f32]) -> Vec<Tally> {
+        let rows = outputs.len() / self.width;
+        let each = self.predictions_per_sample.max(1);
+        let samples = outputs
+            .chunks(each * self.width)
+            .zip(targets.chunks((each * targets.len() / rows.max(1)).max(1)));
+        let mut groups = vec![Tally::default(); GROUPS.min(samples.len())];
+        for (at, (outputs, targets)) in samples.enumerate() {
+            let (group, count) = (&mut groups[at % GROUPS], (outputs.len() / self.width) as u64);
+            let correct = count as f64 - self.count(group, wanted, outputs, targets);
+            group.merge(&EvalPart { loss_sum: 0.0, correct, count }.into());
+        }
+        groups
+    }
+
+    /// Returns the sum of the errors.
+    fn count(&self, tally: &mut Tally, wanted: Statistics, outputs: &[f32], targets: &[f32]) -> f64 {
+        let mut errors = 0.0;
         let is_regression = matches!(self.task(), Task::Regression(_));
         let targets = targets.chunks_exact(if is_regression { self.width } else { 1 });
         for (row, truth) in outputs.chunks_exact(self.width).zip(targets) {
@@ -94,7 +126,9 @@ impl Scored {
             if self.predictions_per_sample == 1 {
                 tally.add_error(error, None);
             }
+            errors += error;
         }
+        errors
     }
 }
 
@@ -105,6 +139,15 @@ impl Scoring for InPython {
 
     fn tally(&self, model: &[f32], split: Split, _: usize, wanted: Statistics) -> Tally {
         self.tally_of(model, split, split == Split::Validation, wanted)
+    }
+
+    fn grouped(&self, model: &[f32], node: NodeId, wanted: Statistics) -> Vec<Tally> {
+        // Any statistic makes Python return its outputs.
+        self.evaluated(model, Split::Shard(node), (false, None), wanted.with("mae"), |_, outputs| {
+            let both = outputs.zip(self.scored.as_ref());
+            both.map(|((outputs, targets), scored)| scored.grouped(wanted, outputs, targets))
+                .unwrap_or_default()
+        })
     }
 
     fn test_len(&self, node: NodeId) -> usize {

@@ -5,11 +5,9 @@ use crate::state;
 use hcddl::domain::behaviour::{Behaviour, Legacy};
 use hcddl::domain::{NodeId, Params};
 use hcddl::learn::capability::UserCode;
-use hcddl::learn::tally::Tally;
-use hcddl::learn::{EvalPart, Learner, Trained};
+use hcddl::learn::tally::{Statistics, Tally};
+use hcddl::learn::{Learner, Split, Trained};
 use hcddl::measure::metrics::Values;
-use numpy::PyArray1;
-use pyo3::prelude::*;
 
 impl UserCode for InPython {
     fn follow(&self, behaviour: Behaviour) {
@@ -23,16 +21,12 @@ impl UserCode for InPython {
         state::detach(&mut trained.opt.clone())
     }
 
-    fn tally_with_state(&self, model: &[f32], node: NodeId, state: &Params) -> Tally {
-        let doing = || format!("the learner `{}` evaluated a client's model", self.name);
-        let tally = self.failure.call(doing, |py| {
-            let state = state.values().map(|values| PyArray1::from_slice(py, values));
-            let arguments = (PyArray1::from_slice(py, model), self.shard(node), state);
-            let (loss, score, count): (f64, f64, u64) =
-                self.adapter.bind(py).call_method1("evaluate_client", arguments)?.extract()?;
-            Ok(EvalPart { loss_sum: loss * count as f64, correct: score * count as f64, count }.into())
-        });
-        tally.unwrap_or_default()
+    fn tally_with_state(&self, model: &[f32], node: NodeId, state: &Params, wanted: Statistics) -> Tally {
+        self.evaluated(model, Split::Shard(node), (false, Some(state)), wanted, |tally, _| tally)
+    }
+
+    fn measure(&self, model: &[f32], split: Split, wanted: Statistics) -> Tally {
+        self.tally_of(model, split, split == Split::Validation, wanted)
     }
 
     fn reported(&self, values: &[f32]) -> Values {

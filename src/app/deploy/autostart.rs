@@ -78,7 +78,8 @@ pub fn serve(
     }
     .map_err(|error| error.0)?;
     let can_go_on = deployed.results.as_ref().is_none_or(|own| {
-        own.summary.end().is_resumable() || own.nodes[0].is_none() && !own.summary.reason.is_complete()
+        let end = hcddl_plan::measure::record::RunRecord::of(&own.summary, true).end;
+        end.is_resumable() || own.nodes[0].is_none() && !end.is_complete()
     });
     if deployed.ending == Ending::Interrupted || can_go_on {
         return Ok(deployed);

@@ -6,7 +6,7 @@ use hcddl_deploy::deploy::controller::{Fleet, Record};
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_deploy::deploy::survey::SitesRecord;
 use hcddl_learn::safetensors::{SITE, with_metadata};
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_runtime::record::rundir::file;
 use serde_json::json;
 use std::path::Path;
@@ -31,9 +31,9 @@ pub(super) async fn to_sites(
     fleet: &Fleet,
     record: &Record,
     dir: &Path,
-    summary: &Summary,
+    result: &RunRecord,
 ) {
-    if !summary.reason.is_complete() || !dir.join(SitesRecord::FILE).exists() {
+    if !result.end.is_complete() || !dir.join(SitesRecord::FILE).exists() {
         return;
     }
     let Ok(model) = std::fs::read(dir.join(file::MODEL)).map(Arc::new) else { return };
@@ -42,7 +42,7 @@ pub(super) async fn to_sites(
     let log = description.as_ref().and_then(|it| it.signature.log()).map(|(_, how)| how);
     let delivered = fleet.each(|index, remote| {
         let (host, run, model) = (record.hosts[index].clone(), record.run.clone(), Arc::clone(&model));
-        let details = summary.evaluation.as_ref();
+        let details = result.evaluation.as_ref();
         let own: Vec<_> = details
             .iter()
             .flat_map(|all| &all.sites)

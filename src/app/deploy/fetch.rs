@@ -37,14 +37,14 @@ pub async fn fetch(options: &RunOptions, cx: &Context<'_>) -> anyhow::Result<Dep
     }
     let results = results::gather_so_far(&dir, status.is_some(), cx)?;
     if let Some((fleet, _reach)) = connected {
-        super::delivery::to_sites(cx, &fleet, &record, &dir, &results.summary).await;
+        super::delivery::to_sites(cx, &fleet, &record, &dir, &results.record).await;
         fleet.close().await;
     }
     // It may have finished meanwhile.
-    let status = status.filter(|_| !results.summary.reason.is_complete());
-    hcddl_deploy::deploy::live::settle(&dir, Some(&results.summary), status.is_some());
+    let status = status.filter(|_| !results.record.end.is_complete());
+    hcddl_deploy::deploy::live::settle(&dir, Some(&results.record), status.is_some());
     let _tensorboard = crate::app::tensorboard::follow(cx, &dir, options.tensorboard);
-    Ok(Deployed { run: record.run, dir, ending, status, results: Some(results) })
+    Ok(Deployed { run: record.run, dir, ending, status, results: Some(results.into()) })
 }
 
 /// The run directory, or a run directory of its own below it if a controller holds it.

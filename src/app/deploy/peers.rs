@@ -2,7 +2,7 @@
 
 use crate::app::session::Session;
 use anyhow::Context as _;
-use hcddl_deploy::deploy::gather::Gathered;
+use hcddl_deploy::deploy::gather::Results;
 use hcddl_domain::{NodeId, Params, Version};
 use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::evaluation::{OWN, is_score};
@@ -27,9 +27,9 @@ pub(super) fn settle(
     dir: &Path,
     session: &Session<'_>,
     learner: Option<&Arc<dyn Learner>>,
-    gathered: &mut Gathered,
+    gathered: &mut Results,
 ) -> anyhow::Result<()> {
-    let (plan, summary, mut models) = (&session.plan, &mut gathered.summary, BTreeMap::new());
+    let (plan, record, mut models) = (&session.plan, &mut gathered.record, BTreeMap::new());
     for ((node, result), id) in plan.nodes.iter().zip(&gathered.nodes).zip(0..) {
         let Some(result) = result else { continue };
         let path = dir.join("nodes").join(&node.name).join(format!("life{}", result.life)).join(file::MODEL);
@@ -39,7 +39,7 @@ pub(super) fn settle(
             && let Ok(bytes) = std::fs::read(&path)
         {
             let name = format!("{}/{}.safetensors", file::OWN_MODELS, file_name(&node.name));
-            write(&dir.join(&name), &summary.label_model(&name, &bytes).unwrap_or(bytes))?;
+            write(&dir.join(&name), &record.label_model(&name, &bytes).unwrap_or(bytes))?;
         }
     }
     let saved = learner.zip(mean(&models));
@@ -50,14 +50,14 @@ pub(super) fn settle(
                 .map_err(anyhow::Error::msg)?,
         )?;
     }
-    if summary.loss.is_none() {
+    if record.value("loss").is_none() {
         return Ok(());
     }
     let is_headline = |name: &str| is_score(name) && (!name.contains('[') || name.starts_with("site_"));
     let rename = |(name, value): (String, f64)| {
         (if is_headline(&name) { format!("{OWN}{name}") } else { name }, value)
     };
-    summary.metrics = std::mem::take(&mut summary.metrics).into_iter().map(rename).collect();
+    record.model.scores = std::mem::take(&mut record.model.scores).into_iter().map(rename).collect();
     let scored = match saved {
         // The saved model is then the first peer's, and every peer has the whole test set.
         None if plan.learning.sites.is_none() => gathered
@@ -70,21 +70,20 @@ pub(super) fn settle(
         Some((learner, model)) if plan.privacy().site_scores.multiplier().is_none() => {
             let with_samples =
                 if plan.reads_local_data() { session.learner().ok() } else { Some(Arc::clone(learner)) };
-            with_samples
-                .map(|learner| Evaluator::new(plan, &learner).score(plan, Version(summary.commits), &model))
+            with_samples.map(|learner| {
+                Evaluator::new(plan, &learner).score(plan, Version(record.totals.commits), &model)
+            })
         }
         _ => None,
     };
     if let Some((scores, mut details)) = scored {
-        summary.metrics.extend(scores.into_iter().filter(|(name, _)| !is_counter(name)));
-        if let Some(own) = summary.evaluation.take() {
+        record.model.scores.extend(scores.into_iter().filter(|(name, _)| !is_counter(name)));
+        if let Some(own) = record.evaluation.take() {
             details.get_or_insert_default().keep_from(own);
         }
-        summary.evaluation = details;
+        record.evaluation = details;
     } else {
-        summary.evaluation.get_or_insert_default().are_own_models = true;
+        record.evaluation.get_or_insert_default().are_own_models = true;
     }
-    (summary.accuracy, summary.loss) =
-        (summary.metrics.get("accuracy").copied(), summary.metrics.get("loss").copied());
     Ok(())
 }

@@ -2,21 +2,20 @@
 
 use crate::app::{Context, Overrides, collapse, session};
 use anyhow::Context as _;
-use hcddl_deploy::deploy::gather::{self, Gathered};
+use hcddl_deploy::deploy::gather::{self, Results};
 use hcddl_deploy::deploy::result::NodeResult;
 use hcddl_deploy::deploy::{block, interim, node_file};
-use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::measure::record::RunRecord;
 use hcddl_runtime::record::rundir::file;
 use std::path::Path;
 
 /// Writes metrics.csv, commits.csv, summary.json, results.txt and the model of a fetched run.
-pub fn gather(dir: &Path, cx: &Context<'_>) -> anyhow::Result<Gathered> {
+pub fn gather(dir: &Path, cx: &Context<'_>) -> anyhow::Result<Results> {
     gather_so_far(dir, false, cx)
 }
 
 /// As [`gather()`], for a run that may still be running.
-pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::Result<Gathered> {
+pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::Result<Results> {
     let session = session::of_run(dir, &Overrides::default(), cx)?;
     // The digest of several peers' models needs to know their tensors, and what a process that was killed has spent of its samples'
     // privacy how many it has.
@@ -27,7 +26,7 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
         None if needs_model => Some(session.learner()?),
         learner => learner,
     };
-    let mut gathered = gather::gather(dir, &session.plan, learner.as_deref())?;
+    let mut gathered = gather::collect(dir, &session.plan, learner.as_deref(), is_running)?;
     interim::complete(dir, plan, &mut gathered, is_running, || {
         learner.clone().or_else(|| session.learner().ok())
     })?;
@@ -37,19 +36,21 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     if let Some(learner) = learner.as_deref().filter(|_| plan.extension().has_late_sites) {
         describe_models(dir, learner)?;
     }
-    label_models(dir, &gathered.summary)?;
+    label_models(dir, &gathered.record)?;
     if !is_running {
-        write_series(dir, &session, &gathered.summary)?;
+        write_series(dir, &session, &gathered.record)?;
     }
     note_generators(&gathered, cx);
     crate::app::diagnosis::of_deployment(cx, dir);
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
-    gathered.warnings.extend(collapse::of_run(dir, &gathered.summary, classes));
+    gathered.record.conclude(plan, false);
+    collapse::review(dir, plan, &mut gathered.record, classes);
     crate::app::model::write_names(dir).context("cannot write names.json")?;
-    let record = RunRecord::new(plan, &gathered.summary, true, gathered.warnings.clone());
-    let summary = hcddl_files::json(&record.beside(&gathered.summary));
-    for (name, text) in [(file::SUMMARY, summary), ("results.txt", block::results_text(&gathered))] {
+    let summary = hcddl_files::json(&gathered.record.stored());
+    for (name, text) in
+        [(file::SUMMARY, summary), ("results.txt", block::results_text(&gathered.clone().into()))]
+    {
         let path = dir.join(name);
         hcddl_files::atomic::replace(&path, text.as_bytes())
             .with_context(|| format!("cannot write `{}`", path.display()))?;
@@ -71,9 +72,9 @@ fn describe_models(dir: &Path, learner: &dyn hcddl_learn::Learner) -> anyhow::Re
 }
 
 /// No node knows the epsilon of the whole run.
-fn label_models(dir: &Path, summary: &Summary) -> anyhow::Result<()> {
+fn label_models(dir: &Path, record: &RunRecord) -> anyhow::Result<()> {
     for (name, path) in [file::MODEL, file::BEST].map(|name| (name, dir.join(name))) {
-        if let Some(bytes) = std::fs::read(&path).ok().and_then(|bytes| summary.label_model(name, &bytes)) {
+        if let Some(bytes) = std::fs::read(&path).ok().and_then(|bytes| record.label_model(name, &bytes)) {
             hcddl_files::atomic::replace(&path, &bytes)
                 .with_context(|| format!("cannot write `{}`", path.display()))?;
         }
@@ -81,7 +82,7 @@ fn label_models(dir: &Path, summary: &Summary) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn note_generators(gathered: &Gathered, cx: &Context<'_>) {
+fn note_generators(gathered: &Results, cx: &Context<'_>) {
     let secret =
         gathered.nodes.iter().flatten().filter_map(|node| node.metrics.get(NodeResult::SECRET_GENERATORS));
     let text = match secret.copied().reduce(f64::min) {
@@ -110,18 +111,14 @@ pub fn clear_unless_begun(dir: &Path) -> std::io::Result<()> {
 }
 
 /// The figure of a log needs its rows, so there is none if these stay on the hosts.
-fn write_series(dir: &Path, session: &session::Session<'_>, summary: &Summary) -> anyhow::Result<()> {
+fn write_series(dir: &Path, session: &session::Session<'_>, record: &RunRecord) -> anyhow::Result<()> {
     let text = || {
-        summary
-            .evaluation
-            .as_ref()?
-            .quantile
-            .filter(|_| !session.plan.deploy.settings.has_data_on_hosts())?;
+        record.evaluation.as_ref()?.quantile.filter(|_| !session.plan.deploy.settings.has_data_on_hosts())?;
         let learner =
             session.learner().ok().filter(|learner| session.check_inputs(Some(learner.as_ref())).is_ok())?;
         let model =
             hcddl_learn::safetensors::load_trainable(&dir.join(file::MODEL), learner.as_ref()).ok()?;
-        hcddl_report::run::series::csv(learner.as_ref(), &model, summary)
+        hcddl_report::run::series::csv(learner.as_ref(), &model, record)
     };
     text()
         .map_or(Ok(()), |text| hcddl_files::atomic::replace(&dir.join(file::SERIES), text.as_bytes()))

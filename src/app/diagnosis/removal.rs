@@ -5,8 +5,9 @@ use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{NodeId, Span, Time};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{
-    CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, Summary, TimelineSpan,
+    CommitRow, EvaluationRow, Observer, Progress, RunnerKind, SimOptions, TimelineSpan,
 };
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::{Changing, Plan, StopPlan, hop};
 use hcddl_plan::registry::Registry;
 use hcddl_protocol::node::Event;
@@ -41,24 +42,28 @@ impl<'a> Baseline<'a> {
         registry: &'a Registry,
         plan: &Plan,
         learner: &'a Arc<dyn Learner>,
-        summary: &Summary,
+        record: &RunRecord,
         real: &[f64],
     ) -> Option<Self> {
-        let per_commit =
-            summary.events.checked_div(summary.commits).filter(|events| *events <= EVENTS_MAX)?.max(1);
+        let per_commit = record
+            .totals
+            .events
+            .checked_div(record.totals.commits)
+            .filter(|events| *events <= EVENTS_MAX)?
+            .max(1);
         let least = EVENTS_MIN.max(EVENTS_PER_NODE_MIN * plan.nodes.len() as u64).max(4 * per_commit);
-        let rounds = |events: u64| (events / per_commit).min(summary.commits);
+        let rounds = |events: u64| (events / per_commit).min(record.totals.commits);
         let end = *real.last()?;
         // A policy may change its ways, and a device may get hot.
         let is_typical = |events: &u64| {
-            let count = (real.len() as u64 * rounds(*events) / summary.commits).max(1) as usize;
+            let count = (real.len() as u64 * rounds(*events) / record.totals.commits).max(1) as usize;
             is_close(real[count - 1] / count as f64, end / real.len() as f64)
         };
-        let few = is_steady(plan).then(|| least.max(summary.events / PART).min(EVENTS_MAX));
+        let few = is_steady(plan).then(|| least.max(record.totals.events / PART).min(EVENTS_MAX));
         let events = few.into_iter().chain([EVENTS_MAX]).find(is_typical)?;
         let stop = StopPlan {
             rounds: Some(rounds(events)),
-            time: Some(Span::from_seconds(2.0 * summary.virtual_time_s)),
+            time: Some(Span::from_seconds(2.0 * record.time_s.unwrap_or(0.0))),
             target_accuracy: None,
         };
         let mut plan = Plan { timing_only: true, stop, ..plan.clone() };
@@ -72,7 +77,7 @@ impl<'a> Baseline<'a> {
             privacy.epsilon = None;
             privacy.accountant = Default::default();
         }
-        let events_max = 4 * events.min(summary.events).max(EVENTS_MIN);
+        let events_max = 4 * events.min(record.totals.events).max(EVENTS_MIN);
         let mut baseline = Self { registry, learner, plan, events_max, times: Vec::new() };
         baseline.times = baseline.commit_times(&baseline.plan)?;
         // Without training, a policy that reads losses decides otherwise.
@@ -148,7 +153,7 @@ impl<'a> Baseline<'a> {
         let stop = Arc::new(AtomicBool::new(false));
         let mut commits = Commits { plan, stop: &stop, events_left: self.events_max, times: Vec::new() };
         let run = || {
-            hcddl_sim::sim::run(
+            hcddl_sim::sim::record(
                 plan,
                 self.registry,
                 Arc::clone(self.learner),

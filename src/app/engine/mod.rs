@@ -15,7 +15,7 @@ pub use ray::RayOptions;
 pub use slurm::SlurmOptions;
 
 use crate::app::{Context, Error, Usage};
-use hcddl_sim::study::outcome::Finished;
+use hcddl_sim::study::entry::Entry;
 use hcddl_sim::study::{Study, queue};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -98,7 +98,7 @@ pub(super) struct Work<'a> {
 }
 
 /// Receives each run as it ends.
-type Sink<'a> = dyn FnMut(Finished) -> anyhow::Result<()> + 'a;
+type Sink<'a> = dyn FnMut(Entry) -> anyhow::Result<()> + 'a;
 
 impl Engine {
     /// Reads the `on` argument of the Python package.
@@ -132,7 +132,7 @@ impl Engine {
         // A worker keeps its last learner, so runs that share one should follow each other.
         work.runs.sort_by_cached_key(|run| (work.study.learner_key(&work.study.cell(*run)), *run));
         match self {
-            Self::Local => queue::run(work.study, work.runs, work.parallel, &cx.token.0, sink),
+            Self::Local => queue::entries(work.study, work.runs, work.parallel, &cx.token.0, sink),
             Self::Devices(options) => devices::run(cx, options, work, sink),
             Self::Ray(options) => ray::run(cx, options, &work, sink),
             Self::Slurm(options) => slurm::run(cx, options, &work, sink),

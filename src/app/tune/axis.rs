@@ -4,7 +4,7 @@ use super::ranking::{Score, sorted};
 use super::state::Run;
 use hcddl_domain::math;
 use hcddl_report::read::Study;
-use hcddl_report::study::Versus;
+use hcddl_report::study::Criterion;
 use hcddl_sim::study::axis::Axis;
 use hcddl_sim::study::design::stage::candidate;
 use hcddl_sim::study::trial::BEST_SCORE;
@@ -13,22 +13,21 @@ const NAMED_MAX: usize = 3;
 
 /// The number of the best candidate for each setting. `is_minimised` says that the target is an upper bound.
 pub fn choose(trials: &Study, tuned: &[Axis], is_minimised: bool) -> Vec<usize> {
-    let versus = Versus::of(trials, trials);
+    let criterion = Criterion::of(trials, trials);
     let score = |setting: usize| {
         let mut log_costs = Vec::new();
         let mut scores = Vec::new();
         for run in trials.of_setting(setting).into_iter().map(|run| &trials.runs[run]) {
-            let last = run.value(versus.column().0);
-            let (time, score) = match versus {
-                Versus::Target if is_minimised => (run.value("time_to_target_s"), -run.value(BEST_SCORE)),
-                Versus::Target if trials.head.target_accuracy.is_some() => {
+            let last = run.value(criterion.column());
+            let (time, score) = match &criterion {
+                Criterion::Target if is_minimised => (run.value("time_to_target_s"), -run.value(BEST_SCORE)),
+                Criterion::Target if trials.head.target_accuracy.is_some() => {
                     (run.value("time_to_target_s"), run.value("best_accuracy"))
                 }
-                Versus::Target => (run.value("time_to_target_s"), run.value(BEST_SCORE)),
+                Criterion::Target => (run.value("time_to_target_s"), run.value(BEST_SCORE)),
                 _ if run.status != "finished" => (f64::NAN, f64::NAN),
-                Versus::Time => (last, 0.0),
-                Versus::Accuracy | Versus::Reward => (f64::NAN, last),
-                Versus::Loss => (f64::NAN, -last),
+                Criterion::Time => (last, 0.0),
+                Criterion::Score(by) => (f64::NAN, -by.better.cost(last)),
             };
             log_costs.extend(time.is_finite().then(|| math::ln(time.max(1e-9))));
             scores.push(if score.is_finite() { score } else { Run::NO_SCORE });

@@ -10,6 +10,7 @@ use hcddl_domain::error::UserError;
 use hcddl_runtime::record::provenance::{Provenance, code_fingerprint};
 use hcddl_runtime::run::probe::FINAL_EVALUATION;
 use hcddl_sim::study::dir::{StudyDir, read_json};
+use hcddl_sim::study::entry::Entry;
 use hcddl_sim::study::outcome::Finished;
 use hcddl_sim::study::trial::{ALL_SITES_USED, BEST_SCORE, EPSILONS};
 use serde_json::{Value, json};
@@ -184,7 +185,7 @@ fn epsilon_limits(task: &Task<'_>, state: &State) -> [f64; 2] {
 fn read_runs(task: &Task<'_>, state: &State, stage: &Stage, dir: &Path) -> anyhow::Result<Vec<Run>> {
     let Some(json) = read_json(dir)? else { return Ok(Vec::new()) };
     let (mut runs, limits) = (Vec::new(), epsilon_limits(task, state));
-    StudyDir::open(dir, json, &[])?.each(|finished| {
+    StudyDir::open(dir, json, &[])?.entries(|finished| {
         let mut run = condense(&finished, stage, task);
         if run.candidate != BASELINE && stage.phase != Phase::Test {
             run.reached &= run.epsilons.iter().zip(limits).all(|(epsilon, limit)| *epsilon <= limit);
@@ -195,7 +196,7 @@ fn read_runs(task: &Task<'_>, state: &State, stage: &Stage, dir: &Path) -> anyho
     Ok(runs)
 }
 
-fn condense(finished: &Finished, stage: &Stage, task: &Task<'_>) -> Run {
+fn condense(Entry { finished, record, .. }: &Entry, stage: &Stage, task: &Task<'_>) -> Run {
     let (target, measured) = (&task.target, |name: &str| finished.measured.get(name).copied());
     // A run that records no target has the scenario's `target_accuracy`.
     let accuracy = task.plan.stop.target_accuracy.filter(|_| finished.target().is_none());
@@ -223,7 +224,9 @@ fn condense(finished: &Finished, stage: &Stage, task: &Task<'_>) -> Run {
     let at_target = reached.map(|point| {
         [point.at.seconds() + if is_judged { lag_s } else { 0.0 }, point.energy_j, point.bytes as f64]
     });
-    let at_end = summary.map(|it| [it.virtual_time_s, it.energy_j, (it.bytes_up + it.bytes_down) as f64]);
+    let at_end = summary
+        .zip(record.as_ref().and_then(|record| record.time_s))
+        .map(|(it, time)| [time, it.energy_j, (it.bytes_up + it.bytes_down) as f64]);
     Run {
         candidate,
         seed: stage.seeds[number % stage.seeds.len()],

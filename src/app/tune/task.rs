@@ -171,8 +171,11 @@ impl<'a> Task<'a> {
         let updates =
             policy.map_or(children, |it| if it.commits_several() { it.policy.updates(children) } else { 1 });
         let epochs = self.local_steps(plan) as f64 / self.epoch as f64 * updates as f64 / children as f64;
-        let own = Some(self.plan.evaluation.every)
-            .filter(|every| *every > 0 && self.plan.extension().evaluation_interval.is_none());
+        let own = match self.scenario["evaluation"].get("every") {
+            Some(_) => Some(self.plan.evaluation.every)
+                .filter(|every| *every > 0 && self.plan.extension().evaluation_interval.is_none()),
+            None => Some(hcddl_plan::scenario::file::EvaluationFile::default().every),
+        };
         // Sites that are not given a version to train on must be sent it, so they are asked about once for each of their jobs.
         let least = if plan.extension().asks_sites && !self.rules.behaviour.has(Legacy::FreeSiteEvaluation) {
             children / updates.max(1)
@@ -218,6 +221,17 @@ fn obstacle(plan: &Plan) -> Option<(&'static str, &'static str, &'static str)> {
         ("environment", "tuning selects on validation data, and an environment has none", "use `hcddl study`")
     } else if plan.schedule.is_some() {
         ("schedule", "a schedule fits only the settings that it was recorded with", "remove it")
+    } else if plan
+        .extension()
+        .objective
+        .as_ref()
+        .is_some_and(|own| plan.target().is_none_or(|target| target.base() != own.score().name))
+    {
+        (
+            "evaluation.objective",
+            "tuning needs a target on the objective",
+            "name the same metric in `training.target`",
+        )
     } else if plan.target().is_none() {
         (
             "training.target_accuracy",

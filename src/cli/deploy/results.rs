@@ -9,7 +9,7 @@ use std::path::Path;
 
 /// Says what came out; results of a run that ended early are what there is.
 pub fn show(dir: &Path, gathered: &Gathered) -> anyhow::Result<()> {
-    output::result(&hcddl_report::terminal::of_record(&record(dir)?, &gathered.summary))?;
+    output::result(&hcddl_report::terminal::of_record(&record(dir)?))?;
     for warning in &gathered.warnings {
         output::note("warning", warning);
     }

@@ -135,7 +135,7 @@ fn show(args: &RunArgs, deployed: &deploy::Deployed) -> anyhow::Result<()> {
     }
     if let Some(status) = deployed.status.as_ref().filter(|_| args.target.json) {
         let summary = match &deployed.results {
-            Some(results) => Some(hcddl_report::read::run::record(&deployed.dir)?.beside(&results.summary)),
+            Some(_) => Some(hcddl_report::read::run::record(&deployed.dir)?.stored()),
             None => None,
         };
         let all = serde_json::json!({

@@ -108,6 +108,7 @@ features:
   - chance: 0.4
     of:
       baselines: {sets: [evaluation.baselines=true]}
+      objective: {sets: ['evaluation.objective=<loss|{minimize: loss}>']}
       target: {weight: 2, excludes: [regression, held-out rows], sets: ['training.target_accuracy=<0.4|0.99>']}
       time limit: {sets: [*paced, 'training.max_time=<40ms|70ms>']}
       target on the loss: {sets: ['training.target={metric: loss, at_most: <0.9|1.1>, hold: <1|2>, stop: <true|false>}']}

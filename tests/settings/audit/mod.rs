@@ -11,6 +11,7 @@ mod draw;
 mod ends;
 mod federation;
 mod logs;
+mod objective;
 mod outputs;
 mod planted;
 mod predictions;
@@ -50,6 +51,7 @@ const INVARIANTS: Invariants = &[
     ("a continued run starts as the old model", predictions::continued),
     ("a resumed run is the same run", resume::check),
     ("a study has the results of its present scenario", study::check),
+    ("every reader has one objective with one value", objective::check),
     ("a deployment ends as its simulation and is read back", deployed::check),
     ("predictions give every score of a deployment", scores::deployed),
     ("a deployed tree has the weights of its replay", deployed::tree_replays),

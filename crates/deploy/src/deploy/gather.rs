@@ -2,6 +2,7 @@
 //! measured instead of modelled times. Times are of one clock, the root's, which starts with its process; evaluations
 //! of peers are each by its own.
 
+mod lost;
 pub(super) mod peers;
 mod privacy;
 mod sites;
@@ -19,6 +20,7 @@ use hcddl_domain::{NodeId, Strange, digest};
 use hcddl_learn::Learner;
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::{Summary, TimeSplit};
+use hcddl_plan::measure::record::{RunRecord, Totals, decode_end};
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
 use hcddl_protocol::node::kinds::ACK;
@@ -46,12 +48,51 @@ pub struct Gathered {
     pub energy: String,
 }
 
+/// What a deployment produces, and [`Gathered`] is derived from.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Results {
+    pub record: RunRecord,
+    pub nodes: Vec<Option<NodeResult>>,
+    best_accuracy: Option<f64>,
+    configuring_s: Option<f64>,
+    energy: String,
+}
+
+impl From<Results> for Gathered {
+    fn from(Results { record, nodes, best_accuracy, configuring_s, energy }: Results) -> Self {
+        Self {
+            summary: record.summary(),
+            nodes,
+            best_accuracy,
+            warnings: record.warnings,
+            configuring_s,
+            energy,
+        }
+    }
+}
+
 /// Writes metrics.csv, commits.csv, timeline.json, clocks.csv, links.csv, model.safetensors and summary.json of the run
 /// whose nodes' files lie in `run/nodes/`. The digest of several peers' models needs the `learner`; without it there is none.
 ///
 /// # Errors
 /// Files that cannot be read or written. Nodes without a report are warned about.
 pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow::Result<Gathered> {
+    let gathered = Gathered::from(collect(run, plan, learner, false)?);
+    let path = run.join(file::SUMMARY);
+    hcddl_files::atomic::replace(&path, hcddl_files::json(&gathered.summary).as_bytes())
+        .with_context(|| format!("cannot write `{}`", path.display()))?;
+    Ok(gathered)
+}
+
+/// As [`gather`], but leaves it to the caller to conclude the record and to write summary.json.
+#[doc(hidden)]
+pub fn collect(
+    run: &Path,
+    plan: &Plan,
+    learner: Option<&dyn Learner>,
+    is_running: bool,
+) -> anyhow::Result<Results> {
     let mut warnings = Vec::new();
     let lives: Vec<Vec<PathBuf>> = plan.nodes.iter().map(|node| lives(run, &node.name)).collect();
     let mut nodes = Vec::new();
@@ -62,11 +103,6 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
             warnings.push(format!("{}: {error:#}", node.name));
             None
         });
-        if result.is_none() {
-            let log = format!("nodes/{}/{}", node.name, node_file::LOG);
-            let cause = last_error(&run.join(&log)).map_or_else(String::new, |cause| format!("{cause}; "));
-            warnings.push(format!("{} left no result: {cause}see {log}", node.name));
-        }
         nodes.push(result);
     }
     let tops: Vec<usize> =
@@ -75,6 +111,10 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
     warnings.extend(traces::write(run, plan, &observed)?);
     let at_peers = sites::PeerEvaluations::read(plan, learner, &lives, &mut warnings);
     tables::write(run, plan, &lives, &tops, &observed, &at_peers.rounds, &mut warnings)?;
+    let committed = sites::committed_updates(run, plan);
+    if !is_running || nodes[0].is_some() {
+        warnings.splice(..0, lost::warnings(run, plan, &nodes, &committed));
+    }
     let last: Vec<&PathBuf> = tops.iter().filter_map(|top| lives[*top].last()).collect();
     copy_models(run, speaker(&tops, &nodes).and_then(|top| lives[*top].last()))?;
     let weight_digest = match (&tops[..], learner) {
@@ -104,28 +144,20 @@ pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow:
             .entry((ack.from, ack.to))
             .and_modify(|link| link.bytes = link.bytes.saturating_sub(ack.bytes));
     }
-    let bytes_by_tier = traces::bytes_by_tier(plan, &counted);
-    let mut told = summary(run, plan, &nodes, &tops, &observed, weight_digest)?;
+    let mut told = record(run, plan, &nodes, &tops, &observed, weight_digest)?;
     at_peers.complete(&mut told);
     sites::add_late_sizes(plan, &mut told);
-    told.evaluation
-        .iter_mut()
-        .for_each(|details| details.count_commits(plan, &sites::committed_updates(run, plan)));
-    add_former_lives(&mut told, &observed, &bytes_by_tier);
+    let committed = Vec::from_iter(committed.into_iter().map(|(count, _)| count));
+    told.evaluation.iter_mut().for_each(|details| details.count_commits(plan, &committed));
+    warnings.extend(lost::add_work(&mut told.totals, plan, (&nodes, &committed), &observed, counted));
     warnings.extend(privacy::report(run, plan, learner, &nodes, &mut told));
-    let summary = Summary {
-        bytes_by_tier,
-        energy_j: hosts.iter().map(|host| host.joules).sum(),
-        energy_by_host_j: hosts.iter().map(|host| (host.host.clone(), host.joules)).collect(),
-        ..told
-    };
-    let path = run.join(file::SUMMARY);
-    hcddl_files::atomic::replace(&path, hcddl_files::json(&summary).as_bytes())
-        .with_context(|| format!("cannot write `{}`", path.display()))?;
+    told.totals.energy_j = hosts.iter().map(|host| host.joules).sum();
+    told.totals.energy_by_host_j = hosts.iter().map(|host| (host.host.clone(), host.joules)).collect();
+    let record = RunRecord { warnings, ..told };
     let best_accuracy = best_accuracy(&run.join(file::METRICS));
     let configuring_s = traces::configuring_s(&observed);
     let energy = energy::told(&hosts);
-    Ok(Gathered { summary, nodes, best_accuracy, warnings, configuring_s, energy })
+    Ok(Results { record, nodes, best_accuracy, configuring_s, energy })
 }
 
 /// The node whose result is the run's: the root, or the first peer that has survived.
@@ -223,14 +255,14 @@ fn digest_of_all(lives: &[&PathBuf], learner: &dyn Learner) -> anyhow::Result<St
     Ok(digest::of_values(&values).to_string())
 }
 
-fn summary(
+fn record(
     run: &Path,
     plan: &Plan,
     nodes: &[Option<NodeResult>],
     tops: &[usize],
     observed: &Observed,
     weight_digest: Option<String>,
-) -> anyhow::Result<Summary> {
+) -> anyhow::Result<RunRecord> {
     let there: Vec<&NodeResult> = nodes.iter().flatten().collect();
     // What devices say is not trusted to add up.
     let sum = |of: fn(&NodeResult) -> u64| there.iter().fold(0u64, |sum, node| sum.saturating_add(of(node)));
@@ -273,14 +305,7 @@ fn summary(
         }
     };
     let seconds = speaker(tops, nodes).and_then(|top| on_clock(*top, root.seconds)).unwrap_or(root.seconds);
-    Ok(Summary {
-        // The first peer that gets there ends the run.
-        time_to_target_s: tops
-            .iter()
-            .filter_map(|top| on_clock(*top, nodes[*top].as_ref()?.time_to_target_s?))
-            .filter(|time| time.is_finite())
-            .reduce(f64::min),
-        virtual_time_s: seconds,
+    let totals = Totals {
         wall_time_s: seconds + root.metrics.get(FINAL_EVALUATION).copied().unwrap_or(0.0),
         commits,
         client_fits: sum(|node| node.client_fits),
@@ -294,26 +319,22 @@ fn summary(
         time_split: time_split(plan, nodes, observed),
         trace_digest: trace_digest(run, plan)?,
         weight_digest: weight_digest.unwrap_or_default(),
+        kernels: root.kernels.clone(),
+        ..Totals::of(plan)
+    };
+    Ok(RunRecord {
+        is_deployed: true,
+        time_s: Some(seconds).filter(|time| *time > 0.0),
+        // The first peer that gets there ends the run.
+        time_to_target_s: tops
+            .iter()
+            .filter_map(|top| on_clock(*top, nodes[*top].as_ref()?.time_to_target_s?))
+            .filter(|time| time.is_finite())
+            .reduce(f64::min),
         best: root.best.clone(),
         evaluation: root.evaluation.clone(),
-        kernels: root.kernels.clone(),
-        ..Summary::of(plan, reason, metrics)
+        ..RunRecord::new(decode_end(&reason, root.evaluation.as_ref()), metrics, totals)
     })
-}
-
-/// A process that was killed has left no result, but a trace: what it has done counts.
-fn add_former_lives(summary: &mut Summary, observed: &Observed, tiers: &BTreeMap<String, u64>) {
-    let trained = observed.jobs.iter().filter(|job| job.label == "train");
-    let (fits, all) =
-        trained.fold((0, 0u64), |(fits, steps), job| (fits + 1, steps.saturating_add(job.count)));
-    summary.client_fits = summary.client_fits.max(fits);
-    summary.gradient_steps = summary.gradient_steps.max(all);
-    let bytes = |is_up: bool| {
-        let tiers = tiers.iter().filter(|(tier, _)| tier.ends_with("down") != is_up);
-        tiers.fold(0u64, |sum, (_, bytes)| sum.saturating_add(*bytes))
-    };
-    summary.bytes_up = summary.bytes_up.max(bytes(true));
-    summary.bytes_down = summary.bytes_down.max(bytes(false));
 }
 
 /// The mean over peers; a root's own.

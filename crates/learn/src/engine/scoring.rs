@@ -7,11 +7,12 @@ use crate::data::Samples;
 use crate::data::table::log::LogTask;
 use crate::model::Output;
 use crate::privacy::Noise;
-use crate::tally::{ClippedSums, Statistics, Tally, Task};
+use crate::tally::{ClippedSums, GROUPS, Statistics, Tally, Task};
 use crate::{Learner, Operations, Split};
 use hcddl_data::DataSource;
 use hcddl_data::sites::Support;
 use hcddl_domain::NodeId;
+use std::collections::BTreeMap;
 
 impl Engine {
     fn validation_of(&self, node: NodeId) -> Option<(&Samples, Vec<u32>)> {
@@ -128,6 +129,21 @@ impl Scoring for Engine {
         let Some((samples, own)) = self.validation_of(node) else { return Tally::default() };
         let parts = 0..own.len().div_ceil(self.eval_part());
         parts.map(|part| self.tally_of(model, (samples, Some(&own)), part, wanted)).sum()
+    }
+
+    fn grouped(&self, model: &[f32], node: NodeId, wanted: Statistics) -> Vec<Tally> {
+        let (samples, mut groups) = (&self.data.test, BTreeMap::<usize, Vec<u32>>::new());
+        for (at, index) in self.shard(node).iter().flat_map(|(_, source)| source.test_indexes()).enumerate() {
+            groups
+                .entry(samples.block(*index as usize).map_or(at % GROUPS, usize::from))
+                .or_default()
+                .push(*index);
+        }
+        let tally = |own: &Vec<u32>| {
+            let parts = 0..own.len().div_ceil(self.eval_part());
+            parts.map(|part| self.tally_of(model, (samples, Some(own)), part, wanted)).sum()
+        };
+        groups.values().map(tally).collect()
     }
 
     fn evaluated_len(&self, site: Option<NodeId>) -> usize {

@@ -51,6 +51,8 @@ impl Factory<'_> {
                     schedule: plan.evaluation_schedule(self.init.len()),
                     has_target: plan.target().is_some() || plan.extension().selection.patience.is_some(),
                     has_baselines: plan.evaluation.baselines,
+                    pairs_baselines: plan.evaluation.baselines
+                        && !plan.behaviour().has(Legacy::SeparateHeadlines),
                     incarnation,
                     init: self.init.clone(),
                     is_dormant: plan.behaviour().has(Legacy::FreeSiteEvaluation),

@@ -6,11 +6,14 @@ mod summary;
 pub use summary::{EvaluationSummary, SiteSummary};
 #[doc(hidden)]
 pub use {
+    super::score::{OWN, WORST_SITE},
     hcddl_learn::safetensors::THRESHOLD,
     logs::{INTERVAL, threshold_in},
 };
 
+use super::fairness::CLIENT;
 use super::metrics::{Metric, Values};
+use super::score::{Better, Score, VALIDATION};
 use crate::plan::Plan;
 use crate::plan::extension::ThresholdMetric;
 use hcddl_domain::behaviour::Legacy;
@@ -27,12 +30,7 @@ pub const DETAILED: [&str; 6] = ["auroc", "f1", "balanced_accuracy", CONFUSION_M
 pub const CONFUSION_MATRIX: &str = "confusion_matrix";
 /// A site with fewer test samples reports only loss and accuracy: histograms and means would describe individuals.
 pub const DETAILED_SAMPLES_MIN: u64 = 5;
-/// In front of a metric, it names the least favourable value of any site.
-#[doc(hidden)]
-pub const WORST_SITE: &str = "worst_site_";
-/// In front of a metric, it names the score of the peers' own models.
-#[doc(hidden)]
-pub const OWN: &str = "own_";
+
 /// Private sites count so many classes for the trivial score. Noise would drown the cells of more.
 const NOISY_CLASSES_MAX: usize = 10;
 /// With more sites, per-site values are in the summary but not in metrics.csv.
@@ -42,14 +40,12 @@ const SITE_COLUMNS_MAX: usize = 100;
 #[doc(hidden)]
 #[must_use]
 pub fn is_score(name: &str) -> bool {
-    let name = name.split('[').next().unwrap_or(name).trim_end_matches("_noise_std");
-    let base = [WORST_SITE, "site_", "val_"]
-        .into_iter()
-        .find_map(|prefix| name.strip_prefix(prefix))
-        .unwrap_or(name);
-    DETAILED.contains(&base)
-        || logs::SCORES.contains(&base)
-        || ["accuracy", "reward", "loss", "backdoor", THRESHOLD].contains(&base)
+    let name = name.replace("_noise_std", "");
+    let score = Score::of(&name);
+    let is_of_many = name.starts_with(OWN)
+        || name.starts_with(CLIENT)
+        || !name.split('[').next().is_some_and(|name| name.ends_with(score.name));
+    !is_of_many && (score.is_built_in() || [THRESHOLD, INTERVAL].contains(&score.name))
 }
 
 /// Everything that leaves a site when it evaluates a model.
@@ -60,9 +56,31 @@ pub struct SiteReport {
     pub test: Tally,
     /// Only loss and accuracy, and the histogram for a decision threshold.
     pub validation: Tally,
+    /// Of a baseline; see [`SiteSummary::gain_margins`].
+    #[serde(skip)]
+    pub gain_margins: Values,
 }
 
+/// What a report has beyond the encoding of 0.4.0, which stored messages still have.
+#[doc(hidden)]
+pub type Appendix = [Values; 3];
+
 impl SiteReport {
+    #[must_use]
+    pub fn appendix(&self) -> Appendix {
+        [self.test.own_metrics().clone(), self.validation.own_metrics().clone(), self.gain_margins.clone()]
+    }
+
+    #[must_use]
+    pub fn with(self, [test, validation, gain_margins]: Appendix) -> Self {
+        Self {
+            test: self.test.with_own_metrics(test),
+            validation: self.validation.with_own_metrics(validation),
+            gain_margins,
+            ..self
+        }
+    }
+
     fn is_withheld(&self) -> bool {
         self.samples > 0 && self.test.sums().count == 0
     }
@@ -200,29 +218,32 @@ impl<'a> Scorer<'a> {
     pub fn validation_statistics(&self) -> Statistics {
         let mut wanted = Statistics::default();
         wanted.histograms = self.threshold_metric().is_some() || self.quantile().is_some();
-        wanted
+        let named = self.plan.named_metrics();
+        let validated = named.iter().filter_map(|(_, named)| named.metric.strip_prefix(VALIDATION));
+        validated.filter(|metric| self.metrics.contains(metric)).fold(wanted, Statistics::with)
     }
 
     /// The least that must be collected for the metrics.
     pub fn statistics(&self) -> Statistics {
         let mut wanted = self.validation_statistics();
-        wanted.confusion = self.plan.privacy().site_scores.multiplier().is_some()
+        wanted.confusion |= self.plan.privacy().site_scores.multiplier().is_some()
             && (2..=NOISY_CLASSES_MAX).contains(&self.classes())
             && !self.plan.behaviour().has(Legacy::NoisyScoresWithoutClasses);
-        for metric in &self.metrics {
-            match *metric {
-                "auroc" => wanted.histograms = true,
-                "mae" | "r2" => wanted.residuals = true,
-                _ => wanted.confusion = true,
-            }
-        }
-        wanted
+        self.metrics.iter().copied().fold(wanted, Statistics::with)
     }
 
     /// Whether a report from another device is well-formed.
     pub fn accepts(&self, report: &SiteReport) -> bool {
         let may_have_noise = self.plan.privacy().site_scores.multiplier().is_some();
         (may_have_noise || report.test.noise().or(report.validation.noise()).is_none())
+            && [&report.test, &report.validation]
+                .iter()
+                .flat_map(|tally| tally.own_metrics().keys())
+                .all(|name| self.plan.own_metrics_of_sites().contains(name))
+            && report
+                .gain_margins
+                .iter()
+                .all(|(name, margin)| Score::of(name).is_built_in() && margin.is_finite())
             && self.task.is_some_and(|task| report.test.fits(task) && report.validation.fits(task))
     }
 
@@ -255,14 +276,7 @@ impl<'a> Scorer<'a> {
         // Without a single anomaly, F1 would be 0 for any detector.
         let has_none = matches!(self.task, Some(Task::Anomalies { .. })) && tally.auroc().is_none();
         for metric in self.metrics.iter().filter(|_| !loss_sum.is_nan() && !has_none) {
-            let score = |tally: &Tally| match *metric {
-                "auroc" => tally.auroc(),
-                "f1" => tally.f1(self.classes()),
-                "balanced_accuracy" => tally.balanced_accuracy(),
-                "mae" => tally.mae(),
-                "r2" => tally.r2(),
-                _ => None,
-            };
+            let score = |tally: &Tally| tally.score(metric, self.classes());
             values.extend(score(&tally).map(|value| ((*metric).to_owned(), value)));
             values.extend(
                 tally
@@ -270,6 +284,7 @@ impl<'a> Scorer<'a> {
                     .map(|deviation| (format!("{metric}_noise_std"), deviation)),
             );
         }
+        values.extend(tally.own_metrics().clone());
         values
     }
 
@@ -375,12 +390,10 @@ impl<'a> Scorer<'a> {
             .flat_map(|site| &site.metrics)
             .filter(|_| summary.missing.is_empty() && summary.withheld.is_empty())
         {
+            let of_noise = metric.ends_with("_noise_std").then_some(Better::Lower);
+            let Some(better) = of_noise.or_else(|| self.plan.better(metric)) else { continue };
             let worst = values.entry(format!("{WORST_SITE}{metric}")).or_insert(*value);
-            let is_cost = metric == "loss"
-                || metric.starts_with("mae")
-                || metric.ends_with("alarm_rate")
-                || metric.ends_with("_noise_std");
-            *worst = if is_cost { worst.max(*value) } else { worst.min(*value) };
+            *worst = if better == Better::Lower { worst.max(*value) } else { worst.min(*value) };
         }
         for (prefix, tally) in [("", test), ("val_", validation)] {
             if tally.sums().count > 0 {
@@ -403,6 +416,7 @@ impl<'a> Scorer<'a> {
                 let scorer = self.of_baseline(&report.validation);
                 site.alone = scorer.defined_values(&report.test);
                 site.alone_intervals = scorer.intervals(&report.test);
+                site.gain_margins.clone_from(&report.gain_margins);
             }
         }
     }
@@ -440,7 +454,10 @@ pub(crate) fn wants_scores(plan: &Plan, metrics: &Table<Metric>) -> bool {
     let is_evaluated = |name: &String| {
         metrics.get(name).is_ok_and(|row| matches!(row.build, Metric::Evaluated | Metric::Clients))
     };
-    plan.evaluation.metrics.iter().any(is_evaluated) || plan.evaluation.baselines || plan.target().is_some()
+    plan.evaluation.metrics.iter().any(is_evaluated)
+        || plan.evaluation.baselines
+        || plan.target().is_some()
+        || plan.extension().objective.is_some()
 }
 
 /// The nodes that hold data.

@@ -1,11 +1,13 @@
 //! How alike clients fare: what a model is worth to each, and how much each took part.
 
-use super::metrics::Values;
+use super::metrics::{Values, is_counter};
+use super::score::{Better, Score};
 use crate::plan::Target;
 use hcddl_domain::Time;
+use std::collections::BTreeSet;
 
 /// In front of what is measured on a client's own samples.
-pub const CLIENT: &str = "client_";
+pub const CLIENT: &str = super::score::CLIENT;
 
 /// Values of a metric of every client, as `client_accuracy[worker1]`.
 fn of_clients<'a>(values: &'a Values, metric: &str) -> Vec<(&'a str, f64)> {
@@ -18,14 +20,22 @@ fn of_clients<'a>(values: &'a Values, metric: &str) -> Vec<(&'a str, f64)> {
 /// one), as in Li et al., Fair Resource Allocation in Federated Learning, arXiv 1905.10497; and when each client first had
 /// the target accuracy, as far as `before` (the last evaluation) did not know it.
 pub fn summarise(values: &mut Values, before: &Values, at: Time, target: Option<f64>) {
+    summarise_each(values, |metric| Score::of(metric).better);
+    if let Some(accuracy) = target {
+        add_times_to_target(values, before, at, &Target::accuracy(accuracy));
+    }
+}
+
+/// The mean and variance of every score that clients have. The worst tenth needs the score's direction.
+#[doc(hidden)]
+pub fn summarise_each(values: &mut Values, better: impl Fn(&str) -> Option<Better>) {
     let mut more = Values::new();
-    for (metric, low_is_bad) in [("accuracy", true), ("loss", false)] {
+    let scores = values.keys().filter(|name| name.starts_with(CLIENT) && !is_counter(name));
+    for metric in BTreeSet::from_iter(scores.filter_map(|name| Some(name[CLIENT.len()..].split_once('[')?.0)))
+    {
         let mut all: Vec<f64> = of_clients(values, metric).into_iter().map(|(_, value)| value).collect();
-        if all.is_empty() {
-            continue;
-        }
         all.sort_by(f64::total_cmp);
-        if !low_is_bad {
+        if better(metric) == Some(Better::Lower) {
             all.reverse();
         }
         let mean = |all: &[f64]| all.iter().sum::<f64>() / all.len() as f64;
@@ -33,14 +43,14 @@ pub fn summarise(values: &mut Values, before: &Values, at: Time, target: Option<
         let variance =
             all.iter().map(|value| (value - middle) * (value - middle)).sum::<f64>() / all.len() as f64;
         let worst = mean(&all[..all.len().div_ceil(10)]);
-        for (name, value) in [("mean", middle), ("variance", variance), ("worst_tenth", worst)] {
+        for (name, value) in [("mean", middle), ("variance", variance)]
+            .into_iter()
+            .chain(better(metric).map(|_| ("worst_tenth", worst)))
+        {
             more.insert(format!("{CLIENT}{metric}_{name}"), value);
         }
     }
     values.extend(more);
-    if let Some(accuracy) = target {
-        add_times_to_target(values, before, at, &Target::accuracy(accuracy));
-    }
 }
 
 /// Adds when each client's own score first met the target's bound. `before` is the last evaluation.
@@ -48,7 +58,7 @@ pub fn summarise(values: &mut Values, before: &Values, at: Time, target: Option<
 pub fn add_times_to_target(values: &mut Values, before: &Values, at: Time, target: &Target) {
     let time = |(client, score)| {
         let name = format!("{CLIENT}time_to_target_s[{client}]");
-        let time = before.get(&name).copied().or((target.margin(score) >= 0.0).then_some(at.seconds()))?;
+        let time = before.get(&name).copied().or(target.is_met_by(score).then_some(at.seconds()))?;
         Some((name, time))
     };
     let times: Values = of_clients(values, target.base()).into_iter().filter_map(time).collect();

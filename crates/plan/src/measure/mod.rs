@@ -11,11 +11,15 @@ mod joules;
 #[doc(hidden)]
 pub mod ledger;
 pub mod metrics;
+#[doc(hidden)]
+pub mod objective;
 pub mod outcome;
 pub mod presence;
 pub mod privacy;
 #[doc(hidden)]
 pub mod record;
+#[doc(hidden)]
+pub use crate::plan::score;
 #[doc(hidden)]
 pub mod snapshot;
 mod terms;

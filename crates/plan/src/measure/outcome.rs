@@ -3,6 +3,7 @@
 pub use super::terms::PrivacyTerms;
 
 use super::evaluation::EvaluationSummary;
+use super::record::{RunRecord, Totals};
 use super::snapshot::{NextFrame, Snapshot};
 use crate::plan::{Fault, Plan};
 use hcddl_domain::{NodeId, Params, Span, Time, Version};
@@ -251,39 +252,8 @@ impl Summary {
     /// counted; the rest is zero: nobody has measured it.
     #[must_use]
     pub fn of(plan: &Plan, reason: Reason, metrics: BTreeMap<String, f64>) -> Self {
-        let seeds = plan.seeds;
-        Self {
-            name: plan.name.clone(),
-            reason,
-            accuracy: metrics.get("accuracy").copied(),
-            loss: metrics.get("loss").copied(),
-            metrics,
-            seeds: [seeds.data, seeds.init, seeds.interleaving],
-            time_to_target_s: None,
-            virtual_time_s: 0.0,
-            wall_time_s: 0.0,
-            commits: 0,
-            client_fits: 0,
-            gradient_steps: 0,
-            events: 0,
-            staleness: Staleness::default(),
-            bytes_up: 0,
-            bytes_down: 0,
-            bytes_by_tier: BTreeMap::new(),
-            messages: 0,
-            dropped_updates: BTreeMap::new(),
-            lost_updates: 0,
-            time_split: BTreeMap::new(),
-            energy_j: 0.0,
-            energy_marginal_j: 0.0,
-            energy_by_host_j: BTreeMap::new(),
-            trace_digest: String::new(),
-            weight_digest: String::new(),
-            best: None,
-            kernels: String::new(),
-            privacy: BTreeMap::new(),
-            evaluation: None,
-        }
+        let summary = RunRecord::new((&reason).into(), metrics, Totals::of(plan)).summary();
+        Self { reason, ..summary }
     }
 }
 

@@ -4,7 +4,8 @@ use super::account::Account;
 use super::calibration;
 use super::ledger::{Ledger, Spent};
 use super::metrics::{MetricView, Values};
-use super::outcome::{PrivacyTerms, Summary};
+use super::outcome::PrivacyTerms;
+use super::record::RunRecord;
 use crate::plan::{NodePlan, Plan};
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
@@ -156,20 +157,20 @@ pub(super) fn epsilon(view: &MetricView<'_>) -> Values {
 /// Adds the epsilon of DP-SGD to a summary, whether or not the scenario asks for the metric.
 #[doc(hidden)]
 pub fn report_samples(
-    summary: &mut Summary,
+    record: &mut RunRecord,
     plan: &Plan,
     epsilon: f64,
     nodes: Option<&[Usage]>,
     is_secret: bool,
 ) {
     if let Some(model) = of_model(plan, epsilon, nodes, is_secret) {
-        report(summary, "epsilon", epsilon, model);
+        report(record, "epsilon", epsilon, model);
     }
 }
 
 /// Adds the epsilon of the servers' ledgers to a summary, whether or not the scenario asks for the metric.
 #[doc(hidden)]
-pub fn report_clients(summary: &mut Summary, plan: &Plan, ledgers: &BTreeMap<NodeId, Ledger>) {
+pub fn report_clients(record: &mut RunRecord, plan: &Plan, ledgers: &BTreeMap<NodeId, Ledger>) {
     let Some(spent) = of_clients(ledgers) else { return };
     let is_uncovered = |node: &&NodePlan| {
         let mut above = std::iter::successors(node.parent, |server| plan.nodes[server.index()].parent);
@@ -177,16 +178,16 @@ pub fn report_clients(summary: &mut Summary, plan: &Plan, ledgers: &BTreeMap<Nod
     };
     let mut terms = PrivacyTerms::of_clients(plan, spent, plan.nodes.iter().filter(is_uncovered).count());
     let epsilon = terms.compose(plan, "epsilon_clients", spent.epsilon, None);
-    report(summary, "epsilon_clients", spent.epsilon, (epsilon, terms));
+    report(record, "epsilon_clients", spent.epsilon, (epsilon, terms));
 }
 
-fn report(summary: &mut Summary, name: &str, of_run: f64, (epsilon, terms): (f64, PrivacyTerms)) {
+fn report(record: &mut RunRecord, name: &str, of_run: f64, (epsilon, terms): (f64, PrivacyTerms)) {
     // Clipping without noise is used as a defence, and claims no privacy.
-    if of_run.is_infinite() && !summary.metrics.contains_key(name) {
+    if of_run.is_infinite() && record.value(name).is_none() {
         return;
     }
-    summary.metrics.insert(name.to_owned(), epsilon);
-    summary.privacy.insert(name.to_owned(), terms);
+    record.counters.insert(name.to_owned(), epsilon);
+    record.privacy.insert(name.to_owned(), terms);
 }
 
 /// For each node the steps that the scenario's privacy budget allows.

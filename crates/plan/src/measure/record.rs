@@ -1,25 +1,29 @@
-//! The record of a run: `result` in summary.json. The terminal, the report, the viewer and Python all read it.
-//!
-//! [`Summary`] is closed, and its encoding spreads these facts over several fields. Only this file knows where.
+//! The record of a run: `result` in summary.json. A run produces it, and the terminal, the report, the viewer and Python read it.
 
+mod released;
 mod sentence;
 
-use super::evaluation::EvaluationSummary;
+pub use released::{decode_end, encode_end};
+
+use super::evaluation::{EvaluationSummary, THRESHOLD};
 use super::metrics::{Values, is_counter};
-use super::outcome::{Summary, numbers};
+use super::objective::{Objective, Task};
+use super::outcome::{Best, PrivacyTerms, Staleness, TimeSplit, numbers};
+use super::score::{BUILT_IN, Score};
 use crate::plan::{Plan, Target};
 use hcddl_domain::Version;
-use hcddl_protocol::node::Reason;
+use hcddl_domain::text::in_line;
+use hcddl_learn::data::readers::listed;
 use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
-const KEY: &str = "result";
 /// A time to target that may be too long by more than this share is only an upper bound.
 pub const COARSE: f64 = 0.1;
 /// The counter of such a run: when it last missed the target.
 pub const TARGET_MISSED_S: &str = "target_missed_s";
 
+/// The fields that serde skips are stored once, in the summary beside it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub end: End,
@@ -33,10 +37,26 @@ pub struct RunRecord {
     pub counters: Values,
     pub warnings: Vec<String>,
     pub unmeasured: Vec<Figure>,
+    #[serde(default)]
+    pub objective: Option<Objective>,
+    /// The objective of the model that a fine-tuning run began with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial_score: Option<f64>,
+    /// The last scores of a run that was cut short before it evaluated the saved model.
+    #[serde(skip)]
+    pub older_scores: Values,
+    #[serde(skip)]
+    pub evaluation: Option<EvaluationSummary>,
+    #[serde(skip)]
+    pub best: Option<Best>,
+    #[serde(skip)]
+    pub privacy: BTreeMap<String, PrivacyTerms>,
+    #[serde(skip)]
+    pub totals: Totals,
 }
 
 /// The model in `model.safetensors`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct SavedModel {
     pub version: Version,
     /// Whether the validation set chose it.
@@ -46,7 +66,46 @@ pub struct SavedModel {
     pub scores: Values,
 }
 
-/// A figure for which a summary has 0 where it was not measured.
+/// What identifies a run, and what it spent. `Summary` documents each field. Read a [`Figure`] through [`RunRecord::measured`].
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Totals {
+    pub name: String,
+    pub seeds: [u64; 3],
+    pub trace_digest: String,
+    pub weight_digest: String,
+    pub kernels: String,
+    pub wall_time_s: f64,
+    pub commits: u64,
+    pub client_fits: u64,
+    pub gradient_steps: u64,
+    pub events: u64,
+    pub staleness: Staleness,
+    pub bytes_up: u64,
+    pub bytes_down: u64,
+    pub bytes_by_tier: BTreeMap<String, u64>,
+    pub messages: u64,
+    pub dropped_updates: BTreeMap<String, u64>,
+    pub lost_updates: u64,
+    pub time_split: BTreeMap<String, TimeSplit>,
+    pub energy_j: f64,
+    pub energy_marginal_j: f64,
+    pub energy_by_host_j: BTreeMap<String, f64>,
+}
+
+impl Totals {
+    /// With nothing counted yet.
+    #[must_use]
+    pub fn of(plan: &Plan) -> Self {
+        let seeds = plan.seeds;
+        Self {
+            name: plan.name.clone(),
+            seeds: [seeds.data, seeds.init, seeds.interleaving],
+            ..Self::default()
+        }
+    }
+}
+
+/// A total that is 0 where it was not measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Figure {
@@ -57,72 +116,129 @@ pub enum Figure {
 }
 
 impl RunRecord {
-    /// What a summary alone says, which lacks a `target_accuracy` and most warnings.
+    /// The carrier adds what it knows, and then calls [`RunRecord::conclude`].
     #[must_use]
-    pub fn of(summary: &Summary, is_deployed: bool) -> Self {
-        let details = summary.evaluation.as_ref();
-        let best = details.filter(|details| details.is_best).map(|details| details.version);
-        let version = best.unwrap_or(Version(summary.commits));
-        let (counters, mut scores): (Values, Values) =
-            summary.metrics.clone().into_iter().partition(|(name, _)| is_counter(name));
-        // The summaries of a study keep only these two.
-        scores.extend(summary.accuracy.map(|value| ("accuracy".to_owned(), value)));
-        scores.extend(summary.loss.map(|value| ("loss".to_owned(), value)));
-        let time_s = Some(summary.virtual_time_s).filter(|time| *time > 0.0 || !is_deployed);
-        // A deployment that was cut short has not evaluated its last version.
-        let is_cut_short = is_deployed && !summary.reason.is_complete();
-        if is_cut_short
-            && details
-                .map_or(summary.end() != End::Interrupted || time_s.is_none(), |it| it.version != version)
-        {
-            scores.clear();
-        }
-        let mut unmeasured = Vec::new();
-        if is_deployed {
-            unmeasured.extend([Figure::LostUpdates, Figure::IdleTime, Figure::EnergyAboveIdle]);
-        }
-        if summary.commits == 0 || time_s.is_none() {
-            unmeasured.push(Figure::Staleness);
-        }
+    pub fn new(end: End, metrics: Values, totals: Totals) -> Self {
+        let (counters, scores) = metrics.into_iter().partition(|(name, _)| is_counter(name));
         Self {
-            end: summary.end(),
-            is_deployed,
-            time_s,
-            target: details.and_then(|details| details.target.clone()),
-            time_to_target_s: summary.time_to_target_s,
-            model: SavedModel { version, is_best: best.is_some(), scores },
+            end,
+            is_deployed: false,
+            time_s: None,
+            target: None,
+            time_to_target_s: None,
+            model: SavedModel { scores, ..SavedModel::default() },
             counters,
-            warnings: summary.warnings().to_vec(),
-            unmeasured,
+            warnings: Vec::new(),
+            unmeasured: Vec::new(),
+            objective: None,
+            initial_score: None,
+            older_scores: Values::new(),
+            evaluation: None,
+            best: None,
+            privacy: BTreeMap::new(),
+            totals,
         }
     }
 
-    /// The record of a run that has just ended.
-    #[must_use]
-    pub fn new(plan: &Plan, summary: &Summary, is_deployed: bool, warnings: Vec<String>) -> Self {
-        Self { target: plan.target(), warnings, ..Self::of(summary, is_deployed) }
+    /// Finds which model the scores belong to, what was not measured, and the default objective.
+    fn settle(&mut self, task: Task) {
+        let details = self.evaluation.as_ref();
+        let best = details.filter(|details| details.is_best).map(|details| details.version);
+        let version = best.unwrap_or(Version(self.totals.commits));
+        (self.model.version, self.model.is_best) = (version, best.is_some());
+        // A deployment that was cut short has not evaluated its last version.
+        let is_older =
+            details.map_or(self.end != End::Interrupted || self.time_s.is_none(), |it| it.version != version);
+        if self.is_deployed && !self.end.is_complete() && is_older {
+            self.older_scores.append(&mut self.model.scores);
+        }
+        if self.is_deployed {
+            self.unmeasured.extend([Figure::LostUpdates, Figure::IdleTime, Figure::EnergyAboveIdle]);
+        }
+        if self.totals.commits == 0 || self.time_s.is_none() {
+            self.unmeasured.push(Figure::Staleness);
+        }
+        let scores = self.scores();
+        let constant = self.evaluation.as_ref().and_then(|details| details.trivial.get("accuracy").copied());
+        let task = Task {
+            has_rare_class: Task::of(scores.contains_key(THRESHOLD), constant).has_rare_class,
+            ..task
+        };
+        self.objective =
+            Objective::for_task(task, |name| scores.get(name).is_some_and(|value| !value.is_nan()))
+                .or_else(|| Objective::for_task(task, |name| scores.contains_key(name)));
     }
 
-    /// From the summary.json of any release.
-    pub fn read(stored: &Value, is_deployed: bool) -> serde_json::Result<Self> {
-        // A later release may have an end that this one knows only by its `reason`.
-        Self::deserialize(&stored[KEY]).or_else(|_| Ok(Self::of(&Summary::deserialize(stored)?, is_deployed)))
+    /// Draws the conclusions from what a run has measured. Scores on the clients' training samples are never the objective.
+    pub fn conclude(&mut self, plan: &Plan, are_clients_tested: bool) {
+        let is_personal = plan.extension().is_personal;
+        let generates_text = plan.data_abilities().is_tokenised
+            && plan.learning.data.options.get("label").is_none_or(|label| label.is_null());
+        self.settle(Task {
+            generates_text,
+            is_personal: is_personal && are_clients_tested,
+            ..Task::default()
+        });
+        self.target = plan.target();
+        self.objective = plan.stated_objective().or(self.objective.take());
+        let scores = self.scores();
+        let is_exact = self.evaluation.as_ref().is_none_or(|details| !details.is_noisy);
+        let mut warnings = Vec::from_iter(
+            BUILT_IN
+                .iter()
+                .filter(|_| is_exact)
+                .filter_map(|score| score.out_of_range(*scores.get(score.name)?)),
+        );
+        if self.end.is_complete() && self.evaluation.as_ref().is_none_or(|details| !details.are_own_models) {
+            let measured = Vec::from_iter(scores.keys().filter(|name| !name.contains('[')));
+            let own = measured
+                .iter()
+                .find(|name| !Score::of(name).is_built_in())
+                .filter(|_| plan.learning.learner.is_some());
+            for (key, named) in
+                plan.named_metrics().iter().filter(|(_, named)| self.value(&named.metric).is_none())
+            {
+                let (name, measured) = (in_line(&named.metric), listed(&measured, 12));
+                warnings.push(format!("`{key}` names `{name}`, but the last evaluation has only {measured}"));
+            }
+            match (&self.objective, own) {
+                (None, Some(own)) => warnings.push(format!(
+                    "the run has no objective; say which way a metric is better, as in `evaluation.objective: {{maximize: {}}}`",
+                    in_line(own)
+                )),
+                (Some(_), _) if is_personal && plan.extension().objective.is_none() && !scores.contains_key("client_loss_mean") => warnings.push(
+                    "the score is that of the server's model, and leaves out the clients' personal models; a simulation scores \
+                     those with the metric `clients` and `partition.test_share`"
+                        .to_owned(),
+                ),
+                _ => {}
+            }
+        }
+        self.warnings.extend(warnings);
     }
 
-    /// With its sentence, for readers in other languages.
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        let mut record = json!(self);
-        record["text"] = self.to_string().into();
-        record
+    /// A doubt about the figures that only running has shown. A released summary carries these too.
+    pub fn warn(&mut self, text: String) {
+        self.evaluation.get_or_insert_default().warnings.push(text.clone());
+        self.warnings.push(text);
     }
 
-    /// The contents of summary.json.
+    /// The scores of the saved model, or else the last that there are.
     #[must_use]
-    pub fn beside(&self, summary: &Summary) -> Value {
-        let mut stored = json!(summary);
-        stored[KEY] = self.to_json();
-        stored
+    pub fn scores(&self) -> &Values {
+        if self.model.scores.is_empty() { &self.older_scores } else { &self.model.scores }
+    }
+
+    /// A score or a counter.
+    #[must_use]
+    pub fn value(&self, metric: &str) -> Option<f64> {
+        self.scores().get(metric).or(self.counters.get(metric)).copied()
+    }
+
+    /// The value of the objective.
+    #[must_use]
+    pub fn score(&self) -> Option<f64> {
+        self.value(&self.objective.as_ref()?.metric)
     }
 
     /// What stands before the time to target.
@@ -134,29 +250,5 @@ impl RunRecord {
     #[must_use]
     pub fn measured<T>(&self, figure: Figure, value: T) -> Option<T> {
         (!self.unmeasured.contains(&figure)).then_some(value)
-    }
-}
-
-/// Encodes an end as the `reason` and the `evaluation` of a summary or of a node's result.
-pub fn encode_end(end: End, details: &mut Option<EvaluationSummary>) -> Reason {
-    if end == End::EarlyStopping {
-        details.get_or_insert_default().stopped_early = true;
-    }
-    end.into()
-}
-
-#[must_use]
-pub fn decode_end(reason: &Reason, details: Option<&EvaluationSummary>) -> End {
-    match reason {
-        Reason::Rounds if details.is_some_and(|details| details.stopped_early) => End::EarlyStopping,
-        reason => reason.into(),
-    }
-}
-
-impl Summary {
-    #[doc(hidden)]
-    #[must_use]
-    pub fn end(&self) -> End {
-        decode_end(&self.reason, self.evaluation.as_ref())
     }
 }

@@ -2,7 +2,7 @@
 
 use super::history::Spending;
 use super::ledger::Spent;
-use super::outcome::Summary;
+use super::record::RunRecord;
 use crate::plan::Plan;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::text::in_cell;
@@ -139,20 +139,20 @@ impl PrivacyTerms {
     }
 }
 
-impl Summary {
+impl RunRecord {
     /// A model file with its decision threshold, and the run's epsilons and their terms, in its metadata; `None` without any.
     #[doc(hidden)]
     #[must_use]
     pub fn label_model(&self, name: &str, file: &[u8]) -> Option<Vec<u8>> {
         let threshold = match name {
             "best.safetensors" => self.evaluation.as_ref().and_then(|details| details.best_threshold),
-            _ => super::evaluation::threshold_in(&self.metrics),
+            _ => super::evaluation::threshold_in(self.scores()),
         };
         let decided = threshold.and_then(|threshold| with_metadata(file, THRESHOLD, &threshold.to_string()));
         let mut label = Value::Null;
         for (name, terms) in &self.privacy {
             label[name] = json!(terms);
-            label[name]["epsilon"] = json!(self.metrics.get(name));
+            label[name]["epsilon"] = json!(self.value(name));
         }
         if label.is_object() {
             with_metadata(decided.as_deref().unwrap_or(file), PRIVACY, &label.to_string())

@@ -1,5 +1,6 @@
 //! What a plan holds beyond its closed structs.
 
+use super::score::Objective;
 use super::{LocalWork, Plan, Target};
 use hcddl_cluster::device::Limits;
 use hcddl_domain::behaviour::Behaviour;
@@ -19,6 +20,12 @@ const BACKLOG_BYTES: usize = 64 << 20;
 #[non_exhaustive]
 pub struct Extension {
     pub target: Option<Target>,
+    /// `evaluation.objective`.
+    pub objective: Option<Objective>,
+    /// `evaluation.best`, where the closed `BestBy` cannot hold it.
+    pub best: Option<Objective>,
+    /// Whether clients use models of their own instead of the server's.
+    pub is_personal: bool,
     /// `evaluation.every`, unless it counts commits.
     pub evaluation_interval: Option<Interval>,
     /// Whether the root asks its sites to evaluate.

@@ -12,6 +12,8 @@ pub mod privacy;
 #[doc(hidden)]
 pub mod route;
 pub mod schedule;
+#[doc(hidden)]
+pub mod score;
 mod target;
 mod traces;
 

@@ -1,6 +1,8 @@
 //! The score at which a run ends.
 
 use super::Plan;
+use super::score::Objective;
+use super::score::{Better, Score};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -48,6 +50,13 @@ impl Target {
         }
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn objective(&self) -> Objective {
+        let better = if self.at_least.is_some() { Better::Higher } else { Better::Lower };
+        Objective { metric: self.metric.clone(), better }
+    }
+
     /// The value that the metric must reach.
     #[must_use]
     pub fn bound(&self) -> f64 {
@@ -77,11 +86,18 @@ impl Target {
         values.get(&format!("{name}_noise_std{site}")).map_or(0.0, |deviation| DEVIATIONS * deviation)
     }
 
+    /// A value that the metric cannot have, such as an accuracy in percent, meets no target.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_met_by(&self, value: f64) -> bool {
+        self.margin(value) >= 0.0 && !Score::of(&self.metric).excludes(value)
+    }
+
     /// Extends or ends a streak of evaluations that meet the bound. Returns its first once it is long enough.
     #[doc(hidden)]
     pub fn follow<T: Copy>(&self, streak: &mut Option<(T, u32)>, point: T, value: f64) -> Option<T> {
         let (first, length) = streak.unwrap_or((point, 0));
-        *streak = (self.margin(value) >= 0.0).then_some((first, length.saturating_add(1)));
+        *streak = self.is_met_by(value).then_some((first, length.saturating_add(1)));
         streak.filter(|(_, length)| *length >= self.hold).map(|(first, _)| first)
     }
 }

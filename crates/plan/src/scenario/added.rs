@@ -2,6 +2,7 @@
 //! [`super::whole`] gives it to the schema, the reference, plan.yml, the recorded defaults and a study's identity.
 
 use super::every::Every;
+use super::goal::Goal;
 use crate::plan::extension::{PushStaleness, ThresholdMetric};
 use crate::plan::privacy::InitialData;
 use hcddl_domain::Span;
@@ -101,6 +102,12 @@ pub(super) struct EvaluationFile {
     /// The distance between evaluations: commits of the global server (or peer rounds), a duration such as `30s`, or a growth
     /// of the elapsed time (for peers, of the rounds) such as `3%`. 0 disables periodic evaluation. Studies, and runs with a target, default to a growth.
     pub every: Option<Every>,
+    /// The metric by which the run is judged, in its first sentence, in studies and in reports. A metric of your own needs its
+    /// direction, as in `{minimize: NAME}` or `{maximize: NAME}`. Default: the metric of the target, or else the one that suits the task.
+    pub objective: Option<Goal>,
+    /// The metric on the validation set that chooses the best model and drives `patience`, such as `val_auroc` or
+    /// `{minimize: val_NAME}`.
+    pub best: Option<Goal>,
     /// Under differential privacy, the noise that sites add to their evaluation sums, divided by one record's largest effect.
     /// 0 sends exact sums, which the epsilon does not cover. Default with DP-SGD: 10, times the square root of the number of
     /// evaluations, divided by `training.privacy.epsilon` if that is set.

@@ -95,15 +95,15 @@ impl Written {
                 return Err(self.source.error(&format!("evaluation.metrics.{i}"), message, "", "remove it"));
             }
         }
-        if let Some(message) =
-            plan.extension().target.as_ref().and_then(|target| target.misfit(plan, learner))
-        {
-            return Err(self.source.error(
-                "training.target.metric",
-                message,
-                "",
-                "name a column of metrics.csv; see `hcddl list metrics`",
-            ));
+        for (key, named) in plan.named_metrics() {
+            if let Some(message) = super::target::unmeasured(&named.metric, plan, learner) {
+                return Err(self.source.error(
+                    key,
+                    message,
+                    "",
+                    "name a column of metrics.csv; see `hcddl list metrics`",
+                ));
+            }
         }
         if plan.privacy().site_scores == SiteScores::Undeclared {
             let message =

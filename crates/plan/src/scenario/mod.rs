@@ -19,6 +19,7 @@ pub mod embedded;
 mod every;
 pub mod file;
 mod flower;
+mod goal;
 mod graphs;
 #[doc(hidden)]
 pub mod importer;

@@ -2,16 +2,18 @@
 
 use super::Source;
 use crate::measure::evaluation::{CONFUSION_MATRIX, DETAILED, WORST_SITE, misfit};
+use crate::measure::fairness::CLIENT;
+use crate::measure::score::{Score, VALIDATION};
 use crate::plan::{Plan, Target};
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 
 impl Target {
-    /// The metric without the prefix of the worst site or the validation set.
+    /// The metric without the place where it is measured.
     #[doc(hidden)]
     #[must_use]
     pub fn base(&self) -> &str {
-        self.metric.strip_prefix(WORST_SITE).or(self.metric.strip_prefix("val_")).unwrap_or(&self.metric)
+        Score::of(&self.metric).name
     }
 
     /// Refuses a bound that is missing, out of range or on the wrong side.
@@ -24,50 +26,59 @@ impl Target {
                 "write it as `{metric: mae, at_most: 3}`",
             ));
         }
-        let written = if self.at_least.is_some() { "at_least" } else { "at_most" };
-        let (side, range, allowed) = match self.base() {
-            "accuracy" | "auroc" | "f1" | "balanced_accuracy" => ("at_least", 0.0..=1.0, "0 to 1, as in 0.9"),
-            "r2" => ("at_least", f64::MIN..=1.0, "up to 1"),
-            "mae" => ("at_most", 0.0..=f64::MAX, "0 or more"),
-            "loss" => ("at_most", f64::MIN..=f64::MAX, "a finite number"),
-            _ => (written, f64::MIN..=f64::MAX, "a finite number"),
-        };
-        let path = format!("{key}.{written}");
-        if side != written {
+        let (written, side) =
+            if self.at_least.is_some() { ("at_least", "at_most") } else { ("at_most", "at_least") };
+        let (score, path) = (Score::of(&self.metric), format!("{key}.{written}"));
+        // Releases up to 0.4.0 took either bound on the others, as for the time until an attack has worked.
+        let is_one_sided = ["", WORST_SITE, VALIDATION]
+            .iter()
+            .any(|place| self.metric.strip_prefix(place) == Some(score.name))
+            && (DETAILED.contains(&score.name) || ["accuracy", "loss"].contains(&score.name));
+        if is_one_sided && score.better.is_some_and(|better| better != self.objective().better) {
             let message = format!("`{written}` would end the run at a poor `{}`", self.metric);
             return Err(source.error(&path, message, "", format!("use `{side}`")));
         }
-        source.check(range.contains(&self.bound()), &path, self.bound(), allowed)?;
+        source.check(
+            self.bound().is_finite() && score.range.contains(&self.bound()),
+            &path,
+            self.bound(),
+            &score.allowed(),
+        )?;
         source.check(self.hold > 0, &format!("{key}.hold"), self.hold, "1 or more")
     }
+}
 
-    /// Why a run never measures the metric. Users' own metrics are known only once it runs.
-    pub(super) fn misfit(&self, plan: &Plan, learner: &dyn Learner) -> Option<String> {
-        // Only its run shows what an app measures.
-        if plan.flower().is_some() {
-            return None;
-        }
-        let (metric, base) = (&self.metric, self.base());
-        let is_sum = base == "loss" || Some(base) == learner.score();
-        let is_built_in =
-            |name: &str| DETAILED.contains(&name) || ["accuracy", "reward", "loss"].contains(&name);
-        let has_others = learner.capabilities().custom_metrics.is_some()
-            || !plan.evaluation.metrics.iter().all(|name| is_built_in(name));
-        if metric.starts_with(WORST_SITE) && plan.learning.sites.is_none() {
-            Some(format!("`{metric}` needs `sites`"))
-        } else if metric.starts_with("val_") && is_built_in(base) && !(is_sum && learner.has_validation()) {
-            Some(format!(
-                "`{metric}` is not measured: only data with a validation set has `val_loss` and `val_accuracy`"
-            ))
-        } else if plan.evaluation.detailed.contains(&base) && base != CONFUSION_MATRIX {
-            misfit(base, learner).filter(|_| learner.capabilities().custom_metrics.is_none())
-        } else if is_sum
-            || has_others && base != "accuracy"
-            || metric.starts_with("site_") && plan.learning.sites.is_some()
-        {
-            None
-        } else {
-            Some(format!("this run does not measure `{}`", hcddl_domain::text::in_line(metric)))
-        }
+/// Why a run never measures a metric. Users' own metrics are known only once it runs.
+pub(super) fn unmeasured(metric: &str, plan: &Plan, learner: &dyn Learner) -> Option<String> {
+    // Only its run shows what an app measures.
+    if plan.flower().is_some() {
+        return None;
+    }
+    let base = Score::of(metric).name;
+    let is_sum = base == "loss" || Some(base) == learner.score();
+    let is_built_in = |name: &str| DETAILED.contains(&name) || ["accuracy", "reward", "loss"].contains(&name);
+    let has_own =
+        learner.capabilities().custom_metrics.is_some() || learner.capabilities().user_code.is_some();
+    let has_others = has_own
+        || learner.capabilities().scoring.is_some_and(|scoring| scoring.quantile().is_some())
+        || !plan.evaluation.metrics.iter().all(|name| is_built_in(name));
+    let is_noisy = plan.privacy().site_scores.multiplier().is_some();
+    if metric.starts_with(WORST_SITE) && plan.learning.sites.is_none() {
+        Some(format!("`{metric}` needs `sites`"))
+    } else if metric.starts_with(VALIDATION) && is_built_in(base) && !learner.has_validation() {
+        Some(format!("`{metric}` is not measured, because the data has no validation set"))
+    } else if metric.starts_with(VALIDATION) && is_noisy && !is_sum {
+        Some(format!("`{metric}` is not measured: private sites report only `val_loss` and `val_accuracy`"))
+    } else if is_built_in(base) && metric.strip_prefix(CLIENT) == Some(base) {
+        Some(format!("`{metric}` has a value for each client; their mean is `{metric}_mean`"))
+    } else if plan.evaluation.detailed.contains(&base) && base != CONFUSION_MATRIX {
+        misfit(base, learner).filter(|_| !has_own)
+    } else if is_sum
+        || has_others && base != "accuracy"
+        || metric.starts_with("site_") && plan.learning.sites.is_some()
+    {
+        None
+    } else {
+        Some(format!("this run does not measure `{}`", hcddl_domain::text::in_line(metric)))
     }
 }

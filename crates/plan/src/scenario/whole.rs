@@ -16,8 +16,15 @@ use std::path::Path;
 /// The sections that hold a key, and the key.
 type Key = Vec<String>;
 
-/// A key that the closed struct has as a number. Only its text is added.
-const WIDENED: [&str; 2] = ["evaluation", "every"];
+/// The keys of `evaluation` that the closed struct has too. Only the values that it cannot hold are added.
+const WIDENED: [[&str; 2]; 2] = [["evaluation", "every"], ["evaluation", "best"]];
+
+fn fits_closed_struct([_, key]: &[&str; 2], value: &Value) -> bool {
+    match *key {
+        "every" => value.as_str().is_none_or(|text| text.parse::<u64>().is_ok()),
+        _ => crate::plan::BestBy::deserialize(value).is_ok(),
+    }
+}
 
 /// The path of each added key, for the tiers that a scenario names.
 fn keys(scenario: &Value) -> Vec<Key> {
@@ -54,14 +61,15 @@ impl Source {
         let privacy = &scenario["training"]["privacy"];
         self.omits_noise = privacy["noise"].is_null() && !privacy["epsilon"].is_null();
         let mut taken = overlay(json!({}), scenario);
-        let is_closed =
-            get(&taken, &WIDENED).and_then(Value::as_str).is_none_or(|text| text.parse::<u64>().is_ok());
-        if is_closed {
-            set(&mut taken, &WIDENED, Value::Null);
+        let closed = Vec::from_iter(
+            WIDENED.iter().filter(|key| get(&taken, *key).is_none_or(|value| fits_closed_struct(key, value))),
+        );
+        for key in &closed {
+            set(&mut taken, *key, Value::Null);
         }
         let typed = json!(self.typed::<AddedKeys>(taken.clone())?);
         self.added_keys = Value::Null;
-        for key in keys(scenario).iter().filter(|key| **key != WIDENED || !is_closed) {
+        for key in keys(scenario).iter().filter(|key| closed.iter().all(|closed| **key != **closed)) {
             let Some((name, sections)) = key.split_last() else { continue };
             let section = sections.iter().try_fold(&mut *scenario, |above, section| above.get_mut(section));
             section.and_then(|section| section.as_object_mut()?.shift_remove(name));
@@ -157,10 +165,13 @@ pub(super) fn added_beside(path: &str) -> Vec<String> {
     own.pop();
     let mut scenario = Value::Null;
     set(&mut scenario, &own, Value::Null);
-    let beside = keys(&scenario).into_iter().filter(|key| *key != WIDENED).filter_map(|mut key| {
-        let name = key.pop()?;
-        (key == own).then_some(name)
-    });
+    let beside = keys(&scenario)
+        .into_iter()
+        .filter(|key| WIDENED.iter().all(|widened| key != widened))
+        .filter_map(|mut key| {
+            let name = key.pop()?;
+            (key == own).then_some(name)
+        });
     beside.chain(own.is_empty().then(|| flower::KEY.to_owned())).collect()
 }
 

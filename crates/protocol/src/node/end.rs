@@ -3,6 +3,7 @@
 //! The closed [`Reason`] is its encoding in messages, files and released interfaces.
 
 use super::Reason;
+use hcddl_domain::work::DIVERGED;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -23,6 +24,9 @@ pub enum End {
     Interrupted,
     PauseExpired {
         cause: String,
+        /// A local server's end reaches the root as a failure.
+        #[serde(skip)]
+        is_relayed: bool,
     },
     ParentLost {
         parent: String,
@@ -36,10 +40,25 @@ pub enum End {
     },
     Failed {
         cause: String,
+        /// Whether the training itself failed, with a loss or weights that are not finite.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_diverged: bool,
     },
 }
 
 impl End {
+    /// Whether the run has come to an end that its scenario sets.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        Reason::from(self.clone()).is_complete()
+    }
+
+    /// What kept training from going on, unless that was the scenario or the user.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        Reason::from(self.clone()).problem().map(str::to_owned)
+    }
+
     /// Whether a deployment that ended so can be continued.
     #[must_use]
     pub fn is_resumable(&self) -> bool {
@@ -66,11 +85,12 @@ impl From<End> for Reason {
             End::TimeLimit => Self::TimeLimit,
             End::PrivacyBudget => Self::Privacy,
             End::Interrupted => Self::Interrupted,
-            End::PauseExpired { cause } => Self::Stalled(format!("{PAUSE_EXPIRED}{cause}")),
+            End::PauseExpired { cause, is_relayed: true } => Self::Failed(format!("{PAUSE_EXPIRED}{cause}")),
+            End::PauseExpired { cause, .. } => Self::Stalled(format!("{PAUSE_EXPIRED}{cause}")),
             End::ParentLost { parent } => Self::Failed(format!("{parent}{PARENT_LOST}")),
             End::ResultsUnwritten { node, cause } => Self::Failed(format!("{node}{UNWRITTEN}{cause}")),
             End::Stalled { cause } => Self::Stalled(cause),
-            End::Failed { cause } => Self::Failed(cause),
+            End::Failed { cause, .. } => Self::Failed(cause),
         }
     }
 }
@@ -83,10 +103,12 @@ impl From<&Reason> for End {
             Reason::TimeLimit => Self::TimeLimit,
             Reason::Privacy => Self::PrivacyBudget,
             Reason::Interrupted => Self::Interrupted,
-            // A local server's end reaches the root as a failure.
             Reason::Stalled(text) | Reason::Failed(text) => {
                 if let Some(cause) = text.strip_prefix(PAUSE_EXPIRED) {
-                    Self::PauseExpired { cause: cause.to_owned() }
+                    Self::PauseExpired {
+                        cause: cause.to_owned(),
+                        is_relayed: matches!(reason, Reason::Failed(_)),
+                    }
                 } else if let Some(parent) = text.strip_suffix(PARENT_LOST) {
                     Self::ParentLost { parent: parent.to_owned() }
                 } else if let Some((node, cause)) = text.split_once(UNWRITTEN) {
@@ -94,7 +116,7 @@ impl From<&Reason> for End {
                 } else if matches!(reason, Reason::Stalled(_)) {
                     Self::Stalled { cause: text.clone() }
                 } else {
-                    Self::Failed { cause: text.clone() }
+                    Self::Failed { cause: text.clone(), has_diverged: text.contains(DIVERGED) }
                 }
             }
         }
@@ -111,10 +133,10 @@ impl fmt::Display for End {
             Self::TimeLimit => write!(f, "at the limit of virtual time"),
             Self::PrivacyBudget => write!(f, "at the privacy budget"),
             Self::Interrupted => write!(f, "early: interrupted"),
-            Self::PauseExpired { cause } => write!(f, "early: {PAUSE_EXPIRED}{cause}"),
+            Self::PauseExpired { cause, .. } => write!(f, "early: {PAUSE_EXPIRED}{cause}"),
             Self::ParentLost { parent } => write!(f, "early: {parent}{PARENT_LOST}"),
             Self::ResultsUnwritten { node, cause } => write!(f, "early: {node}{UNWRITTEN}{cause}"),
-            Self::Stalled { cause } | Self::Failed { cause } => write!(f, "early: {cause}"),
+            Self::Stalled { cause } | Self::Failed { cause, .. } => write!(f, "early: {cause}"),
         }
     }
 }
@@ -129,7 +151,7 @@ mod tests {
         for (reason, end) in [
             (
                 Reason::Stalled(text("the pause exceeded `deploy.max_pause`: x")),
-                End::PauseExpired { cause: text("x") },
+                End::PauseExpired { cause: text("x"), is_relayed: false },
             ),
             (Reason::Failed(text("a has been lost for an hour")), End::ParentLost { parent: text("a") }),
             (

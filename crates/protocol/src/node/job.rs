@@ -19,7 +19,9 @@ pub enum JobSpec {
 #[derive(Clone, Debug)]
 pub struct Evaluate {
     pub version: Version,
-    /// `None` for the model that the site trains alone, for as long as that version took.
+    /// Whether the site trains a model alone, for as long as that version took, and reports on that one.
+    pub is_baseline: bool,
+    /// A baseline may have the federated model to compare itself with.
     pub model: Option<Params>,
 }
 
@@ -62,7 +64,8 @@ impl From<Work> for JobSpec {
             Work::Encode { tensor, codec: codec @ FIRST_RESERVED_CODEC.., counter, .. } => {
                 Self::Evaluate(Evaluate {
                     version: Version(counter),
-                    model: (codec == MODEL).then_some(tensor),
+                    is_baseline: codec != MODEL,
+                    model: (codec == MODEL || !tensor.is_empty()).then_some(tensor),
                 })
             }
             work => Self::Work(work),
@@ -71,8 +74,8 @@ impl From<Work> for JobSpec {
 }
 
 impl From<Evaluate> for Work {
-    fn from(Evaluate { version, model }: Evaluate) -> Self {
-        let codec = if model.is_some() { MODEL } else { BASELINE };
+    fn from(Evaluate { version, is_baseline, model }: Evaluate) -> Self {
+        let codec = if is_baseline { BASELINE } else { MODEL };
         Self::Encode { tensor: model.unwrap_or(Params::absent(0)), residual: None, codec, counter: version.0 }
     }
 }

@@ -10,7 +10,7 @@ use hcddl_plan::registry::Registry;
 use hcddl_runtime::record::order::What;
 use hcddl_runtime::run::rules::recorded::{Conditions, Recorded};
 use hcddl_sim::sim::order_gate::{Kept, Order};
-use hcddl_sim::sim::{Ended, Imposed, Parts, RunResult, Start, run_imposed};
+use hcddl_sim::sim::{Ended, Imposed, Parts, RunResult, Simulated, Start, run_imposed};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -51,6 +51,25 @@ pub fn again(
     observer: &mut dyn Observer,
     interrupt: &Arc<AtomicBool>,
 ) -> Result<Again, ReplayError> {
+    let (result, kept) =
+        simulate(plan, changed, registry, learner, logs, keep, options, observer, interrupt)?;
+    Ok(Again { result: result.into(), kept })
+}
+
+/// As [`again`].
+#[doc(hidden)]
+#[allow(clippy::too_many_arguments)]
+pub fn simulate(
+    plan: &Plan,
+    changed: Option<&Plan>,
+    registry: &Registry,
+    learner: &Arc<dyn Learner>,
+    logs: &Logs,
+    keep: &Keep,
+    options: &SimOptions,
+    observer: &mut dyn Observer,
+    interrupt: &Arc<AtomicBool>,
+) -> Result<(Simulated, Kept), ReplayError> {
     super::check_replayable(plan)?;
     one_life(plan, logs)?;
     let real = without_faults(plan);
@@ -89,7 +108,7 @@ pub fn again(
             }
         }
     };
-    Ok(Again { result, kept })
+    Ok((result, kept))
 }
 
 /// What the scenario has break never broke: on real devices `faults` has no effect.

@@ -6,7 +6,7 @@ mod why;
 use super::figure::Quantity;
 use super::read::commits::Commit;
 use super::read::{Run, Study};
-use super::study::{Answer, Versus, beats_across};
+use super::study::{Answer, Criterion, beats_across};
 use comfy_table::{CellAlignment, Table, presets};
 use hcddl_domain::error::UserError;
 use hcddl_plan::measure::record::Figure;
@@ -95,7 +95,7 @@ fn estimated(run: &Run) -> bool {
 }
 
 fn results(a: &Run, b: &Run) -> Vec<Vec<String>> {
-    use Quantity::{Bytes, Count, Joules, Plain, Seconds, Share};
+    use Quantity::{Bytes, Count, Joules, Plain, Seconds};
     let energy = if estimated(a) || estimated(b) { "energy (without sensors: estimated)" } else { "energy" };
     let time = if a.deployed || b.deployed { "time" } else { "virtual time" };
     let records = [a.record(), b.record()];
@@ -103,38 +103,45 @@ fn results(a: &Run, b: &Run) -> Vec<Vec<String>> {
         let of = |index: usize, value| records[index].measured(figure, value).unwrap_or(f64::NAN);
         (name, quantity, of(0, a), of(1, b))
     };
+    let scores = crate::scores::leading(&[&records[0], &records[1]]);
     let (a, b) = (&a.summary, &b.summary);
     let known = |value: Option<f64>| value.unwrap_or(f64::NAN);
     let of = |whole: u64| whole as f64;
-    [
-        ("accuracy", Share, known(a.accuracy), known(b.accuracy)),
-        ("loss", Plain, known(a.loss), known(b.loss)),
-        ("time to target", Seconds, known(a.time_to_target_s), known(b.time_to_target_s)),
-        (time, Seconds, known(records[0].time_s), known(records[1].time_s)),
-        ("commits", Count, of(a.commits), of(b.commits)),
-        ("client fits", Count, of(a.client_fits), of(b.client_fits)),
-        measured("mean staleness", Plain, Figure::Staleness, a.staleness.mean, b.staleness.mean),
-        measured("largest staleness", Count, Figure::Staleness, of(a.staleness.max), of(b.staleness.max)),
-        ("bytes up", Bytes, of(a.bytes_up), of(b.bytes_up)),
-        ("bytes down", Bytes, of(a.bytes_down), of(b.bytes_down)),
-        measured("lost updates", Count, Figure::LostUpdates, of(a.lost_updates), of(b.lost_updates)),
-        (energy, Joules, a.energy_j, b.energy_j),
-        measured(
-            "energy above idle",
-            Joules,
-            Figure::EnergyAboveIdle,
-            a.energy_marginal_j,
-            b.energy_marginal_j,
-        ),
-    ]
-    .into_iter()
-    .filter(|(_, _, a, b)| a.abs() > 0.0 || b.abs() > 0.0)
-    .map(|(name, quantity, a, b)| {
-        let ratio = b / a;
-        let ratio = if ratio.is_finite() { format!("{ratio:.3}") } else { "–".to_owned() };
-        vec![name.to_owned(), quantity.text(a), quantity.text(b), ratio]
-    })
-    .collect()
+    let scores = scores.iter().map(|(name, quantity)| {
+        (name.as_str(), *quantity, known(records[0].value(name)), known(records[1].value(name)))
+    });
+    scores
+        .chain([
+            (
+                "time to target",
+                Seconds,
+                known(records[0].time_to_target_s),
+                known(records[1].time_to_target_s),
+            ),
+            (time, Seconds, known(records[0].time_s), known(records[1].time_s)),
+            ("commits", Count, of(a.commits), of(b.commits)),
+            ("client fits", Count, of(a.client_fits), of(b.client_fits)),
+            measured("mean staleness", Plain, Figure::Staleness, a.staleness.mean, b.staleness.mean),
+            measured("largest staleness", Count, Figure::Staleness, of(a.staleness.max), of(b.staleness.max)),
+            ("bytes up", Bytes, of(a.bytes_up), of(b.bytes_up)),
+            ("bytes down", Bytes, of(a.bytes_down), of(b.bytes_down)),
+            measured("lost updates", Count, Figure::LostUpdates, of(a.lost_updates), of(b.lost_updates)),
+            (energy, Joules, a.energy_j, b.energy_j),
+            measured(
+                "energy above idle",
+                Joules,
+                Figure::EnergyAboveIdle,
+                a.energy_marginal_j,
+                b.energy_marginal_j,
+            ),
+        ])
+        .filter(|(_, _, a, b)| a.abs() > 0.0 || b.abs() > 0.0)
+        .map(|(name, quantity, a, b)| {
+            let ratio = b / a;
+            let ratio = if ratio.is_finite() { format!("{ratio:.3}") } else { "–".to_owned() };
+            vec![name.to_owned(), quantity.text(a), quantity.text(b), ratio]
+        })
+        .collect()
 }
 
 /// Where the two stop being the same run, as far as commits.csv tells: in time, and in what went in.
@@ -211,8 +218,9 @@ pub fn studies(a: &Study, b: &Study) -> Result<String, UserError> {
         return Ok(format!("{}\n{}", sentences.join("\n"), table(&header, found.rows)));
     }
     let how = Resampling::default();
-    let versus = Versus::of(a, b);
-    let (column, quantity) = versus.column();
+    let criterion = Criterion::of(a, b);
+    let last = Criterion::at_the_end(a, b);
+    let (column, quantity) = (last.column(), last.measure(a).1);
     let mut rows = Vec::new();
     for (i, setting) in a.settings.iter().enumerate() {
         let Some(j) = b.settings.iter().position(|other| b.keys(other) == a.keys(setting)) else { continue };
@@ -248,7 +256,8 @@ pub fn studies(a: &Study, b: &Study) -> Result<String, UserError> {
     }
     let what = column.trim_end_matches("_s").replace('_', " ");
     let mut text = format!("A: {}\nB: {}\n", a.head.name, b.head.name);
-    let (in_a, in_b, wins) = (format!("{what}, A"), format!("{what}, B"), format!("P(A {})", versus.wins()));
+    let (in_a, in_b, wins) =
+        (format!("{what}, A"), format!("{what}, B"), format!("P(A {})", criterion.wins()));
     text += &table(&["setting", "pairs", &in_a, &in_b, "B - A [95 %]", &wins], rows);
     text += "runs are paired by seed; intervals resample seed levels, not runs\n";
     Ok(text)

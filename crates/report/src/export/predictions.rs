@@ -1,10 +1,12 @@
 //! A model's predictions as a table.
 
 mod logs;
+mod scores;
 
 pub(crate) use logs::ALARM_EXCESS;
 #[doc(hidden)]
 pub use logs::History;
+pub use scores::Scores;
 
 use hcddl_learn::data::raw::Inputs;
 use hcddl_learn::saved::SavedModel;
@@ -26,14 +28,21 @@ pub struct Predictions {
     pub labelled: usize,
     /// The accuracy on those rows, if there are any.
     pub accuracy: Option<f64>,
+    /// All scores on the rows whose truth the input has.
+    pub scores: Option<Scores>,
 }
 
 impl Predictions {
     /// Names the columns of [`SavedModel::predict`].
     #[doc(hidden)]
     #[must_use]
-    pub fn new(model: &SavedModel, inputs: Inputs, outputs: Vec<Vec<f64>>, history: &mut History) -> Self {
-        let (names, mut text) = (model.signature.output_names(), inputs.keys);
+    pub fn new(
+        model: &SavedModel,
+        mut inputs: Inputs,
+        outputs: Vec<Vec<f64>>,
+        history: &mut History,
+    ) -> Self {
+        let (names, mut text) = (model.signature.output_names(), std::mem::take(&mut inputs.keys));
         let (labelled, mut accuracy) = (inputs.labels.iter().flatten().count(), None);
         if model.is_classifier() {
             // The first of equal classes wins, as in evaluation.
@@ -48,7 +57,7 @@ impl Predictions {
             let classes: Vec<usize> = (0..outputs[0].len()).map(best).collect();
             let correct = classes
                 .iter()
-                .zip(inputs.labels)
+                .zip(&inputs.labels)
                 .filter(|(class, label)| label.map(usize::from) == Some(**class));
             accuracy = (labelled > 0).then(|| correct.count() as f64 / labelled as f64);
             text.push(("prediction".to_owned(), classes.iter().map(|class| names[*class].clone()).collect()));
@@ -64,6 +73,7 @@ impl Predictions {
             identifiers: Vec::new(),
             labelled,
             accuracy,
+            scores: None,
         };
         match model.signature.log().filter(|_| !model.is_classifier()) {
             Some((schema, how)) if how.targets().is_empty() => {
@@ -76,6 +86,7 @@ impl Predictions {
             all.text.iter_mut().for_each(|(_, cells)| cells[row].clear());
             all.numbers.iter_mut().for_each(|(_, cells)| cells[row] = f64::NAN);
         }
+        history.scoring.add(model, &inputs, &all);
         let is_taken = |name: &str| {
             name.starts_with("prediction")
                 || name.starts_with("probability_")
@@ -112,9 +123,7 @@ impl Predictions {
     }
 
     /// The number of labelled rows that were predicted rightly.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn correct(&self) -> f64 {
+    fn correct(&self) -> f64 {
         (self.accuracy.unwrap_or(0.0) * self.labelled as f64).round()
     }
 
@@ -124,7 +133,7 @@ impl Predictions {
     pub fn generated(rows: Vec<(String, String)>) -> Self {
         let (prompts, continuations) = rows.into_iter().unzip();
         let text = vec![("text".to_owned(), prompts), ("prediction".to_owned(), continuations)];
-        Self { text, numbers: Vec::new(), identifiers: Vec::new(), labelled: 0, accuracy: None }
+        Self { text, numbers: Vec::new(), identifiers: Vec::new(), labelled: 0, accuracy: None, scores: None }
     }
 
     /// The number of rows.

@@ -1,6 +1,8 @@
 //! What an axis shows: its unit, its ticks, numbers as text.
 
 use hcddl_domain::math;
+use hcddl_plan::measure::score::{Score, Unit};
+use hcddl_sim::study::summary::Column;
 
 /// What a number measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,24 @@ impl Quantity {
             Self::Grams => pick(&[("µg", 1e-6), ("mg", 1e-3), ("g", 1.0), ("kg", 1e3), ("t", 1e6)]),
             Self::Share => ("%", 0.01),
             Self::Count | Self::Plain => ("", 1.0),
+        }
+    }
+
+    /// Of a metric with this value, which may show that it is no share after all.
+    pub(crate) fn of_score(metric: &str, value: Option<f64>) -> Self {
+        let score = Score::of(metric);
+        if score.unit == Unit::Share && !value.is_some_and(|value| score.excludes(value)) {
+            Self::Share
+        } else {
+            Self::Plain
+        }
+    }
+
+    pub(crate) fn column(self, values: impl IntoIterator<Item = f64>) -> Column {
+        match self {
+            Self::Seconds => Column::of_times(values),
+            Self::Plain => Column::of_scores(values),
+            _ => Column::new(values, |value| self.unit(value)),
         }
     }
 

@@ -144,7 +144,7 @@ impl Run {
         let clocks = &self.measured.clocks;
         let began =
             clocks.find("date_s").and_then(|column| clocks.texts(column).find_map(|date| date.parse().ok()));
-        let meter = Meter::read(path, began, self.summary.virtual_time_s)?;
+        let meter = Meter::read(path, began, self.record().time_s.unwrap_or(0.0))?;
         self.summary.energy_j = meter.total();
         self.summary.energy_by_host_j = meter
             .joules

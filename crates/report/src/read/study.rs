@@ -1,13 +1,17 @@
 //! The directory of a study.
 
 use super::csv::Csv;
+use crate::figure::Quantity;
 use hcddl_domain::error::UserError;
+use hcddl_plan::measure::objective::{Objective, Task};
+use hcddl_plan::measure::score::{Better, Score};
 use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::added::HARDWARE;
 use hcddl_sim::study::dir::{AxisJson, StudyDir, file, read_json};
 use hcddl_sim::study::outcome::Finished;
 use hcddl_sim::study::outline::{Outline, TUNED_COLUMN};
+use hcddl_sim::study::tables::OBJECTIVE;
 use hcddl_stats::crossed::Design;
 use hcddl_stats::kaplan_meier::Outcome;
 use serde::Deserialize;
@@ -84,6 +88,10 @@ pub struct StudyRun {
     hardware_seed: u64,
     pub(crate) ended_by_rounds: bool,
     values: BTreeMap<String, f64>,
+    /// The study's, which tables up to 0.4.0 do not name.
+    objective: Option<Objective>,
+    /// The objective at each point of the run's curve.
+    scores: Vec<f64>,
 }
 
 impl StudyRun {
@@ -217,7 +225,7 @@ impl Study {
         Outline::read(dir, &[])
             .map_err(|error| UserError::in_file(&dir.display().to_string(), error.to_string(), ""))?;
         let settings = settings(&head.axes);
-        let runs = runs(&Csv::read(&dir.join("runs.csv"), NEXT_STEP)?, &head)?;
+        let mut runs = runs(&Csv::read(&dir.join("runs.csv"), NEXT_STEP)?, &head)?;
         if runs.is_empty() {
             let file = dir.join("runs.csv").display().to_string();
             return Err(UserError::in_file(&file, "no run has finished yet", NEXT_STEP));
@@ -225,7 +233,7 @@ impl Study {
         let position: BTreeMap<u64, usize> =
             runs.iter().enumerate().map(|(i, run)| (run.number, i)).collect();
         let csv = |file: &str| Csv::read_if_there(&dir.join(file));
-        let curves = curves(&csv("curves.csv")?, &position, runs.len())?;
+        let curves = curves(&csv("curves.csv")?, &position, &mut runs)?;
         let counts = |file: &str, name: &str, count: &str| counts(&csv(file)?, &position, name, count);
         let predictions = csv("predictions.csv")?;
         let last = predictions.header.len().saturating_sub(1);
@@ -258,6 +266,46 @@ impl Study {
             .iter()
             .map(|axis| AxisJson { name: axis.name.clone(), levels: axis.levels.clone() });
         Outline::read(&self.dir, &axes.collect::<Vec<_>>()).unwrap_or_default()
+    }
+
+    pub(crate) fn has(&self, column: &str) -> bool {
+        self.runs.iter().any(|run| !run.value(column).is_nan())
+    }
+
+    pub(crate) fn objective(&self) -> Option<Objective> {
+        self.runs
+            .first()?
+            .objective
+            .clone()
+            .or_else(|| Objective::for_task(Task::default(), |metric| self.has(metric)))
+    }
+
+    /// A value of a metric that it cannot have.
+    pub(crate) fn outlier(&self, metric: &str) -> Option<f64> {
+        let score = Score::of(metric);
+        self.runs.iter().map(|run| run.value(metric)).find(|value| score.excludes(*value))
+    }
+
+    pub(crate) fn quantity(&self, metric: &str) -> Quantity {
+        Quantity::of_score(metric, self.outlier(metric))
+    }
+
+    /// Cuts off what an interval of a metric cannot hold, which keeps its coverage.
+    pub(crate) fn clamp(&self, metric: &str, end: f64) -> f64 {
+        let range = Score::of(metric).range;
+        if self.outlier(metric).is_some() { end } else { end.clamp(*range.start(), *range.end()) }
+    }
+
+    /// The evaluations of a run that have a field of [`Point`] or the objective, with its value.
+    pub(crate) fn curve(&self, run: usize, metric: &str) -> impl Iterator<Item = (&Point, f64)> {
+        let value = move |at: usize, point: &Point| match metric {
+            "accuracy" => point.accuracy,
+            "loss" => point.loss,
+            "reward" => point.reward,
+            _ => self.runs[run].scores.get(at).copied().unwrap_or(f64::NAN),
+        };
+        let points = self.curves[run].iter().enumerate().map(move |(at, point)| (point, value(at, point)));
+        points.filter(|(_, value)| !value.is_nan())
     }
 
     /// The earliest time at which a run can have reached the target, as far as its evaluations tell.
@@ -376,6 +424,8 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
         "status",
         "reason",
         "result.end",
+        OBJECTIVE[0],
+        OBJECTIVE[1],
         "trace_digest",
         "weight_digest",
         "epsilon_unit",
@@ -411,7 +461,14 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
                 values.insert(csv.header[*column].clone(), value);
             }
         }
+        let [metric, better, _] =
+            OBJECTIVE.map(|name| csv.find(name).map_or("", |column| csv.text(row, column)));
+        let better = [Better::Higher, Better::Lower].into_iter().find(|own| own.word() == better);
+        // The metric's own column has the last evaluation, which need not be that of the saved model.
+        values.extend(values.get(OBJECTIVE[2]).map(|score| (metric.to_owned(), *score)));
         runs.push(StudyRun {
+            objective: better.map(|better| Objective { metric: metric.to_owned(), better }),
+            scores: Vec::new(),
             number: csv.whole(row, number)?,
             setting,
             seeds,
@@ -425,8 +482,13 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
     Ok(runs)
 }
 
-fn curves(csv: &Csv, position: &BTreeMap<u64, usize>, runs: usize) -> Result<Vec<Vec<Point>>, UserError> {
-    let mut curves = vec![Vec::new(); runs];
+fn curves(
+    csv: &Csv,
+    position: &BTreeMap<u64, usize>,
+    runs: &mut [StudyRun],
+) -> Result<Vec<Vec<Point>>, UserError> {
+    let mut curves = vec![Vec::new(); runs.len()];
+    let score = runs.first().and_then(|run| csv.find(&run.objective.as_ref()?.metric));
     if csv.is_empty() {
         return Ok(curves);
     }
@@ -442,6 +504,9 @@ fn curves(csv: &Csv, position: &BTreeMap<u64, usize>, runs: usize) -> Result<Vec
             }
         }
         let [version, time, updates, bytes, energy, accuracy, loss, reward] = values;
+        runs[*at].scores.extend(
+            score.map(|column| csv.number(row, column)).transpose()?.map(|value| value.unwrap_or(f64::NAN)),
+        );
         curves[*at].push(Point { version, time, updates, bytes, energy, accuracy, loss, reward });
     }
     Ok(curves)

@@ -33,7 +33,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         section.text(clocks(&measured.clocks));
     }
     nodes(&measured.nodes, &measured.clocks, &mut section);
-    links(&measured.links, cx.run.summary.virtual_time_s, &mut section);
+    links(&measured.links, cx.record.time_s.unwrap_or(f64::NAN), &mut section);
     for (name, csv) in [("nodes", &measured.nodes), ("links", &measured.links), ("clocks", &measured.clocks)]
     {
         if !csv.is_empty() {

@@ -8,7 +8,7 @@ use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
 use hcddl_learn::data::table::log::date;
 use hcddl_plan::measure::evaluation::threshold_in;
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_runtime::record::cell::escape;
 use hcddl_runtime::record::rundir::file;
 
@@ -26,8 +26,8 @@ const DAY: f64 = 86_400.0;
 
 /// The text of series.csv, if the model forecasts or detects anomalies.
 #[must_use]
-pub fn csv(learner: &dyn Learner, model: &[f32], summary: &Summary) -> Option<String> {
-    let excerpts = learner.capabilities().scoring?.excerpts(model, threshold_in(&summary.metrics)?);
+pub fn csv(learner: &dyn Learner, model: &[f32], record: &RunRecord) -> Option<String> {
+    let excerpts = learner.capabilities().scoring?.excerpts(model, threshold_in(record.scores())?);
     let mut csv = csv::Writer::from_writer(Vec::new());
     csv.write_record(
         ["device", "site", "column"].iter().chain(excerpts.first()?.names).chain(&["date", "readings"]),

@@ -20,20 +20,23 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
     let time = if runs.iter().any(|run| run.deployed) { "time" } else { "virtual time" };
     let mut section = Section::new("Curves and results");
     let mut panels = Vec::new();
-    for (y, quantity) in [("accuracy", Quantity::Share), ("loss", Quantity::Plain)] {
+    let records = Vec::from_iter(runs.iter().map(|run| run.record()));
+    let shown = crate::scores::leading(&Vec::from_iter(&records));
+    let scores = Vec::from_iter(shown.iter().map(|(name, _)| name.as_str()));
+    for (y, quantity) in &shown {
         let mut marks = Vec::new();
         for (series, run) in runs.iter().take(RUNS).enumerate() {
             marks.push(Mark::Line(series, run.curve("virtual_time_s", y)?));
         }
         if marks.iter().any(|mark| matches!(mark, Mark::Line(_, points) if !points.is_empty())) {
             let x = Axis::from_zero(time, Quantity::Seconds);
-            let y = Axis { log: y == "loss", ..Axis::fitted(y, quantity) };
+            let y = Axis { log: y == "loss", ..Axis::fitted(y, *quantity) };
             panels.push(Panel { title: String::new(), x, y, marks });
         }
     }
     if !panels.is_empty() {
         let keys = names.iter().take(RUNS).cloned().enumerate().map(|(series, label)| Key { series, label });
-        let title = "accuracy and loss of several runs".to_owned();
+        let title = format!("{} of several runs", scores.join(" and "));
         let columns = panels.len();
         let drawing = Plot { title, panels, columns, keys: keys.collect(), height: 250.0 }.draw();
         let more = if runs.len() > RUNS {
@@ -44,23 +47,22 @@ pub fn together(runs: &[&Run]) -> Result<Option<Part>, UserError> {
         section.figure(
             "side-by-side",
             drawing,
-            format!("Test accuracy and loss of the runs against {time}.{more}"),
+            format!("Test {} of the runs against {time}.{more}", scores.join(" and ")),
         );
     }
-    let rows = runs.iter().zip(&names).map(|(run, name)| {
+    let rows = runs.iter().zip(&names).zip(&records).map(|((run, name), record)| {
         let summary = &run.summary;
         let known = |value: Option<f64>, quantity: Quantity| quantity.text(value.unwrap_or(f64::NAN));
-        vec![
-            name.clone(),
-            known(summary.accuracy, Quantity::Share),
-            known(summary.loss, Quantity::Plain),
-            Quantity::Seconds.text(summary.virtual_time_s),
+        let scores = shown.iter().map(|(metric, quantity)| known(record.value(metric), *quantity));
+        let costs = [
+            known(record.time_s, Quantity::Seconds),
             Quantity::Count.text(summary.commits as f64),
             Quantity::Bytes.text((summary.bytes_up + summary.bytes_down) as f64),
             Quantity::Joules.text(summary.energy_j),
-        ]
+        ];
+        [name.clone()].into_iter().chain(scores).chain(costs).collect()
     });
-    let header = ["run", "accuracy", "loss", time, "commits", "traffic", "energy"];
+    let header = [&["run"], &scores[..], &[time, "commits", "traffic", "energy"]].concat();
     section.table(
         "Final results. Differences between single runs may be due to chance; use a study to compare across seeds.",
         &header,

@@ -26,7 +26,7 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         section.text(format!("The timeline was truncated during recording: {cut}. The figures below cover only the recorded part."));
     }
     // A node may wait for long after the last span.
-    let run = if timeline.cut.is_some() { 0.0 } else { cx.run.summary.virtual_time_s };
+    let run = if timeline.cut.is_some() { 0.0 } else { cx.record.time_s.unwrap_or(0.0) };
     let whole = timeline.end().max(run).max(1e-12);
     let splits: Vec<Split> = (0..timeline.nodes.len()).map(|node| Split::of(timeline, whole, node)).collect();
     split_figure(cx, timeline, &splits, &mut section);

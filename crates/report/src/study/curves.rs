@@ -5,7 +5,7 @@ use super::super::page::Section;
 use super::super::read::study::Point;
 use super::super::sheet::Sheet;
 use super::Cx;
-use hcddl_stats::quantile::{quantile, sorted};
+use hcddl_stats::quantile::{mean, quantile, sorted};
 
 /// What a curve is drawn against.
 struct Against {
@@ -25,8 +25,10 @@ const AGAINST: [Against; 4] = [
 /// Positions at which curves are sampled.
 const SAMPLES: usize = 100;
 
-/// Median and 5th to 95th percentile over runs.
+/// Over the runs of a setting.
+#[derive(Default)]
 struct Sampled {
+    mean: Vec<f64>,
     x: Vec<f64>,
     median: Vec<f64>,
     low: Vec<f64>,
@@ -42,7 +44,7 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
     }
     let mut section = Section::new("Learning curves");
     section.text(format!(
-        "Lines are medians over the runs of a setting; bands span the 5th to 95th percentile. Each run \
+        "Lines are means over the runs of a setting; bands span the 5th to 95th percentile. Each run \
          contributes its latest evaluation, which is carried forward after the run ends.{}",
         cx.left_out()
     ));
@@ -54,14 +56,14 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
         let label = if against.file == "time" { cx.outline.clock() } else { against.label };
         let mut panels = Vec::new();
         for facet in cx.facets() {
-            for (name, quantity, y) in &ys {
+            for (name, quantity) in &ys {
                 let mut marks = (Vec::new(), Vec::new());
                 for (colour, setting) in &facet.settings {
-                    let sampled = sample(cx, *setting, against.of, *y);
+                    let sampled = sample(cx, *setting, against.of, name);
                     sheet.add(&cx.label(*setting), label, name, &sampled);
                     let band = (0..sampled.x.len()).map(|i| (sampled.x[i], sampled.low[i], sampled.high[i]));
                     marks.0.push(Mark::StepBand(*colour, band.collect()));
-                    let line = sampled.x.iter().copied().zip(sampled.median.iter().copied());
+                    let line = sampled.x.iter().copied().zip(sampled.mean.iter().copied());
                     marks.1.push(Mark::Steps(*colour, line.collect()));
                 }
                 marks.0.extend(marks.1);
@@ -79,12 +81,16 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
                 });
             }
         }
-        let title = format!("{} against {}", ys.iter().map(|y| y.0).collect::<Vec<_>>().join(" and "), label);
+        let title = format!(
+            "{} against {}",
+            ys.iter().map(|y| y.0.as_str()).collect::<Vec<_>>().join(" and "),
+            label
+        );
         if against.file == "time" {
             let panels: Vec<Panel> = panels.iter().step_by(ys.len()).cloned().collect();
             let title = format!("{} against {label}", ys[0].0);
             let caption =
-                format!("The median {title}, with the 5th to 95th percentile of the runs.{}", cx.left_out());
+                format!("The mean {title}, with the 5th to 95th percentile of the runs.{}", cx.left_out());
             let plot = Plot { title, panels, columns: 3, keys: cx.keys(), height: 210.0 };
             answer.figure(&cx.name("answer-curves"), plot.draw(), caption);
         }
@@ -99,27 +105,25 @@ pub(super) fn section(cx: &mut Cx<'_>, answer: &mut Section) -> Option<Section> 
 /// The title, and what the line and the band show.
 fn caption(against: &Against, title: &str) -> String {
     let mut title = title.to_owned();
-    title[..1].make_ascii_uppercase();
+    title.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
     if against.file != "time" {
         return format!(
-            "{title}. The same runs as above. Line: median; band: 5th to 95th percentile of the runs."
+            "{title}. The same runs as above. Line: mean; band: 5th to 95th percentile of the runs."
         );
     }
-    format!("{title}. Line: median; band: 5th to 95th percentile of the runs, no confidence interval.")
+    format!("{title}. Line: mean; band: 5th to 95th percentile of the runs, no confidence interval.")
 }
 
-fn sample(cx: &Cx<'_>, setting: usize, x: fn(&Point) -> f64, y: fn(&Point) -> f64) -> Sampled {
+fn sample(cx: &Cx<'_>, setting: usize, x: fn(&Point) -> f64, metric: &str) -> Sampled {
     let curves: Vec<Vec<(f64, f64)>> = cx
         .study
         .of_setting(setting)
         .iter()
-        .map(|run| {
-            cx.study.curves[*run].iter().map(|point| (x(point), y(point))).filter(|p| !p.1.is_nan()).collect()
-        })
+        .map(|run| cx.study.curve(*run, metric).map(|(point, value)| (x(point), value)).collect())
         .filter(|curve: &Vec<_>| !curve.is_empty())
         .collect();
     let end = curves.iter().filter_map(|curve| curve.last()).map(|point| point.0).fold(0.0, f64::max);
-    let mut sampled = Sampled { x: Vec::new(), median: Vec::new(), low: Vec::new(), high: Vec::new() };
+    let mut sampled = Sampled::default();
     for i in 0..=SAMPLES {
         let at = end * i as f64 / SAMPLES as f64;
         let last = |curve: &Vec<(f64, f64)>| {
@@ -127,12 +131,13 @@ fn sample(cx: &Cx<'_>, setting: usize, x: fn(&Point) -> f64, y: fn(&Point) -> f6
             (later > 0).then(|| curve[later - 1].1)
         };
         let values = sorted(curves.iter().filter_map(last));
-        // Where most runs have no value yet a median would be one of the fast ones only.
+        // Where most runs have no value yet a mean would be one of the fast ones only.
         if values.len() * 2 <= curves.len() {
             continue;
         }
         let at_p = |p| quantile(&values, p).unwrap_or(f64::NAN);
         sampled.x.push(at);
+        sampled.mean.push(mean(&values));
         sampled.median.push(at_p(0.5));
         sampled.low.push(at_p(0.05));
         sampled.high.push(at_p(0.95));
@@ -144,23 +149,28 @@ fn sample(cx: &Cx<'_>, setting: usize, x: fn(&Point) -> f64, y: fn(&Point) -> f6
 #[derive(Default)]
 struct Columns {
     words: [Vec<String>; 3],
-    numbers: [Vec<f64>; 4],
+    numbers: [Vec<f64>; 5],
 }
 
 impl Columns {
     fn add(&mut self, setting: &str, against: &str, y: &str, sampled: &Sampled) {
-        let Sampled { x, median, low, high } = sampled;
+        let Sampled { x, median, low, high, mean } = sampled;
         for (column, word) in self.words.iter_mut().zip([setting, against, y]) {
             column.extend(std::iter::repeat_n(word.to_owned(), x.len()));
         }
-        for (column, values) in self.numbers.iter_mut().zip([x, median, low, high]) {
+        for (column, values) in self.numbers.iter_mut().zip([x, median, low, high, mean]) {
             column.extend(values);
         }
     }
 
     fn sheet(self) -> Sheet {
-        let ([setting, against, y], [x, median, low, high]) = (self.words, self.numbers);
+        let ([setting, against, y], [x, median, low, high, mean]) = (self.words, self.numbers);
         let sheet = Sheet::new("curves").text("setting", setting).text("against", against).float("x", x);
-        sheet.text("metric", y).float("median", median).float("p5", low).float("p95", high)
+        sheet
+            .text("metric", y)
+            .float("median", median)
+            .float("p5", low)
+            .float("p95", high)
+            .float("mean", mean)
     }
 }

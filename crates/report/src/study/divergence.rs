@@ -35,15 +35,16 @@ fn groups(cx: &Cx<'_>, setting: usize) -> Vec<Vec<usize>> {
 }
 
 /// Standard deviation between the interleavings of a group, by version, mean over the groups.
-fn spread(cx: &Cx<'_>, setting: usize, y: fn(&Point) -> f64) -> Vec<(f64, f64)> {
+fn spread(cx: &Cx<'_>, setting: usize, metric: &str) -> Vec<(f64, f64)> {
     let mut by_version: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
     for group in groups(cx, setting) {
         let mut values: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
-        for point in group.iter().flat_map(|run| {
-            cx.study.curves[*run].chunk_by(|a, b| a.version == b.version).filter_map(<[_]>::last)
-        }) {
-            if !y(point).is_nan() {
-                values.entry(point.version as u64).or_default().push(y(point));
+        for run in &group {
+            let last = BTreeMap::from_iter(
+                cx.study.curve(*run, metric).map(|(point, value)| (point.version as u64, value)),
+            );
+            for (version, value) in last {
+                values.entry(version).or_default().push(value);
             }
         }
         // Runs that are evaluated by time share only some of their versions.
@@ -59,10 +60,10 @@ fn growth(cx: &mut Cx<'_>, section: &mut Section) {
     let mut panels = Vec::new();
     let (mut words, mut numbers) = ((Vec::new(), Vec::new()), (Vec::new(), Vec::new()));
     for facet in cx.facets() {
-        for (name, quantity, y) in &ys {
+        for (name, quantity) in &ys {
             let mut marks = Vec::new();
             for (colour, setting) in &facet.settings {
-                let line = spread(cx, *setting, *y);
+                let line = spread(cx, *setting, name);
                 words.0.extend(line.iter().map(|_| cx.label(*setting)));
                 words.1.extend(line.iter().map(|_| (*name).to_owned()));
                 numbers.0.extend(line.iter().map(|point| point.0));
@@ -124,6 +125,9 @@ fn disagreements(cx: &Cx<'_>, group: &[usize]) -> Vec<f64> {
 
 fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize>>)]) {
     let mut rows = Vec::new();
+    let criterion = super::Criterion::at_the_end(cx.study, cx.study);
+    let (what, quantity) = criterion.measure(cx.study);
+    let range = format!("range of {what} (median)");
     let with_predictions = !cx.study.predictions.is_empty();
     for (setting, groups) in groups.iter().filter(|(_, groups)| !groups.is_empty()) {
         let runs: usize = groups.iter().map(Vec::len).sum();
@@ -135,7 +139,7 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize
             .sum();
         let first = sorted(groups.iter().filter_map(|group| first_difference(cx, group)));
         let ranges = groups.iter().map(|group| {
-            let values = sorted(cx.study.values(group, "accuracy"));
+            let values = sorted(cx.study.values(group, criterion.column()));
             values.last().zip(values.first()).map_or(f64::NAN, |(most, least)| most - least)
         });
         let ranges = sorted(ranges);
@@ -145,8 +149,8 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize
             cx.label(*setting),
             if cx.study.head.timing_only { "–".to_owned() } else { format!("{models} of {runs}") },
             number(quantile(&first, 0.5), Quantity::Count),
-            number(quantile(&ranges, 0.5), Quantity::Share),
-            number(ranges.last().copied(), Quantity::Share),
+            number(quantile(&ranges, 0.5), quantity),
+            number(ranges.last().copied(), quantity),
         ];
         if with_predictions {
             let all: Vec<f64> = groups.iter().flat_map(|group| disagreements(cx, group)).collect();
@@ -158,7 +162,7 @@ fn table(cx: &mut Cx<'_>, section: &mut Section, groups: &[(usize, Vec<Vec<usize
         "setting",
         "different final models",
         "first evaluation that differs (commit, median)",
-        "range of final accuracy (median)",
+        &range,
         "largest range",
     ];
     if with_predictions {

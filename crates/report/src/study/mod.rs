@@ -12,6 +12,7 @@
 //! | `spent` | where time, bytes and energy went |
 
 mod answer;
+mod criterion;
 mod curves;
 mod divergence;
 mod layout;
@@ -24,14 +25,15 @@ mod variance;
 
 #[doc(hidden)]
 pub use answer::Answer;
-pub use target::{Versus, beats_across};
+#[doc(hidden)]
+pub use criterion::Criterion;
+pub use criterion::Versus;
+pub use target::beats_across;
 
 use super::carbon::Carbon;
-use super::figure::quantity::digits;
 use super::figure::{Key, Quantity};
 use super::page::{Part, Section};
 use super::read::Study;
-use super::read::study::Point;
 use super::sheet::Sheet;
 use hcddl_sim::study::outline::Outline;
 use hcddl_stats::{Interval, Resampling};
@@ -48,15 +50,6 @@ pub(super) struct Cx<'a> {
     prefix: &'a str,
     sheets: Vec<Sheet>,
 }
-
-/// What is measured at evaluations: name, unit, value.
-type Measure = (&'static str, Quantity, fn(&Point) -> f64);
-
-const MEASURES: [Measure; 3] = [
-    ("accuracy", Quantity::Share, |point| point.accuracy),
-    ("reward", Quantity::Plain, |point| point.reward),
-    ("loss", Quantity::Plain, |point| point.loss),
-];
 
 /// Settings that are drawn together: the methods under one condition.
 struct Facet {
@@ -111,10 +104,24 @@ pub fn part(
 }
 
 impl Cx<'_> {
-    /// What is known of at least one evaluation.
-    fn measures(&self) -> Vec<Measure> {
-        let known = |y: fn(&Point) -> f64| self.study.curves.iter().flatten().any(|point| !y(point).is_nan());
-        MEASURES.into_iter().filter(|(_, _, y)| known(*y)).collect()
+    /// The objective, and the other scores that the tables of every release have.
+    fn scores(&self) -> Vec<(String, Quantity)> {
+        let objective = self.study.objective().map(|objective| objective.metric);
+        let others =
+            ["accuracy", "reward", "loss"].into_iter().filter(|name| Some(*name) != objective.as_deref());
+        objective
+            .as_deref()
+            .into_iter()
+            .chain(others)
+            .map(|name| (name.to_owned(), self.study.quantity(name)))
+            .collect()
+    }
+
+    /// Those that have a curve.
+    fn measures(&self) -> Vec<(String, Quantity)> {
+        let is_known =
+            |name: &str| (0..self.study.curves.len()).any(|run| self.study.curve(run, name).next().is_some());
+        self.scores().into_iter().filter(|(name, _)| is_known(name)).collect()
     }
 
     /// Name of a file.
@@ -193,56 +200,16 @@ impl Cx<'_> {
         }
     }
 
-    /// What the intervals are, as a sentence.
-    fn intervals(&self) -> String {
-        let seeds = &self.study.head.seeds;
-        let varied: Vec<String> = seeds
-            .iter()
-            .filter(|(_, seeds)| seeds.len() > 1)
-            .map(|(name, seeds)| format!("{} {name}", seeds.len()))
-            .collect();
-        match varied.len() {
-            0 => "Each setting has one run, so variation across seeds cannot be estimated.".to_owned(),
-            1 => format!("Intervals: 95 %, over {} seeds.", varied[0]),
-            _ => format!(
-                "Intervals: 95 %, by resampling levels of the crossed seeds ({}), never single runs.",
-                varied.join(" x ")
-            ),
-        }
-    }
-
     /// The interval of a column's mean. With few, skewed runs the bootstrap reaches values that cannot occur; cutting
     /// them off keeps the coverage.
     fn mean_interval(&self, runs: &[usize], column: &str, quantity: Quantity) -> Option<Interval> {
         let values = self.study.values(runs, column);
         let interval = self.study.design(runs).mean_interval(&values, &self.how)?;
-        // A Flower app may report its accuracy in percent.
-        let most = match quantity {
-            Quantity::Share if !values.iter().any(|value| *value > 1.0) => 1.0,
-            Quantity::Share | Quantity::Seconds | Quantity::Joules => f64::INFINITY,
-            // A loss of the user's own can be negative.
-            _ if column == "loss" && !values.iter().any(|value| *value < 0.0) => f64::INFINITY,
-            _ => return Some(interval),
-        };
-        Some(Interval { low: interval.low.clamp(0.0, most), high: interval.high.clamp(0.0, most) })
+        // A loss of the user's own can be negative.
+        let is_positive =
+            quantity != Quantity::Plain || column == "loss" && values.iter().all(|value| *value >= 0.0);
+        let [low, high] = [interval.low, interval.high]
+            .map(|end| self.study.clamp(column, if is_positive { end.max(0.0) } else { end }));
+        Some(Interval { low, high })
     }
-}
-
-/// `95.1 [94.0, 96.2] %`: all in one unit.
-fn with_interval(quantity: Quantity, value: f64, interval: Option<Interval>) -> String {
-    let Some(Interval { low, high }) = interval else { return quantity.text(value) };
-    if value.is_infinite() {
-        return if low.is_finite() {
-            format!("not reached [{}, ∞]", quantity.text(low))
-        } else {
-            quantity.text(value)
-        };
-    }
-    let (unit, size) = quantity.unit(value);
-    let number = |value: f64| match value / size {
-        value if value.is_infinite() => "∞".to_owned(),
-        value if quantity == Quantity::Share => format!("{value:.1}"),
-        value => digits(value),
-    };
-    format!("{} [{}, {}] {unit}", number(value), number(low), number(high)).trim_end().to_owned()
 }

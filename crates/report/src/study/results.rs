@@ -3,7 +3,8 @@
 use super::super::figure::Quantity;
 use super::super::page::{Block, Section};
 use super::super::sheet::Sheet;
-use super::{Cx, with_interval};
+use super::Cx;
+use hcddl_domain::math;
 use hcddl_stats::quantile::{Spread, mean};
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Section {
@@ -11,42 +12,42 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Section {
     section.blocks.push(Block::Facts(facts(cx)));
     let (header, columns) = columns(cx);
     let settings = cx.settings();
-    let rows = settings
-        .iter()
-        .map(|setting| {
-            let runs = cx.study.of_setting(*setting);
-            let mut row = vec![cx.label(*setting), runs.len().to_string()];
-            row.extend(columns.iter().map(|(quantity, column)| {
-                let values = cx.study.values(&runs, column);
-                let known: Vec<f64> = values.iter().copied().filter(|value| !value.is_nan()).collect();
-                if known.is_empty() {
-                    return "–".to_owned();
-                }
-                with_interval(*quantity, mean(&known), cx.mean_interval(&runs, column, *quantity))
-            }));
-            row
-        })
-        .collect();
+    let first = |setting: &usize| vec![cx.label(*setting), cx.study.of_setting(*setting).len().to_string()];
+    let mut rows = Vec::from_iter(settings.iter().map(first));
+    for (quantity, name) in &columns {
+        let all = Vec::from_iter(settings.iter().map(|setting| estimate(cx, *setting, name, *quantity)));
+        let column = quantity.column(all.iter().map(|(value, _)| *value));
+        rows.iter_mut().zip(all).for_each(|(row, (value, interval))| row.push(column.cell(value, interval)));
+    }
     let header: Vec<&str> = header.iter().map(String::as_str).collect();
-    let caption = format!("Means of final values for each setting. {}", cx.intervals());
+    let caption = format!(
+        "Means of the final values, and the geometric mean of the {}, with 95 % intervals over seeds.",
+        cx.outline.clock()
+    );
     cx.table(&mut section, &caption, &header, 1, rows);
     sheet(cx, &columns);
     section
 }
 
-fn columns(cx: &Cx<'_>) -> (Vec<String>, Vec<(Quantity, &'static str)>) {
-    let all = [
-        ("final accuracy", Quantity::Share, "accuracy"),
-        ("final reward", Quantity::Plain, "reward"),
-        ("final loss", Quantity::Plain, "loss"),
-        (cx.outline.clock(), Quantity::Seconds, "virtual_time_s"),
-        ("energy", Quantity::Joules, "energy_j"),
-    ];
-    let known = |column: &str| cx.study.runs.iter().any(|run| !run.value(column).is_nan());
-    let all: Vec<_> = all.into_iter().filter(|(_, _, column)| known(column)).collect();
-    let mut header = vec!["setting".to_owned(), "runs".to_owned()];
-    header.extend(all.iter().map(|(name, ..)| (*name).to_owned()));
-    (header, all.into_iter().map(|(_, quantity, column)| (quantity, column)).collect())
+/// As the answer has it.
+fn estimate(cx: &Cx<'_>, setting: usize, column: &str, quantity: Quantity) -> (f64, Option<[f64; 2]>) {
+    let (runs, is_time) = (cx.study.of_setting(setting), quantity == Quantity::Seconds);
+    let values = cx.study.values(&runs, column).into_iter();
+    let values = Vec::from_iter(values.map(|value| if is_time { math::ln(value.max(1e-9)) } else { value }));
+    let at = |shift: f64| {
+        if is_time { math::exp(mean(&values) + shift) } else { cx.study.clamp(column, mean(&values) + shift) }
+    };
+    (at(0.0), cx.study.design(&runs).student_margin(&values, 0.025).map(|margin| [-margin, margin].map(at)))
+}
+
+fn columns(cx: &Cx<'_>) -> (Vec<String>, Vec<(Quantity, String)>) {
+    let scores = cx.scores().into_iter().map(|(name, quantity)| (format!("final {name}"), (quantity, name)));
+    let costs =
+        [(cx.outline.clock(), Quantity::Seconds, "virtual_time_s"), ("energy", Quantity::Joules, "energy_j")];
+    let all =
+        scores.chain(costs.map(|(name, quantity, column)| (name.to_owned(), (quantity, column.to_owned()))));
+    let (names, columns): (Vec<_>, _) = all.filter(|(_, (_, column))| cx.study.has(column)).unzip();
+    ([vec!["setting".to_owned(), "runs".to_owned()], names].concat(), columns)
 }
 
 fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
@@ -91,7 +92,7 @@ const SPREAD: [Pick; 5] = [
     ("p95", |spread| spread.p95),
 ];
 
-fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, &str)]) {
+fn sheet(cx: &mut Cx<'_>, columns: &[(Quantity, String)]) {
     let mut sheet = Sheet::new("settings");
     let settings = cx.settings();
     sheet = sheet.text("setting", settings.iter().map(|setting| cx.label(*setting)));

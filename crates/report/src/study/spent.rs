@@ -4,7 +4,7 @@ use super::super::figure::style::PALE;
 use super::super::figure::{Axis, Key, Quantity, Row, RowMark, Rows};
 use super::super::page::Section;
 use super::super::sheet::Sheet;
-use super::{Cx, SETTINGS, with_interval};
+use super::{Cx, SETTINGS};
 use hcddl_stats::quantile::mean;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,6 +122,8 @@ fn traffic(cx: &mut Cx<'_>, section: &mut Section) {
 }
 
 pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
+    let columns = ["energy_j", "energy_marginal_j"]
+        .map(|name| Quantity::Joules.column(cx.study.runs.iter().map(|run| run.value(name))));
     let known = cx.study.runs.iter().any(|run| run.value("energy_j") > 0.0);
     if !known {
         return None;
@@ -149,8 +151,8 @@ pub(super) fn energy(cx: &mut Cx<'_>) -> Option<Section> {
         });
         table.push(vec![
             cx.label(setting),
-            with_interval(Quantity::Joules, all, idle_too),
-            with_interval(Quantity::Joules, marginal, above_idle),
+            columns[0].cell(all, ends(idle_too).map(Into::into)),
+            columns[1].cell(marginal, ends(above_idle).map(Into::into)),
             cx.carbon.text(all),
             cx.carbon.text(marginal),
         ]);

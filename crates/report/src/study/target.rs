@@ -5,7 +5,8 @@ use super::super::figure::{Axis, Mark, Panel, Plot, Quantity, Row, RowMark, Rows
 use super::super::page::Section;
 use super::super::read::Study;
 use super::super::sheet::Sheet;
-use super::{Cx, SETTINGS, with_interval};
+use super::{Answer, Criterion, Cx, SETTINGS};
+use hcddl_sim::study::summary::Column;
 use hcddl_stats::kaplan_meier::{Curve, Outcome, crossed_band, crossed_quantile};
 use hcddl_stats::paired::{self, Paired, cheaper, larger};
 use hcddl_stats::quantile::sorted;
@@ -18,7 +19,7 @@ const COMPARED: usize = 12;
 const POSITIONS: usize = 60;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
-    let mut section = Section::new(if cx.study.has_target() { "Time to accuracy" } else { "Comparison" });
+    let mut section = Section::new(if cx.study.has_target() { "Time to target" } else { "Comparison" });
     if cx.study.has_target() {
         distribution(cx, &mut section);
         summary(cx, &mut section);
@@ -127,23 +128,28 @@ impl Times {
 
     /// A quantile in words; marked where fewer runs than that reached the target, so that the estimate takes those
     /// that ended to go on like the others.
-    fn text(&self, at: usize, interval: Option<Interval>) -> String {
+    fn text(&self, at: usize, column: Column) -> String {
         let value = self.quantiles[at];
         let assumed = value.is_finite() && (self.reached as f64) < SHARES[at] * self.runs as f64;
-        format!("{}{}", if assumed { "≈ " } else { "" }, with_interval(Quantity::Seconds, value, interval))
+        format!(
+            "{}{}",
+            if assumed { "≈ " } else { "" },
+            if value.is_finite() { column.cell(value, None) } else { "not reached".to_owned() }
+        )
     }
 }
 
 fn summary(cx: &mut Cx<'_>, section: &mut Section) {
     let all: Vec<Times> = cx.settings().into_iter().map(|setting| Times::of(cx, setting)).collect();
+    let answer = Answer::of(cx.study);
     let rows = all.iter().take(SETTINGS).map(|times| {
         let colour = cx.colour(times.setting);
-        let interval = times.interval.map(|interval| (interval.low, interval.high));
-        let marks =
-            vec![RowMark::Box(colour, times.quantiles), RowMark::Dot(colour, times.quantiles[2], interval)];
-        Row { label: cx.label(times.setting), marks, note: times.text(2, None) }
+        let (typical, interval) = answer.result(times.setting);
+        let dot = typical.is_finite().then(|| RowMark::Dot(colour, typical, interval.map(Into::into)));
+        let marks = [RowMark::Box(colour, times.quantiles)].into_iter().chain(dot).collect();
+        Row { label: cx.label(times.setting), marks, note: answer.text(times.setting, None) }
     });
-    let title = "time to the target accuracy for each setting".to_owned();
+    let title = "time to the target for each setting".to_owned();
     // Settings that differ by orders of magnitude need an axis of ratios.
     let finite =
         || all.iter().flat_map(|times| times.quantiles).filter(|time| time.is_finite() && *time > 0.0);
@@ -153,24 +159,24 @@ fn summary(cx: &mut Cx<'_>, section: &mut Section) {
     let drawing = Rows { title, x, rows: rows.collect(), keys: Vec::new(), thickness: 14.0 }.draw();
     let caption = format!(
         "Time to the target. Box: quartiles and median; whiskers: 5th to 95th percentile, up to the right end where \
-         too few runs reached it. Below it, the dot is the median with its interval; its value is at the right. {}",
-        cx.intervals()
+         too few runs reached it. Below it, the dot is the geometric mean of the {} with its 95 % interval; its value is at the right.",
+        cx.outline.clock()
     );
     section.figure(&cx.name("time-to-target-settings"), drawing, caption);
     let row = |times: &Times| {
         let mut row = vec![cx.label(times.setting), format!("{} of {}", times.reached, times.runs)];
-        row.push(times.text(2, times.interval));
-        row.extend([1, 3, 0, 4].map(|at| times.text(at, None)));
+        row.push(answer.cell(times.setting));
+        row.extend([1, 3, 0, 4].map(|at| times.text(at, answer.column)));
         row
     };
     cx.table(
         section,
-        "Time to the target accuracy. ≈ marks a quantile that too few runs reached; its estimate assumes \
+        "Time to the target. ≈ marks a quantile that too few runs reached; its estimate assumes \
          that censored runs would have continued like the others.",
         &[
             "setting",
             "reached",
-            "median [95 %]",
+            "geometric mean [95 %]",
             "first quartile",
             "third quartile",
             "5th percentile",
@@ -209,9 +215,10 @@ fn beats(study: &Study, (a, b): (usize, usize), how: &Resampling) -> Option<Pair
 #[must_use]
 pub fn beats_across(a: &Study, b: &Study, pairs: &[(usize, usize)], how: &Resampling) -> Option<Paired> {
     let design = a.design(&pairs.iter().map(|pair| pair.0).collect::<Vec<_>>());
+    let criterion = Criterion::of(a, b);
     // What a pair counts where nobody can tell who was first.
     let with = |open: f64| {
-        let score = |pair: &(usize, usize)| score(a, b, *pair, open);
+        let score = |pair: &(usize, usize)| score(&criterion, a, b, *pair, open);
         paired::probability(&pairs.iter().map(score).collect::<Vec<_>>(), &design, how)
     };
     let mut found = with(0.5)?;
@@ -224,76 +231,18 @@ pub fn beats_across(a: &Study, b: &Study, pairs: &[(usize, usize)], how: &Resamp
 }
 
 /// 1 if the run of A beats that of B, 0 if it is the other way round; `open` if nobody can tell.
-fn score(a: &Study, b: &Study, (of_a, of_b): (usize, usize), open: f64) -> f64 {
+fn score(criterion: &Criterion, a: &Study, b: &Study, (of_a, of_b): (usize, usize), open: f64) -> f64 {
     let (x, y) = (&a.runs[of_a], &b.runs[of_b]);
-    match Versus::of(a, b) {
-        Versus::Target => {
+    match criterion {
+        Criterion::Target => {
             let (x, y) = (x.outcome(), y.outcome());
             let found = cheaper(x, y);
             let is_too_coarse = a.earliest_target(of_a) < y.cost && b.earliest_target(of_b) < x.cost;
             if is_too_coarse || found == 0.5 && !(x.reached && y.reached) { open } else { found }
         }
-        Versus::Time => larger(y.value("virtual_time_s"), x.value("virtual_time_s")),
-        Versus::Accuracy => larger(x.value("accuracy"), y.value("accuracy")),
-        Versus::Reward => larger(x.value("reward"), y.value("reward")),
-        Versus::Loss => larger(y.value("loss"), x.value("loss")),
-    }
-}
-
-/// By what runs of two studies are compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Versus {
-    /// Who reaches the same target earlier.
-    Target,
-    /// Who takes less virtual time, where one has no accuracy.
-    Time,
-    /// Who has the higher final accuracy.
-    Accuracy,
-    /// Who has the higher final reward, where there is an environment in the place of data.
-    Reward,
-    /// Who has the lower final loss, where there are no classes.
-    Loss,
-}
-
-impl Versus {
-    #[must_use]
-    pub fn of(a: &Study, b: &Study) -> Self {
-        if a.has_target() && a.head.target_accuracy == b.head.target_accuracy && a.target() == b.target() {
-            Self::Target
-        } else if a.head.timing_only || b.head.timing_only {
-            Self::Time
-        } else {
-            let has =
-                |column| [a, b].iter().all(|study| study.runs.iter().any(|run| !run.value(column).is_nan()));
-            match () {
-                () if has("accuracy") => Self::Accuracy,
-                () if has("reward") => Self::Reward,
-                () if has("loss") => Self::Loss,
-                () => Self::Accuracy,
-            }
-        }
-    }
-
-    /// The column of what is compared, and what it holds.
-    #[must_use]
-    pub fn column(self) -> (&'static str, Quantity) {
-        match self {
-            Self::Time => ("virtual_time_s", Quantity::Seconds),
-            Self::Target | Self::Accuracy => ("accuracy", Quantity::Share),
-            Self::Reward => ("reward", Quantity::Plain),
-            Self::Loss => ("loss", Quantity::Plain),
-        }
-    }
-
-    /// As the end of a sentence.
-    #[must_use]
-    pub fn wins(self) -> &'static str {
-        match self {
-            Self::Target => "reaches the target earlier",
-            Self::Time => "takes less virtual time",
-            Self::Accuracy => "has the higher final accuracy",
-            Self::Reward => "has the higher final reward",
-            Self::Loss => "has the lower final loss",
+        Criterion::Time => larger(y.value("virtual_time_s"), x.value("virtual_time_s")),
+        Criterion::Score(by) => {
+            larger(by.better.cost(y.value(&by.metric)), by.better.cost(x.value(&by.metric)))
         }
     }
 }
@@ -318,7 +267,7 @@ fn comparison(cx: &mut Cx<'_>, section: &mut Section) {
             pairs.2.push([paired.mean, ends[0], ends[1]]);
         }
     }
-    let what = Versus::of(cx.study, cx.study).wins();
+    let what = Criterion::of(cx.study, cx.study).wins();
     let labels = settings.iter().map(|setting| cx.label(*setting)).collect();
     let drawing = Matrix { title: format!("probability that a setting {what}"), labels, cells }.draw();
     let all = cx.settings().len();

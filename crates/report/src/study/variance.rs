@@ -12,12 +12,8 @@ const SHOWN: usize = 8;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
     let mut section = Section::new("Where the variance comes from");
-    let (what, column) = if cx.study.head.timing_only {
-        ("virtual time", "virtual_time_s")
-    } else {
-        ("final accuracy", "accuracy")
-    };
-    add(cx, &mut section, what, column, "variance");
+    let criterion = super::Criterion::at_the_end(cx.study, cx.study);
+    add(cx, &mut section, &criterion.measure(cx.study).0, criterion.column(), "variance");
     // Hardware changes the time of a synchronous run, and nothing of its accuracy.
     add(cx, &mut section, "time to target", "time_to_target_s", "variance-of-time");
     if section.blocks.is_empty() {

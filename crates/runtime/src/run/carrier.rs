@@ -259,6 +259,11 @@ pub trait Carrier<'a> {
     /// The root says how the evaluations at its sites go.
     fn note_evaluation(&mut self, _now: Time, _root: NodeId, _notice: Notice) {}
 
+    /// See [`super::probe::Probe::kept_model`].
+    fn kept_model(&self) -> Option<hcddl_domain::Params> {
+        None
+    }
+
     fn start_job(&mut self, now: Time, node: NodeId, job: JobId, work: JobSpec);
     /// Gives a job up; with `keep_partial` its result still comes, with the steps that it has finished.
     fn cancel_job(&mut self, now: Time, node: NodeId, job: JobId, keep_partial: Option<Box<Train>>);
@@ -316,7 +321,8 @@ pub trait Carrier<'a> {
                         .into_iter()
                         .for_each(|notice| self.note_evaluation(now, node, notice));
                 }
-                Effect::Send { to, message } => {
+                Effect::Send { to, mut message } => {
+                    hcddl_protocol::node::evaluation::insert_kept_model(&mut message, || self.kept_model());
                     self.core().sent(now, node, to, &message);
                     self.send(now, node, to, message);
                 }

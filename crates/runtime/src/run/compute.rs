@@ -224,7 +224,7 @@ impl<'a> Compute<'a> {
     pub fn job_cost(&self, node: NodeId, work: &JobSpec) -> JobCost {
         match work {
             JobSpec::Work(work) => self.work_cost(node, work),
-            JobSpec::Evaluate(job) => match self.sites.baselines.get(&node).filter(|_| job.model.is_none()) {
+            JobSpec::Evaluate(job) => match self.sites.baselines.get(&node).filter(|_| job.is_baseline) {
                 Some(baseline) => self.training_cost(node, baseline.times(job.version.0).total_steps()),
                 None => self.sites.evaluations.get(&node).copied().unwrap_or(JobCost::fold(0, 0)),
             },

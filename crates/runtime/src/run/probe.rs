@@ -13,6 +13,7 @@ use super::execute::Tools;
 use super::pool::{Handle, Pool};
 use super::scoring::Evaluator;
 use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::work::DIVERGED;
 use hcddl_domain::{NodeId, Params, Table, Time, Version};
 use hcddl_learn::Split;
 use hcddl_learn::local::NotFinite;
@@ -226,7 +227,7 @@ impl<'a> Probe<'a> {
         (self.plan.learning.rule.not_finite == NotFinite::Stop).then(|| {
             format!(
                 "the loss of version {} (at {at}) is not finite on the evaluated samples; try a smaller \
-                 learning rate or `training.clip_norm`, or `training.not_finite: skip` to let such runs \
+                 learning rate or `training.clip_norm`, or {DIVERGED} to let such runs \
                  finish",
                 version.0
             )
@@ -283,6 +284,7 @@ impl<'a> Probe<'a> {
         charged: &[NodeId],
     ) {
         let mut values = self.reported(models);
+        values.extend(self.fit_loss(view.train_loss).filter(|_| !self.sees_all));
         for metric in &self.metrics {
             match metric {
                 Metric::Computed(compute) => values.extend(compute(view)),

@@ -20,8 +20,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Clone)]
 pub struct Evaluator {
     pub learner: Arc<dyn Learner>,
-    wanted: Statistics,
+    pub(super) wanted: Statistics,
     for_validation: Statistics,
+    /// The metrics of the user's code that may leave a site; `None` without sites.
+    own_metrics: Option<Arc<[String]>>,
+    /// The built-in metrics that a deployed site can compare with its baseline's.
+    pub(super) paired: Arc<[&'static str]>,
     /// The noise multiplier of private sites.
     multiplier: Option<f64>,
     seed: u64,
@@ -40,6 +44,8 @@ impl Evaluator {
         Self {
             wanted: Scorer::new(plan, learner.as_ref()).statistics(),
             for_validation: Scorer::new(plan, learner.as_ref()).validation_statistics(),
+            own_metrics: plan.learning.sites.as_ref().map(|_| plan.own_metrics_of_sites().into()),
+            paired: super::baselines::paired_metrics(plan, learner.as_ref()).into(),
             learner: Arc::clone(learner),
             multiplier: plan.privacy().site_scores.multiplier(),
             seed: plan.seeds.data,
@@ -53,6 +59,9 @@ impl Evaluator {
     }
 
     fn released(&self, split: Split, tally: Tally) -> Tally {
+        let mut own = tally.own_metrics().clone();
+        own.retain(|name, _| self.own_metrics.as_ref().is_none_or(|named| named.contains(name)));
+        let tally = tally.with_own_metrics(own);
         match &self.gate {
             Some(gate) => gate.scores(split, tally),
             None => tally,
@@ -75,9 +84,14 @@ impl Evaluator {
         let Some(model) = model.values() else { return Tally::default() };
         let wanted =
             if split == Split::Validation && !self.on_validation { self.for_validation } else { self.wanted };
-        let tally = match self.learner.capabilities().scoring.filter(|_| wanted != Statistics::default()) {
-            Some(scoring) => scoring.tally(model, split, part, wanted),
-            None => self.learner.evaluate(model, split, part).into(),
+        let capabilities = self.learner.capabilities();
+        let tally = match (
+            capabilities.user_code,
+            capabilities.scoring.filter(|_| wanted != Statistics::default()),
+        ) {
+            (Some(code), _) => code.measure(model, split, wanted),
+            (None, Some(scoring)) => scoring.tally(model, split, part, wanted),
+            (None, None) => self.learner.evaluate(model, split, part).into(),
         };
         self.released(split, tally)
     }
@@ -95,7 +109,7 @@ impl Evaluator {
             1..DETAILED_SAMPLES_MIN => self.split(model, Split::Shard(node)).sums().into(),
             _ => self.split(model, Split::Shard(node)).closed(),
         };
-        SiteReport { samples, test, validation: Tally::default() }
+        SiteReport { samples, test, ..SiteReport::default() }
     }
 
     /// Exact scores of a model on all test samples, which this process must hold.
@@ -157,7 +171,7 @@ impl Evaluator {
                     sums.map(|sums| sums.release(multiplier, &mut generator)).unwrap_or_default(),
                 )
             });
-        Some(SiteReport { samples: scoring.test_len(node) as u64, test, validation })
+        Some(SiteReport { samples: scoring.test_len(node) as u64, test, validation, ..SiteReport::default() })
     }
 
     /// What a site sends about its test and validation samples.
@@ -165,7 +179,7 @@ impl Evaluator {
         let validate = |wanted| self.validate(node, model, wanted);
         if self.on_validation {
             let test = validate(self.wanted);
-            return SiteReport { samples: test.sums().count, test, validation: Tally::default() };
+            return SiteReport { samples: test.sums().count, test, ..SiteReport::default() };
         }
         if let Some(multiplier) = self.multiplier {
             return self.noisy_site(node, version, model, multiplier).unwrap_or_default();
@@ -184,15 +198,26 @@ impl Evaluator {
 
     /// Runs a site's job. Its own scenario decides what it computes and reveals; the request cannot ask for more.
     pub(super) fn answer(&self, node: NodeId, job: &Evaluate) -> Coded {
-        let size = self.report_bytes(node);
+        let margins = self.paired.iter().copied().filter(|_| job.is_baseline && job.model.is_some());
+        let own = self.own_metrics.iter().flat_map(|names| names.iter()).flat_map(|name| [name.as_str(); 2]);
+        // Each entry of the appendix has a name, its length and a number, and may begin a map.
+        let size = self.report_bytes(node)
+            + own.chain(margins.map(|name| -> &str { name })).map(|name| name.len() + 12).sum::<usize>();
         let report = match &job.model {
             Some(model) if model.len() != self.learner.params_len() => None,
             Some(model) if model.values().is_none() => return evaluation::report(size as u64, None),
-            Some(model) => Some(self.own_site(node, job.version, model)),
-            None => self.baselines.get(&node).and_then(|one| one.times(job.version.0).at_site(self, node)),
+            Some(model) if !job.is_baseline => Some(self.own_site(node, job.version, model)),
+            saved => self
+                .baselines
+                .get(&node)
+                .and_then(|one| one.times(job.version.0).at_site(self, node, saved.as_ref())),
         };
         let Some(report) = report else { return evaluation::report(0, None) };
         let mut payload = hcddl_files::bytes::to_compact(&report).expect("plain data");
+        let appendix = report.appendix();
+        if appendix.iter().any(|values| !values.is_empty()) {
+            payload.extend(hcddl_files::bytes::to_compact(&appendix).expect("plain data"));
+        }
         payload.resize(payload.len().max(size), 0);
         // A search times the report that the real run would send.
         evaluation::report(if self.on_validation { size } else { payload.len() } as u64, Some(payload))

@@ -8,6 +8,7 @@ use crate::sim::run_directed;
 use hcddl_domain::{Span, Time};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions, Summary};
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::plan::schedule::{Decision, Schedule};
 use hcddl_plan::registry::Registry;
@@ -52,6 +53,12 @@ impl Attempt {
             Reason::Failed(why) => Some(why),
             _ => None,
         }
+    }
+}
+
+impl Attempt {
+    pub(super) fn record(&self) -> Option<RunRecord> {
+        self.summary.as_ref().map(|summary| RunRecord::of(summary, false))
     }
 }
 

@@ -9,7 +9,6 @@ use hcddl_domain::{Span, Time};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::schedule::Schedule;
 use hcddl_plan::plan::{Plan, StopPlan};
-use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::{Director, ScheduleDirector};
 use std::collections::BTreeSet;
@@ -157,11 +156,13 @@ impl<'a> Checked<'a> {
         let mut attempt =
             Setup { plan: &plan, ..self.setup.clone() }.attempt_with(&mut director, stops, Some(journal))?;
         self.remarks().first_timer = journal.first_timer;
-        let Some(summary) = &attempt.summary else { return Ok(attempt) };
+        let Some((summary, record)) = attempt.summary.as_ref().zip(attempt.record()) else {
+            return Ok(attempt);
+        };
         // One more nanosecond: the decisions up to this time are kept, and seconds are rounded.
-        let at = Time::ZERO + Span::from_seconds(summary.virtual_time_s) + Span(1);
+        let at = Time::ZERO + Span::from_seconds(record.time_s.unwrap_or(0.0)) + Span(1);
         let breach = |law, what| Breach { law, what, at, commits: summary.commits, events: summary.events };
-        let is_whole = attempt.breach.is_none() && summary.reason != Reason::Interrupted;
+        let is_whole = attempt.breach.is_none() && record.end != hcddl_protocol::node::end::End::Interrupted;
         if let Some(failures) = self.failures.filter(|_| is_whole && self.variation != Some(Variation::Order))
         {
             let failed = failures(summary);

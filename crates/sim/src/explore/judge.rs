@@ -90,11 +90,12 @@ impl<'a> Judge<'a> {
     #[must_use]
     pub fn verdict(mut self, summary: Option<&Summary>) -> Option<Breach> {
         if let Some(summary) = summary {
-            match &summary.reason {
+            let record = hcddl_plan::measure::record::RunRecord::of(summary, false);
+            match &record.end.clone().into() {
                 Reason::Stalled(why) => self.note("goes on", why.clone()),
                 // What was cut off shows nothing at its end.
                 Reason::Interrupted => {}
-                _ => match hcddl_plan::verdict::kept_alive_by_timers(summary) {
+                _ => match hcddl_plan::verdict::kept_alive_by_timers(&record) {
                     Some(why) => self.note("goes on", why),
                     None => self.ask(|law| law.end(summary)),
                 },

@@ -136,7 +136,7 @@ pub fn enumerate(runs: &Checked<'_>, runs_max: usize, shrink_max: u64) -> Result
                 orders.finding = Some(finding(&runs, orders.runs, schedule, breach, shrink_max)?);
                 return Ok(orders);
             }
-            let end = attempt.summary.map_or(0.0, |summary| summary.virtual_time_s);
+            let end = attempt.record().and_then(|record| record.time_s).unwrap_or(0.0);
             let used = (0..SLOTS).take_while(|slot| slots.time(*slot).seconds() <= end).count();
             (length..used).for_each(|slot| waiting[slot + 1].extend(slots.alternatives(slot)));
             for (count, fewest) in arrivals.iter_mut().enumerate() {

@@ -152,7 +152,7 @@ pub fn explore_checked(
     let first = setup.plan.schedule.clone().unwrap_or_default();
     let length = Span::from_seconds(base.virtual_time_s);
     runs.limit_events(&attempt);
-    runs.remarks().warnings.extend(attempt.summary.iter().flat_map(|summary| summary.warnings()).cloned());
+    runs.remarks().warnings.extend(attempt.record().into_iter().flat_map(|record| record.warnings));
     let mut collected = Collected::new(&runs, options, has_target);
     let go_on = collected.judge(&base, first)?;
     let mut all = Vec::new();
@@ -212,16 +212,16 @@ fn tried(number: usize, strategy: Option<Strategy>, seed: u64, attempt: &Attempt
         trace_digest: String::new(),
         broken,
     };
-    if let Some(summary) = &attempt.summary {
+    if let Some((summary, record)) = attempt.summary.as_ref().zip(attempt.record()) {
         let failed = attempt.failure().is_some();
         tried.ended = match &tried.broken {
             Some(breach) => format!("early: the law `{}` is broken", breach.law),
-            None => summary.reason.to_string(),
+            None => record.end.to_string(),
         };
-        tried.time_to_target_s = summary.time_to_target_s;
-        tried.virtual_time_s = summary.virtual_time_s;
-        tried.accuracy = summary.accuracy.filter(|_| !failed);
-        tried.loss = summary.loss.filter(|_| !failed);
+        tried.time_to_target_s = record.time_to_target_s;
+        tried.virtual_time_s = record.time_s.unwrap_or(0.0);
+        tried.accuracy = record.value("accuracy").filter(|_| !failed);
+        tried.loss = record.value("loss").filter(|_| !failed);
         tried.commits = summary.commits;
         (tried.staleness_mean, tried.staleness_max) = (summary.staleness.mean, summary.staleness.max);
         tried.trace_digest = summary.trace_digest.clone();

@@ -40,6 +40,10 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         self.observer.pause(self.plan, now, server, is_paused);
     }
 
+    fn kept_model(&self) -> Option<hcddl_domain::Params> {
+        self.probe.kept_model()
+    }
+
     fn note_evaluation(&mut self, _: Time, root: NodeId, notice: Notice) {
         self.follow_sites(root, notice);
     }

@@ -23,6 +23,7 @@ const SHOW_EVERY: Duration = Duration::from_millis(200);
 pub(super) enum LongWork {
     Train(Box<Train>),
     Evaluate(Version, Option<Params>),
+    Baseline(Version, Option<Params>),
 }
 
 impl LongWork {
@@ -30,6 +31,7 @@ impl LongWork {
         match work {
             JobSpec::Work(Work::Train(job)) => Some(Self::Train(Box::new(job.clone()))),
             JobSpec::Work(_) => None,
+            JobSpec::Evaluate(job) if job.is_baseline => Some(Self::Baseline(job.version, job.model.clone())),
             JobSpec::Evaluate(job) => Some(Self::Evaluate(job.version, job.model.clone())),
         }
     }
@@ -37,7 +39,12 @@ impl LongWork {
     fn to_work(&self) -> JobSpec {
         match self.clone() {
             Self::Train(job) => Work::Train(*job).into(),
-            Self::Evaluate(version, model) => JobSpec::Evaluate(Evaluate { version, model }),
+            Self::Evaluate(version, model) => {
+                JobSpec::Evaluate(Evaluate { version, is_baseline: model.is_none(), model })
+            }
+            Self::Baseline(version, model) => {
+                JobSpec::Evaluate(Evaluate { version, is_baseline: true, model })
+            }
         }
     }
 }

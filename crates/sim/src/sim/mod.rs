@@ -31,4 +31,4 @@ mod stalls;
 mod traces;
 mod weights;
 
-pub use run::{Ended, Imposed, Parts, RunResult, Start, run, run_directed, run_imposed};
+pub use run::{Ended, Imposed, Parts, RunResult, Simulated, Start, record, run, run_directed, run_imposed};

@@ -16,9 +16,10 @@ use hcddl_learn::Learner;
 use hcddl_learn::group::Groups;
 use hcddl_learn::kernels::Isa;
 use hcddl_plan::factory::{Begin, Delivery, Factory};
-use hcddl_plan::measure::evaluation::EvaluationSummary;
+use hcddl_plan::measure::evaluation::{EvaluationSummary, untested};
 use hcddl_plan::measure::outcome::{Clock, Observer, SimOptions, Summary};
 use hcddl_plan::measure::privacy;
+use hcddl_plan::measure::record::{RunRecord, Totals, decode_end};
 use hcddl_plan::plan::{Fault, Plan};
 use hcddl_plan::registry::Registry;
 use hcddl_protocol::node::kinds::UPDATE;
@@ -53,6 +54,21 @@ pub struct RunResult {
     pub best: Option<Params>,
 }
 
+/// What a simulation produces, and [`RunResult`] is derived from.
+#[doc(hidden)]
+pub struct Simulated {
+    pub record: RunRecord,
+    pub model: Params,
+    pub models: BTreeMap<NodeId, Params>,
+    pub best: Option<Params>,
+}
+
+impl From<Simulated> for RunResult {
+    fn from(Simulated { record, model, models, best }: Simulated) -> Self {
+        Self { summary: record.summary(), model, models, best }
+    }
+}
+
 /// Runs a plan to its end, or continues it from a checkpoint.
 ///
 /// `interrupt` is looked at now and then; when it is set the run ends with [`Reason::Interrupted`] and, if there
@@ -69,6 +85,20 @@ pub fn run(
     interrupt: Arc<AtomicBool>,
     resume: Option<Checkpoint>,
 ) -> Result<RunResult, RunError> {
+    record(plan, registry, learner, options, observer, interrupt, resume).map(RunResult::from)
+}
+
+/// As [`run`].
+#[doc(hidden)]
+pub fn record(
+    plan: &Plan,
+    registry: &Registry,
+    learner: Arc<dyn Learner>,
+    options: &SimOptions,
+    observer: &mut dyn Observer,
+    interrupt: Arc<AtomicBool>,
+    resume: Option<Checkpoint>,
+) -> Result<Simulated, RunError> {
     let mut scheduled = plan.schedule.as_ref().map(ScheduleDirector::new);
     let director = scheduled.as_mut().map(|scheduled| scheduled as &mut dyn Director);
     let learner = &learner;
@@ -94,7 +124,7 @@ pub fn run_directed(
     // The cast lets it live as long as the other parts do.
     let director = Some(director as &mut dyn Director);
     let parts = Parts { plan, registry, learner, options, observer, director, interrupt };
-    to_the_end(carry(parts, Start::New, Imposed::default())?)
+    to_the_end(carry(parts, Start::New, Imposed::default())?).map(RunResult::from)
 }
 
 /// Runs a plan as a real run of it went: in its order until some point, or with its durations, or both. The second value
@@ -106,7 +136,7 @@ pub fn run_imposed(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(
     carry(parts, start, imposed)
 }
 
-fn to_the_end((ended, _): (Ended, Kept)) -> Result<RunResult, RunError> {
+fn to_the_end((ended, _): (Ended, Kept)) -> Result<Simulated, RunError> {
     match ended {
         Ended::Result(result) => Ok(*result),
         Ended::Reached(_) => unreachable!("no order was imposed"),
@@ -114,12 +144,20 @@ fn to_the_end((ended, _): (Ended, Kept)) -> Result<RunResult, RunError> {
 }
 
 fn carry(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(Ended, Kept), RunError> {
-    if let Some(app) = parts.learner.capabilities().app {
-        return Ok((Ended::Result(Box::new(super::driven::run(parts, app)?)), Kept::default()));
+    let (plan, learner) = (parts.plan, parts.learner);
+    let (mut ended, kept) = if let Some(app) = learner.capabilities().app {
+        (Ended::Result(Box::new(super::driven::run(parts, app)?)), Kept::default())
+    } else {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
+        let runner = AnyRunner::new(parts.options.runner, plan.nodes.len());
+        runtime.block_on(drive(parts, start, imposed, runner))?
+    };
+    if let Ended::Result(result) = &mut ended {
+        let are_clients_tested =
+            plan.extension().is_personal && untested(plan, learner.as_ref()).len() < plan.learning.shards;
+        result.record.conclude(plan, are_clients_tested);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
-    let runner = AnyRunner::new(parts.options.runner, parts.plan.nodes.len());
-    runtime.block_on(drive(parts, start, imposed, runner))
+    Ok((ended, kept))
 }
 
 /// What a simulation is made of.
@@ -165,7 +203,7 @@ pub struct Imposed {
 /// Where a run has come to.
 pub enum Ended {
     /// To its end.
-    Result(Box<RunResult>),
+    Result(Box<Simulated>),
     /// To the point until which an order was imposed.
     Reached(Box<Checkpoint>),
 }
@@ -331,7 +369,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         }
     }
 
-    pub(super) async fn end(mut self, init: &Params, started: Instant) -> Result<RunResult, RunError> {
+    pub(super) async fn end(mut self, init: &Params, started: Instant) -> Result<Simulated, RunError> {
         let commits = self.evaluate_end();
         self.show_snapshot();
         let mut unfinished: Vec<u64> = self.jobs.iter_mut().map(|(key, _)| key).collect();
@@ -376,10 +414,8 @@ impl<'a, R: Runner> Conductor<'a, R> {
         metrics.extend(last.clone());
         let time = self.probe.training_time(self.now, self.commits(), &mut metrics);
         let reason = self.finished.clone().expect("the run is over");
-        let mut summary = Summary {
-            evaluation: self.evaluation_summary(&models),
-            time_to_target_s: self.probe.state.target_reached.map(Time::seconds),
-            virtual_time_s: time.seconds(),
+        let evaluation = self.evaluation_summary(&models);
+        let totals = Totals {
             wall_time_s: started.elapsed().as_secs_f64(),
             commits,
             client_fits: self.core.account.client_fits,
@@ -398,25 +434,32 @@ impl<'a, R: Runner> Conductor<'a, R> {
             energy_by_host_j,
             trace_digest: self.trace.digest().to_string(),
             weight_digest: weights.to_string(),
-            best: self.probe.state.best.as_ref().map(|(best, _)| best.clone()),
             kernels: Isa::best().name().to_owned(),
-            ..Summary::of(self.plan, reason, metrics)
+            ..Totals::of(self.plan)
+        };
+        let end = decode_end(&reason, evaluation.as_ref());
+        let mut record = RunRecord {
+            evaluation,
+            time_s: Some(time.seconds()),
+            time_to_target_s: self.probe.state.target_reached.map(Time::seconds),
+            best: self.probe.state.best.as_ref().map(|(best, _)| best.clone()),
+            ..RunRecord::new(end, metrics, totals)
         };
         self.compute
             .uncounted(self.core.tools.learner.as_ref())
             .into_iter()
             .chain(self.weights.warnings(self.plan))
-            .chain(hcddl_plan::verdict::kept_alive_by_timers(&summary))
-            .for_each(|text| summary.warn(text));
+            .chain(hcddl_plan::verdict::kept_alive_by_timers(&record))
+            .for_each(|text| record.warn(text));
         // Jobs after the last evaluation count too.
         if let Some(nodes) = privacy::counted(self.plan, self.core.tools.learner.as_ref(), &self.core.account)
             && let Some(epsilon) = privacy::largest(self.plan, nodes.iter().copied())
         {
-            privacy::report_samples(&mut summary, self.plan, epsilon, Some(&nodes), false);
+            privacy::report_samples(&mut record, self.plan, epsilon, Some(&nodes), false);
         }
-        privacy::report_clients(&mut summary, self.plan, &self.core.account.ledgers);
+        privacy::report_clients(&mut record, self.plan, &self.core.account.ledgers);
         let best = self.probe.state.best.take().map(|(_, model)| model);
-        Ok(RunResult { summary, model, models: self.models, best })
+        Ok(Simulated { record, model, models: self.models, best })
     }
 
     /// The details of the last evaluation. A complete run trains its baselines here, outside virtual time.

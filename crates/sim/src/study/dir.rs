@@ -4,6 +4,7 @@
 //! the next one: a kill can tear the last line, never an earlier one. The tables are written from it.
 
 use super::design::Study;
+use super::entry::Entry;
 use super::outcome::{Finished, Status};
 use super::{StudyError, tables};
 use hcddl_files::lock::Lock;
@@ -262,15 +263,20 @@ impl StudyDir {
     /// # Errors
     /// A full disk.
     pub fn push(&mut self, finished: &Finished) -> Result<(), StudyError> {
+        self.append(&finished.clone().into())
+    }
+
+    #[doc(hidden)]
+    pub fn append(&mut self, entry: &Entry) -> Result<(), StudyError> {
         let path = self.path.join(file::FINISHED);
-        let line = serde_json::to_string(finished).expect("plain data") + "\n";
+        let line = serde_json::to_string(entry).expect("plain data") + "\n";
         let io = StudyError::io("write", &path);
         self.log
             .file()
             .seek(SeekFrom::Start(self.end))
             .and_then(|_| self.log.file().write_all(line.as_bytes()))
             .map_err(io)?;
-        self.take_down(finished, (self.end, line.len() as u64));
+        self.take_down(&entry.finished, (self.end, line.len() as u64));
         self.end += line.len() as u64;
         Ok(())
     }
@@ -280,6 +286,11 @@ impl StudyDir {
     /// # Errors
     /// When finished.jsonl cannot be read, or what `tell` returns.
     pub fn each(&self, mut tell: impl FnMut(Finished) -> Result<(), StudyError>) -> Result<(), StudyError> {
+        self.entries(|entry| tell(entry.finished))
+    }
+
+    #[doc(hidden)]
+    pub fn entries(&self, mut tell: impl FnMut(Entry) -> Result<(), StudyError>) -> Result<(), StudyError> {
         let path = self.path.join(file::FINISHED);
         let mut log = File::open(&path).map_err(StudyError::io("open", &path))?;
         let mut line = Vec::new();

@@ -3,7 +3,7 @@
 //!
 //! A copy reports only runs that went well. The others are repeated in this process, where the user sees their effects.
 
-use super::outcome::Finished;
+use super::entry::Entry;
 use hcddl_plan::registry::Host;
 use std::io::{BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::net::UnixStream;
@@ -22,7 +22,7 @@ impl Fork {
     pub fn start(
         host: &dyn Host,
         scenarios: &[String],
-        run: &(dyn Fn(u64) -> Option<Finished> + Sync),
+        run: &(dyn Fn(u64) -> Option<Entry> + Sync),
     ) -> Option<Self> {
         let (ours, theirs) = UnixStream::pair().ok()?;
         ours.set_read_timeout(Some(INTERRUPT_POLL)).ok()?;
@@ -42,7 +42,7 @@ impl Fork {
     }
 
     /// `None` if the copy has ended, or the study was interrupted.
-    pub fn run(&mut self, number: u64, interrupt: &AtomicBool) -> Option<Finished> {
+    pub fn run(&mut self, number: u64, interrupt: &AtomicBool) -> Option<Entry> {
         self.stream.get_mut().write_all(format!("{number}\n").as_bytes()).ok()?;
         let mut line = Vec::new();
         while let Err(error) = self.stream.read_until(b'\n', &mut line) {

@@ -55,7 +55,8 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
     })?;
     for (path, json) in &opened {
         let part = StudyDir::open(path, json.clone(), &[])?;
-        part.each(|finished| {
+        part.entries(|entry| {
+            let finished = &entry.finished;
             let run = finished.run;
             match from.get(&run) {
                 Some((known, _)) if *known == finished.timeless() => Ok(()),
@@ -70,7 +71,7 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
                 }
                 _ => {
                     from.insert(run, (finished.timeless(), path.clone()));
-                    merged.push(&finished)
+                    merged.append(&entry)
                 }
             }
         })?;

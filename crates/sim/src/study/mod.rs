@@ -14,6 +14,8 @@ pub mod axis;
 pub mod design;
 pub mod dir;
 mod duplicates;
+#[doc(hidden)]
+pub mod entry;
 pub mod file;
 mod forks;
 #[doc(hidden)]

@@ -117,11 +117,11 @@ impl Finished {
                 hcddl_domain::Span::from_seconds(self.target().and(self.summary.as_ref())?.time_to_target_s?);
             return self.curve.iter().min_by_key(|point| point.at.0.abs_diff(time.0));
         };
-        let target = target
-            + self.summary.as_ref().map_or(0.0, |summary| {
-                hcddl_plan::plan::Target::accuracy(target).noise_margin(&summary.metrics)
-            });
-        self.curve.iter().find(|point| point.accuracy.is_some_and(|accuracy| accuracy >= target))
+        let target = hcddl_plan::plan::Target::accuracy(target);
+        let noise = target.noise_margin(&self.measured);
+        self.curve
+            .iter()
+            .find(|point| point.accuracy.is_some_and(|accuracy| target.is_met_by(accuracy - noise)))
     }
 
     /// The delta and the unit of each epsilon, by the names of their columns.

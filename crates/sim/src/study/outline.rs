@@ -46,6 +46,8 @@ pub struct Outline {
     pub notes: Vec<String>,
     pub hardware_follows_interleaving: bool,
     pub is_deployed: bool,
+    /// Whether some setting has personal models, and no written objective.
+    pub has_personal_models: bool,
     pub validity: Vec<(String, String)>,
 }
 

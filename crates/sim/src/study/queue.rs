@@ -1,11 +1,11 @@
 //! Runs side by side: threads take run after run, each of which computes on its thread alone.
 
 use super::design::{Cell, Study, predictions};
+use super::entry::Entry;
 use super::file::Keep;
 use super::forks::Fork;
 use super::learners::Learners;
 use super::live::LiveRun;
-use super::outcome::Finished;
 use super::trial::Trial;
 use super::watch::Watch;
 use crate::sim;
@@ -28,10 +28,22 @@ use std::time::Instant;
 /// What `tell` returns.
 pub fn run<E>(
     study: &Study<'_>,
+    numbers: Vec<u64>,
+    threads: usize,
+    interrupt: &Arc<AtomicBool>,
+    mut tell: impl FnMut(super::outcome::Finished) -> Result<(), E>,
+) -> Result<(), E> {
+    entries(study, numbers, threads, interrupt, |entry| tell(entry.finished))
+}
+
+/// As [`run`].
+#[doc(hidden)]
+pub fn entries<E>(
+    study: &Study<'_>,
     mut numbers: Vec<u64>,
     threads: usize,
     interrupt: &Arc<AtomicBool>,
-    mut tell: impl FnMut(Finished) -> Result<(), E>,
+    mut tell: impl FnMut(Entry) -> Result<(), E>,
 ) -> Result<(), E> {
     let threads = match threads {
         0 => std::thread::available_parallelism().map_or(1, usize::from),
@@ -83,7 +95,7 @@ pub fn run<E>(
 }
 
 /// One copy of this process for each thread, if the host gains by that and each can hold its own data.
-fn forks(study: &Study<'_>, threads: usize, run: &(dyn Fn(u64) -> Option<Finished> + Sync)) -> Vec<Fork> {
+fn forks(study: &Study<'_>, threads: usize, run: &(dyn Fn(u64) -> Option<Entry> + Sync)) -> Vec<Fork> {
     let fits = || {
         hcddl_learn::memory::ensure(study.memory_bytes().saturating_mul(threads as u64), "parallel runs")
             .is_ok()
@@ -103,14 +115,14 @@ fn forks(study: &Study<'_>, threads: usize, run: &(dyn Fn(u64) -> Option<Finishe
 
 /// One run, whatever happens in it; `None` when it was interrupted.
 #[doc(hidden)]
-pub fn guarded(number: u64, attempt: impl FnOnce() -> Result<Option<Finished>, String>) -> Option<Finished> {
+pub fn guarded(number: u64, attempt: impl FnOnce() -> Result<Option<Entry>, String>) -> Option<Entry> {
     match std::panic::catch_unwind(AssertUnwindSafe(attempt)) {
         Ok(Ok(finished)) => finished,
-        Ok(Err(why)) => Some(Finished::failed(number, why)),
+        Ok(Err(why)) => Some(Entry::failed(number, why)),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);
             let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-            Some(Finished::failed(number, format!("a bug in hcddl: {text}")))
+            Some(Entry::failed(number, format!("a bug in hcddl: {text}")))
         }
     }
 }
@@ -121,7 +133,7 @@ fn attempt(
     cell: &Cell<'_>,
     learners: &Learners,
     interrupt: &Arc<AtomicBool>,
-) -> Result<Option<Finished>, String> {
+) -> Result<Option<Entry>, String> {
     let started = Instant::now();
     let written = study.scenario(cell).map_err(|error| error.to_string())?;
     let plan = study.plan_of(cell, &written).map_err(|error| error.to_string())?;
@@ -157,24 +169,30 @@ pub fn simulate(
     run: Run<'_>,
     registry: &Registry,
     interrupt: &Arc<AtomicBool>,
-) -> Result<Option<Finished>, String> {
+) -> Result<Option<Entry>, String> {
     let Run { number, plan, learner, keep, trial, threads, started, mut watch } = run;
     let options = SimOptions { threads, runner: RunnerKind::Direct, ..SimOptions::default() };
     let ran = match trial {
         Some(trial) => trial.run(&plan, registry, Arc::clone(&learner), &options, &mut watch, interrupt)?,
-        None => {
-            sim::run(&plan, registry, Arc::clone(&learner), &options, &mut watch, Arc::clone(interrupt), None)
-                .map_err(|error| error.to_string())?
-        }
+        None => sim::record(
+            &plan,
+            registry,
+            Arc::clone(&learner),
+            &options,
+            &mut watch,
+            Arc::clone(interrupt),
+            None,
+        )
+        .map_err(|error| error.to_string())?,
     };
     if registry.problem().is_some() {
         // Mended, it is made again when the study is continued.
         return Ok(None);
     }
     let model = ran.model.values().filter(|_| keep.contains(&Keep::Predictions));
-    Ok(watch.finish(number, &plan, ran.summary).map(|finished| Finished {
-        predictions: model.map(|model| predictions(&learner, model)),
-        wall_time_s: started.elapsed().as_secs_f64(),
-        ..finished
+    Ok(watch.finish(number, &plan, ran.record).map(|mut entry| {
+        entry.finished.predictions = model.map(|model| predictions(&learner, model));
+        entry.finished.wall_time_s = started.elapsed().as_secs_f64();
+        entry
     }))
 }

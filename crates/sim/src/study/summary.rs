@@ -2,14 +2,13 @@
 
 use super::StudyError;
 use super::dir::StudyDir;
-use super::outcome::{Finished, Status};
+use super::entry::{Entry, Objectives};
+use super::outcome::Status;
 use super::outline::Outline;
 use comfy_table::{CellAlignment, Table, presets};
-use hcddl_domain::Span;
+use hcddl_domain::math;
+use hcddl_stats::quantile::mean;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What tells how well a run has learned: the first of them that any run has is shown.
-const SCORES: [&str; 3] = ["accuracy", "reward", "loss"];
 
 /// Other measures that the table has room for.
 const MEASURES: usize = 4;
@@ -20,20 +19,19 @@ struct Row {
     runs: u64,
     failed: u64,
     stalled: u64,
-    /// Of each run, by [`SCORES`].
-    scores: [Vec<f64>; SCORES.len()],
-    /// The loss, and what else was measured, by name.
+    /// What each run measured, by name.
     measured: BTreeMap<String, Vec<f64>>,
-    /// As [`Finished::privacy_cells`].
+    /// As `Finished::privacy_cells`.
     terms: BTreeMap<String, String>,
     /// Virtual seconds of each run.
     durations: Vec<f64>,
-    /// Virtual seconds to the target; infinite for runs that did not reach it.
+    /// Virtual seconds to the target. A run that missed it counts with its end, and one that stalled as NaN.
     times: Vec<f64>,
+    reached: usize,
 }
 
 impl Row {
-    /// The largest of any run, since a median would promise too much.
+    /// The largest of any run, since a mean would promise too much.
     fn epsilon(&self, name: &str) -> Option<String> {
         let largest = quantile(self.measured.get(name)?, 1.0)?;
         let [delta, unit] = ["delta", "unit"].map(|term| self.terms.get(&format!("{name}_{term}")));
@@ -44,23 +42,91 @@ impl Row {
         )
     }
 
-    fn add(&mut self, finished: &Finished, target: Option<f64>) {
+    fn add(&mut self, Entry { finished, record, .. }: &Entry, target: Option<f64>) {
         self.runs += 1;
         self.failed += u64::from(finished.status == Status::Failed);
         self.stalled += u64::from(finished.status == Status::Stalled);
-        let Some(summary) = &finished.summary else { return };
-        let reward = finished.measured.get(SCORES[1]).copied();
-        let scores = [summary.accuracy, reward, summary.loss];
-        self.scores.iter_mut().zip(scores).for_each(|(all, score)| all.extend(score));
-        let loss = summary.loss.map(|loss| (SCORES[2].to_owned(), loss));
-        for (name, value) in finished.measured.clone().into_iter().chain(loss) {
+        let Some(record) = record else { return };
+        let mut values = finished.measured.clone();
+        values.extend(record.scores().clone());
+        for (name, value) in values {
             self.measured.entry(name).or_default().push(value);
         }
         self.terms.extend(finished.privacy_cells());
-        self.durations.push(summary.virtual_time_s);
+        self.durations.extend(record.time_s);
         if target.is_some() || finished.target().is_some() {
-            let reached = finished.reached(target);
-            self.times.push(reached.map_or(f64::INFINITY, |point| point.at.seconds()));
+            let reached = finished.reached(target).map(|point| point.at.seconds());
+            self.reached += usize::from(reached.is_some());
+            self.times
+                .push(reached.or(record.time_s.filter(|_| record.end.is_complete())).unwrap_or(f64::NAN));
+        }
+    }
+
+    fn values(&self, metric: &str) -> &[f64] {
+        self.measured.get(metric).map_or(&[], Vec::as_slice)
+    }
+
+    fn counts(&self) -> String {
+        let troubles =
+            [(self.failed, "failed"), (self.stalled, "stalled")].into_iter().filter(|(count, _)| *count > 0);
+        troubles.fold(self.runs.to_string(), |text, (count, what)| format!("{text}, {count} {what}"))
+    }
+}
+
+/// The central estimate of times is the geometric mean, because methods differ by factors. That of scores is the mean.
+#[doc(hidden)]
+#[must_use]
+pub fn typical_time(seconds: &[f64]) -> f64 {
+    math::exp(mean(&Vec::from_iter(seconds.iter().map(|time| math::ln(time.clamp(1e-9, f64::INFINITY))))))
+}
+
+/// How a column of numbers is written: in one unit, and with three digits of its smallest value.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct Column {
+    unit: (&'static str, f64),
+    decimals: usize,
+}
+
+impl Column {
+    /// `unit` gives the name and the size of the unit for a value.
+    pub fn new(values: impl IntoIterator<Item = f64>, unit: impl Fn(f64) -> (&'static str, f64)) -> Self {
+        let sizes =
+            Vec::from_iter(values.into_iter().map(f64::abs).filter(|size| size.is_finite() && *size > 1e-8));
+        let unit = unit(quantile(&sizes, 0.5).unwrap_or(1.0));
+        let least = quantile(&sizes, 0.0).map_or(1.0, |least| least / unit.1);
+        Self { unit, decimals: (0..8).take_while(|decimals| least * 10f64.powi(*decimals) < 99.95).count() }
+    }
+
+    pub fn of_times(seconds: impl IntoIterator<Item = f64>) -> Self {
+        let units = [(7200.0, ("h", 3600.0)), (600.0, ("min", 60.0)), (1.0, ("s", 1.0))];
+        Self::new(seconds, |time| {
+            units.into_iter().find(|(least, _)| time >= *least).map_or(("ms", 1e-3), |(_, unit)| unit)
+        })
+    }
+
+    /// Scores below 1 have four decimals, as in the sentence of a run.
+    pub fn of_scores(values: impl IntoIterator<Item = f64>) -> Self {
+        let column = Self::new(values, |_| ("", 1.0));
+        Self {
+            decimals: if (1..4).contains(&column.decimals) { column.decimals + 1 } else { column.decimals },
+            ..column
+        }
+    }
+
+    /// `95.1 [94.0, 96.2] %`
+    #[must_use]
+    pub fn cell(self, value: f64, interval: Option<[f64; 2]>) -> String {
+        let number = |value: f64| match value / self.unit.1 {
+            value if value.abs() >= 1e9 => format!("{value:.2e}"),
+            value => format!("{value:.*}", self.decimals),
+        };
+        let ends =
+            interval.map(|[low, high]| format!(" [{}, {}]", number(low), number(high))).unwrap_or_default();
+        if value.is_nan() {
+            "–".to_owned()
+        } else {
+            format!("{}{ends} {}", number(value), self.unit.0).trim_end().to_owned()
         }
     }
 }
@@ -87,54 +153,77 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     let each = json.runs_of_setting();
     let mut rows = vec![Row::default(); (json.runs / each) as usize];
     let mut targets = BTreeMap::new();
-    dir.each(|finished| {
+    let mut objectives = Objectives::default();
+    dir.entries(|entry| {
+        let finished = &entry.finished;
+        objectives.add(finished.run / each, &entry);
         targets.extend(finished.target().map(|target| (target.to_string(), target.metric.clone())));
-        rows[(finished.run / each) as usize].add(&finished, json.target_accuracy);
+        rows[(finished.run / each) as usize].add(&entry, json.target_accuracy);
         Ok(())
     })?;
-    let score = (0..SCORES.len()).find(|score| rows.iter().any(|row| !row.scores[*score].is_empty()));
-    let score = score.unwrap_or_default();
+    let score = objectives.common().map(|objective| objective.metric);
     let names = rows.iter().flat_map(|row| row.measured.keys());
-    let names: BTreeSet<String> = names.filter(|name| *name != SCORES[score]).cloned().collect();
+    let names: BTreeSet<String> = names.filter(|name| Some(*name) != score.as_ref()).cloned().collect();
     let (epsilons, mut names): (Vec<String>, Vec<String>) =
         names.into_iter().partition(|name| super::trial::EPSILONS.contains(&name.as_str()));
     names.sort_by_key(|name| !targets.values().any(|metric| metric == name));
     names.truncate(MEASURES);
     let own = if targets.len() > 1 { Some("its target".to_owned()) } else { targets.into_keys().next() };
     let target = json.target_accuracy.map(|accuracy| accuracy.to_string()).or(own);
+    let mut columns: Vec<(String, Vec<String>)> = Vec::new();
+    let mut add = |name: &str, cell: &dyn Fn(&Row) -> String| {
+        columns.push((name.to_owned(), rows.iter().map(cell).collect()))
+    };
+    let format = |metric: &str| Column::of_scores(rows.iter().map(|row| mean(row.values(metric))));
+    add("runs", &Row::counts);
+    if let Some(score) = &score {
+        let column = format(score);
+        add(score, &|row| column.cell(mean(row.values(score)), None));
+        let quartile = |row: &Row, q: f64| Some(column.cell(quantile(row.values(score), q)?, None));
+        add("quartiles", &|row| {
+            Vec::from_iter([0.25, 0.75].into_iter().filter_map(|q| quartile(row, q))).join(" to ")
+        });
+    }
+    if let Some(target) = target.filter(|_| !json.timing_only) {
+        add(&format!("reached {target}"), &|row| {
+            format!("{:.0} %", 100.0 * row.reached as f64 / row.times.len().max(1) as f64)
+        });
+        let column =
+            Column::of_times(rows.iter().filter(|row| row.reached > 0).map(|row| typical_time(&row.times)));
+        add("time to target", &|row| match typical_time(&row.times) {
+            _ if row.reached == 0 && !row.times.is_empty() => "not reached".to_owned(),
+            time if row.reached < row.times.len() && time.is_finite() => {
+                format!("≥ {}", column.cell(time, None))
+            }
+            time => column.cell(time, None),
+        });
+    }
+    for name in &names {
+        let column = format(name);
+        add(name, &|row| column.cell(mean(row.values(name)), None));
+    }
+    for name in &epsilons {
+        add(&format!("largest {name}"), &|row| row.epsilon(name).unwrap_or_default());
+    }
+    let column = Column::of_times(rows.iter().map(|row| typical_time(&row.durations)));
+    add(outline.clock(), &|row| column.cell(typical_time(&row.durations), None));
     let mut table = Table::new();
     table.load_style(presets::UTF8_BORDERS_ONLY);
-    let mut header: Vec<String> = json.setting_axes().iter().map(|axis| axis.name.clone()).collect();
-    header.extend(outline.tuned.keys().map(|axis| format!("best {axis}")));
-    header.push("runs".to_owned());
-    if !json.timing_only {
-        header.extend([SCORES[score], "quartiles"].map(str::to_owned));
-    }
-    if let Some(target) = target.as_ref().filter(|_| !json.timing_only) {
-        header.extend([format!("reached {target}"), "time to target".to_owned()]);
-    }
-    header.extend(names.iter().cloned());
-    header.extend(epsilons.iter().map(|name| format!("largest {name}")));
-    header.push(outline.clock().to_owned());
-    table.set_header(&header);
-    for (combination, row) in rows.iter().enumerate() {
-        let mut cells = labels(dir, combination);
-        cells.extend(outline.chosen(combination));
-        let time = measured(row, score, json.timing_only, target.is_some(), &mut cells);
-        let median = |name: &String| row.measured.get(name).and_then(|values| quantile(values, 0.5));
-        cells.extend(
-            names.iter().map(|name| median(name).map_or(String::new(), |value| format!("{value:.4}"))),
-        );
-        cells.extend(epsilons.iter().map(|name| row.epsilon(name).unwrap_or_default()));
-        cells.push(time);
-        table.add_row(cells);
+    let axes = json.setting_axes().iter().map(|axis| axis.name.clone());
+    let tuned = outline.tuned.keys().map(|axis| format!("best {axis}"));
+    table.set_header(
+        axes.chain(tuned).chain(columns.iter().map(|(name, _)| hcddl_domain::text::in_cell(name, 80))),
+    );
+    for setting in 0..rows.len() {
+        let figures = columns.iter().map(|(_, cells)| cells[setting].clone());
+        table.add_row(labels(dir, setting).into_iter().chain(outline.chosen(setting)).chain(figures));
     }
     for column in table.column_iter_mut().skip(json.setting_axes().len() + outline.tuned.len()) {
         column.set_cell_alignment(CellAlignment::Right);
     }
     let (done, runs) = (dir.finished(), json.runs);
     let state = if done == runs { format!("{runs} runs") } else { format!("{done} of {runs} runs") };
-    let note = if json.timing_only { "" } else { "; median and quartiles over runs" };
+    let note = if json.timing_only { "" } else { "; means of scores, and geometric means of times" };
     Ok(format!("{}: {state}{note}\n{table}\n", json.name))
 }
 
@@ -148,36 +237,6 @@ fn labels(dir: &StudyDir, mut combination: usize) -> Vec<String> {
     let mut labels: Vec<String> = dir.json.setting_axes().iter().rev().map(take).collect();
     labels.reverse();
     labels
-}
-
-/// What is shown of a level combination, but for its virtual time, which it returns: that comes last.
-fn measured(row: &Row, score: usize, timing_only: bool, target: bool, cells: &mut Vec<String>) -> String {
-    let mut runs = row.runs.to_string();
-    for (count, what) in [(row.failed, "failed"), (row.stalled, "stalled")] {
-        if count > 0 {
-            runs.push_str(&format!(", {count} {what}"));
-        }
-    }
-    cells.push(runs);
-    let of = |values: &[f64], q: f64| quantile(values, q);
-    if !timing_only {
-        let scores = &row.scores[score];
-        let text = |q| of(scores, q).map_or(String::new(), |value| format!("{value:.4}"));
-        cells.push(text(0.5));
-        let quartiles = [0.25, 0.75].map(text);
-        cells.push(if scores.is_empty() { String::new() } else { quartiles.join(" to ") });
-    }
-    if target && !timing_only {
-        let reached = row.times.iter().filter(|time| time.is_finite()).count();
-        let share = 100.0 * reached as f64 / row.times.len().max(1) as f64;
-        cells.push(if row.times.is_empty() { String::new() } else { format!("{share:.0} %") });
-        cells.push(match of(&row.times, 0.5) {
-            Some(time) if time.is_finite() => Span::from_seconds(time).to_string(),
-            Some(_) => "not reached".to_owned(),
-            None => String::new(),
-        });
-    }
-    of(&row.durations, 0.5).map_or(String::new(), |time| Span::from_seconds(time).to_string())
 }
 
 #[cfg(test)]

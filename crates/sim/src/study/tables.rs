@@ -2,11 +2,13 @@
 
 use super::StudyError;
 use super::dir::{StudyDir, StudyJson, file};
-use super::outcome::{Finished, Point};
+use super::entry::{Entry, Objectives};
+use super::outcome::Point;
 use super::outline::{Outline, TUNED_COLUMN};
 use csv::Writer;
 use hcddl_files::atomic::Replacement;
 use hcddl_plan::measure::outcome::TimeSplit;
+use hcddl_plan::measure::record::Figure;
 use hcddl_runtime::record::cell::escape;
 use hcddl_runtime::record::table::seconds;
 use std::collections::BTreeSet;
@@ -90,7 +92,11 @@ const UNMEASURED: [&str; 6] = [
 ];
 
 /// Columns of curves.csv.
-const CURVES: [&str; 9] =
+/// The study's objective, its direction, and its value for the run's saved model. They follow all other columns of runs.csv.
+#[doc(hidden)]
+pub const OBJECTIVE: [&str; 3] = ["result.objective", "result.better", "result.score"];
+
+pub(super) const CURVES: [&str; 9] =
     ["run", "version", "virtual_time_s", "updates", "bytes", "energy_j", "accuracy", "loss", "reward"];
 
 /// Writes all tables.
@@ -101,7 +107,11 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let (path, json) = (dir.path(), &dir.json);
     let axes = json.axes.iter().map(|axis| axis.name.as_str());
     let mut measured = BTreeSet::new();
-    dir.each(|finished| {
+    let (mut objectives, mut further) = (Objectives::default(), BTreeSet::new());
+    dir.entries(|entry| {
+        objectives.add(entry.finished.run / json.runs_of_setting(), &entry);
+        further.extend(entry.curves.into_keys());
+        let finished = entry.finished;
         measured.extend(finished.privacy_cells().into_keys());
         measured.extend(finished.measured.into_keys());
         Ok(())
@@ -112,16 +122,23 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
         if outline.is_deployed && UNMEASURED.contains(column) { String::new() } else { cell }
     };
     let columns = ["run"].into_iter().chain(axes).chain(RUNS);
-    let columns: Vec<&str> = columns.chain(measured.iter().chain(&tuned).map(String::as_str)).collect();
+    let columns: Vec<&str> =
+        columns.chain(measured.iter().chain(&tuned).map(String::as_str)).chain(OBJECTIVE).collect();
+    let objective = objectives.common();
     let mut runs = Csv::create(path, file::RUNS, &columns)?;
-    let mut curves = Csv::create(path, file::CURVES, &CURVES)?;
+    let mut curves = Csv::create(
+        path,
+        file::CURVES,
+        &Vec::from_iter(CURVES.into_iter().chain(further.iter().map(String::as_str))),
+    )?;
     let mut staleness = Csv::create(path, file::STALENESS, &["run", "node", "staleness", "count"])?;
     let mut traffic = Csv::create(path, file::TRAFFIC, &["run", "tier", "bytes"])?;
     let mut participation = Csv::create(path, file::PARTICIPATION, &["run", "node", "contributions"])?;
     let mut wall = Csv::create(path, file::WALL, &["run", "wall_time_s"])?;
     let kept = |name| Csv::create(path, name, &["run", "predictions"]);
     let mut predictions = json.predictions.then(|| kept(file::PREDICTIONS)).transpose()?;
-    dir.each(|finished| {
+    dir.entries(|entry| {
+        let finished = &entry.finished;
         let run = finished.run.to_string();
         let terms = finished.privacy_cells();
         let cell = |name| {
@@ -133,10 +150,16 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
                 .unwrap_or_default()
         };
         let chosen = outline.chosen((finished.run / json.runs_of_setting()) as usize);
-        let fixed = run_row(json, &finished).into_iter().zip(&columns).map(known);
-        runs.row(fixed.chain(measured.iter().map(cell)).chain(chosen))?;
-        for point in &finished.curve {
-            curves.row(curve_row(&run, point, outline.is_deployed))?;
+        let fixed = run_row(json, &entry).into_iter().zip(&columns).map(known);
+        let judged = objective.as_ref().map(|objective| {
+            let score = entry.record.as_ref().and_then(|record| record.value(&objective.metric));
+            [objective.metric.clone(), objective.better.word().to_owned(), number(score)]
+        });
+        runs.row(fixed.chain(measured.iter().map(cell)).chain(chosen).chain(judged.unwrap_or_default()))?;
+        for (at, point) in finished.curve.iter().enumerate() {
+            let further =
+                further.iter().map(|name| number(entry.curves.get(name).and_then(|curve| *curve.get(at)?)));
+            curves.row(curve_row(&run, point, outline.is_deployed).into_iter().chain(further))?;
         }
         for (node, value, count) in &finished.staleness {
             staleness.row([run.clone(), node.clone(), value.to_string(), count.to_string()])?;
@@ -149,7 +172,7 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
             participation.row([run.clone(), node.clone(), count.to_string()])?;
         }
         wall.row([run.clone(), finished.wall_time_s.to_string()])?;
-        if let (Some(csv), Some(predicted)) = (&mut predictions, finished.predictions) {
+        if let (Some(csv), Some(predicted)) = (&mut predictions, entry.finished.predictions) {
             csv.row([run, predicted])?;
         }
         Ok(())
@@ -175,56 +198,62 @@ fn place(json: &StudyJson, run: u64) -> Vec<String> {
     cells
 }
 
-fn run_row(json: &StudyJson, finished: &Finished) -> Vec<String> {
+fn number(value: Option<f64>) -> String {
+    value.filter(|value| value.is_finite()).map_or(String::new(), |value| value.to_string())
+}
+
+fn run_row(json: &StudyJson, Entry { finished, record, .. }: &Entry) -> Vec<String> {
     let mut cells = vec![finished.run.to_string()];
     cells.extend(place(json, finished.run));
     cells.push(finished.status.name().to_owned());
     cells.push(finished.reason.clone());
     let width = 1 + json.axes.len() + RUNS.len();
-    let Some(summary) = &finished.summary else {
+    let Some(record) = record else {
         cells.resize(width, String::new());
         return cells;
     };
+    let totals = &record.totals;
     // The seeds of trials are not crossed.
-    cells[1 + json.axes.len()..][..3].clone_from_slice(&summary.seeds.map(|seed| seed.to_string()));
-    let number = |value: Option<f64>| value.map_or(String::new(), |value| value.to_string());
+    cells[1 + json.axes.len()..][..3].clone_from_slice(&totals.seeds.map(|seed| seed.to_string()));
     let reached = finished.reached(json.target_accuracy);
     cells.extend([
-        summary.virtual_time_s.to_string(),
-        summary.commits.to_string(),
-        summary.client_fits.to_string(),
-        summary.gradient_steps.to_string(),
-        number(summary.accuracy),
-        number(summary.loss),
+        number(record.time_s),
+        totals.commits.to_string(),
+        totals.client_fits.to_string(),
+        totals.gradient_steps.to_string(),
+        number(record.value("accuracy")),
+        number(record.value("loss")),
         number(finished.best_accuracy()),
         reached.map_or(String::new(), |point| seconds(point.at)),
     ]);
     let counts = reached.map(|point| [point.version, point.updates, point.bytes]);
     cells.extend((0..3).map(|i| counts.map_or(String::new(), |counts| counts[i].to_string())));
-    let stale = &summary.staleness;
-    let split = ["worker", "peer"].iter().find_map(|kind| summary.time_split.get(*kind));
+    let stale = &totals.staleness;
+    let split = ["worker", "peer"].iter().find_map(|kind| totals.time_split.get(*kind));
     let TimeSplit { compute, send, wait, idle, .. } = split.copied().unwrap_or_default();
+    cells.push(number(reached.map(|point| point.energy_j)));
+    let staleness = [stale.p50, stale.p90, stale.p99, stale.max].map(|versions| versions as f64);
+    cells.extend(
+        [stale.mean]
+            .into_iter()
+            .chain(staleness)
+            .map(|value| number(record.measured(Figure::Staleness, value))),
+    );
     cells.extend([
-        number(reached.map(|point| point.energy_j)),
-        stale.mean.to_string(),
-        stale.p50.to_string(),
-        stale.p90.to_string(),
-        stale.p99.to_string(),
-        stale.max.to_string(),
-        summary.bytes_up.to_string(),
-        summary.bytes_down.to_string(),
-        summary.messages.to_string(),
-        summary.dropped_updates.values().sum::<u64>().to_string(),
-        summary.lost_updates.to_string(),
-        summary.energy_j.to_string(),
-        summary.energy_marginal_j.to_string(),
+        totals.bytes_up.to_string(),
+        totals.bytes_down.to_string(),
+        totals.messages.to_string(),
+        totals.dropped_updates.values().sum::<u64>().to_string(),
+        totals.lost_updates.to_string(),
+        totals.energy_j.to_string(),
+        totals.energy_marginal_j.to_string(),
         compute.to_string(),
         send.to_string(),
         wait.to_string(),
         idle.to_string(),
-        summary.trace_digest.clone(),
-        summary.weight_digest.clone(),
-        serde_json::json!(summary.end())["kind"].as_str().unwrap_or_default().to_owned(),
+        totals.trace_digest.clone(),
+        totals.weight_digest.clone(),
+        serde_json::json!(record.end)["kind"].as_str().unwrap_or_default().to_owned(),
     ]);
     cells
 }
@@ -232,7 +261,6 @@ fn run_row(json: &StudyJson, finished: &Finished) -> Vec<String> {
 fn curve_row(run: &str, point: &Point, is_deployed: bool) -> [String; 9] {
     // A deployed server does not know what all nodes have spent so far.
     let spent = |text: String| if is_deployed { String::new() } else { text };
-    let number = |value: Option<f64>| value.map_or(String::new(), |value| value.to_string());
     [
         run.to_owned(),
         point.version.to_string(),

@@ -5,7 +5,7 @@
 
 use super::file::StudyWritten;
 use super::watch::Watch;
-use crate::sim::{self, RunResult};
+use crate::sim::{self, Simulated};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{NodeId, Time};
 use hcddl_learn::Learner;
@@ -13,8 +13,9 @@ use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress,
 use hcddl_plan::plan::{Plan, Target};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::Source;
+use hcddl_protocol::node::Effect;
+use hcddl_protocol::node::end::End;
 use hcddl_protocol::node::work::Work;
-use hcddl_protocol::node::{Effect, Reason};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl Trial {
         options: &SimOptions,
         watch: &mut Watch,
         interrupt: &AtomicBool,
-    ) -> Result<RunResult, String> {
+    ) -> Result<Simulated, String> {
         if self.on_validation && !learner.has_validation() {
             return Err("the data have no validation set".to_owned());
         }
@@ -80,14 +81,14 @@ impl Trial {
             unused,
             all_used: None,
         };
-        let ran = sim::run(&plan, registry, learner, options, &mut pruner, Arc::clone(&stop), None);
+        let ran = sim::record(&plan, registry, learner, options, &mut pruner, Arc::clone(&stop), None);
         let mut ran = ran.map_err(|error| error.to_string())?;
         let measures = [(BEST_SCORE, pruner.best), (ALL_SITES_USED, pruner.all_used.map(Time::seconds))];
         watch
             .measured
             .extend(measures.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
-        if ran.summary.reason == Reason::Interrupted && !interrupt.load(Ordering::SeqCst) {
-            ran.summary.reason = Reason::TimeLimit;
+        if ran.record.end == End::Interrupted && !interrupt.load(Ordering::SeqCst) {
+            ran.record.end = End::TimeLimit;
         }
         Ok(ran)
     }
@@ -133,7 +134,7 @@ impl Observer for Pruner<'_> {
         self.watch.evaluation(row);
         if let Some(target) = &self.target {
             let value = target.assured(&row.values).filter(|value| value.is_finite());
-            self.is_holding = value.is_some_and(|value| target.margin(value) >= 0.0);
+            self.is_holding = value.is_some_and(|value| target.is_met_by(value));
             self.best = self
                 .best
                 .into_iter()

@@ -1,15 +1,14 @@
 //! The observer of a study's run: keeps evaluations and counts contributions, in memory.
 
+use super::entry::{Curves, Entry};
 use super::live::LiveRun;
 use super::outcome::{Counted, Finished, Point, ended, slim};
 use hcddl_domain::{NodeId, Time};
-use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
+use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};
 use std::collections::BTreeMap;
-
-/// Measures of an evaluation that a study keeps.
-const MEASURED_MAX: usize = 32;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -20,6 +19,7 @@ pub struct Watch {
     pub measured: BTreeMap<String, f64>,
     /// Updates by contributor and staleness.
     counts: BTreeMap<(NodeId, u64), u64>,
+    curves: Curves,
     pub(super) live: Option<LiveRun>,
 }
 
@@ -49,7 +49,13 @@ impl Observer for Watch {
         });
         let is_kept = |name: &str| !name.contains('[') && name != "accuracy" && name != "loss";
         let kept = row.values.iter().filter(|(name, value)| is_kept(name) && value.is_finite());
-        self.measured = kept.take(MEASURED_MAX).map(|(name, value)| (name.clone(), *value)).collect();
+        for (name, value) in kept.clone().filter(|(name, _)| !super::tables::CURVES.contains(&name.as_str()))
+        {
+            let curve = self.curves.entry(name.clone()).or_default();
+            curve.resize(self.curve.len() - 1, None);
+            curve.push(Some(*value));
+        }
+        self.measured = kept.map(|(name, value)| (name.clone(), *value)).collect();
     }
 
     fn span(&mut self, _: &TimelineSpan) {}
@@ -90,13 +96,19 @@ impl Watch {
     /// What remains of the run; `None` if it was interrupted.
     #[doc(hidden)]
     #[must_use]
-    pub fn finish(mut self, run: u64, plan: &Plan, summary: Summary) -> Option<Finished> {
-        let (status, reason) = ended(&summary.reason)?;
+    pub fn finish(mut self, run: u64, plan: &Plan, mut record: RunRecord) -> Option<Entry> {
+        let (status, reason) = ended(&record.end.clone().into())?;
         for name in super::trial::EPSILONS.into_iter().chain([hcddl_runtime::run::probe::FINAL_EVALUATION]) {
-            let value = summary.metrics.get(name).filter(|value| value.is_finite());
-            self.measured.extend(value.map(|value| (name.to_owned(), *value)));
+            let value = record.value(name).filter(|value| value.is_finite());
+            self.measured.extend(value.map(|value| (name.to_owned(), value)));
         }
-        Some(Finished {
+        // The values of single nodes would fill the disk.
+        for values in [&mut record.model.scores, &mut record.counters] {
+            values.retain(|name, _| {
+                !name.contains('[') || record.objective.as_ref().is_some_and(|own| own.metric == *name)
+            });
+        }
+        let finished = Finished {
             run,
             status,
             reason,
@@ -105,9 +117,10 @@ impl Watch {
             participation: self.participation(plan),
             curve: self.curve,
             measured: self.measured,
-            wall_time_s: summary.wall_time_s,
-            summary: Some(slim(summary)),
-        })
+            wall_time_s: record.totals.wall_time_s,
+            summary: Some(slim(record.summary())),
+        };
+        Some(Entry { finished, record: Some(record), curves: self.curves })
     }
 
     /// Updates by contributor and staleness, by name.

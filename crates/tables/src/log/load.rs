@@ -6,7 +6,7 @@ use super::resample::{Readings, Resampler};
 use super::survey::Surveyed;
 use super::windowing::{LogTask, Windowing};
 use crate::cell::vocabulary::{Counter, Lookup};
-use crate::cell::{Record, boolean};
+use crate::cell::{Record, is_anomalous};
 use crate::encode::load::unknown_label;
 use crate::encode::{Encoder, Quoting};
 use crate::error::{Result, TableError, Tally, listed, quoted};
@@ -159,14 +159,6 @@ impl TableData {
         Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
             .with_account(Some(loader.account)))
     }
-}
-
-/// Whether a label marks an anomaly.
-fn is_anomalous(label: &str) -> bool {
-    let value = label.parse().ok().or_else(|| boolean(label));
-    value.map_or(!["normal", "ok", "good", "none", "off"].contains(&label.to_lowercase().as_str()), |value| {
-        value != 0.0
-    })
 }
 
 impl<'a> Loader<'a> {

@@ -118,15 +118,24 @@ pub fn last_row(folder: &Folder) -> Result<Value> {
 }
 
 /// The same answer as [`Curves::json`], for the curve in a study's journal.
-pub fn of_journal(points: &[Value]) -> String {
-    let columns = ["version", "virtual_time_s", "bytes", "energy_j", "accuracy", "loss", "reward"];
-    let row = |point: &Value| {
-        columns.map(|name| match name {
+pub fn of_journal(points: &[Value], curves: &Value) -> String {
+    let fixed = ["version", "virtual_time_s", "bytes", "energy_j", "accuracy", "loss", "reward"];
+    let columns = Vec::from_iter(
+        fixed.into_iter().chain(curves.as_object().into_iter().flatten().map(|(name, _)| name.as_str())),
+    );
+    let row = |(at, point): (usize, &Value)| {
+        Vec::from_iter(columns.iter().map(|name| match *name {
             "virtual_time_s" => point["at"].as_f64().map(|nanos| nanos / 1e9),
-            _ => point[name].as_f64(),
-        })
+            _ => curves[name][at].as_f64().or(point[name].as_f64()),
+        }))
     };
-    let rows: Vec<_> =
-        points.iter().rev().step_by(points.len().div_ceil(ROWS_MAX).max(1)).rev().map(row).collect();
+    let rows: Vec<_> = points
+        .iter()
+        .enumerate()
+        .rev()
+        .step_by(points.len().div_ceil(ROWS_MAX).max(1))
+        .rev()
+        .map(row)
+        .collect();
     json!({"columns": columns, "count": points.len(), "rows": rows}).to_string()
 }

@@ -27,6 +27,8 @@ pub struct Entry {
     pub stamp: String,
     pub time_to_target_s: Option<f64>,
     pub reward: Option<f64>,
+    objective: Option<hcddl_plan::measure::objective::Objective>,
+    score: Option<f64>,
     #[serde(skip)]
     writer: Option<Writer>,
     started_unix_s: Option<f64>,
@@ -162,7 +164,9 @@ impl Entry {
         );
         self.time_to_target_s = summary["time_to_target_s"].as_f64();
         self.take_figures(summary, "commits", "virtual_time_s");
-        self.time_s = record.map_or(self.time_s, |record| record.time_s);
+        if let Some(record) = record {
+            (self.time_s, self.score, self.objective) = (record.time_s, record.score(), record.objective);
+        }
         self.bytes =
             summary["bytes_up"].as_f64().zip(summary["bytes_down"].as_f64()).map(|(up, down)| up + down);
         Ok(())

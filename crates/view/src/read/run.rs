@@ -67,8 +67,10 @@ impl Run {
     }
 
     pub fn curves(&self, known: &mut Curves) -> Result<String> {
-        if let Some(points) = self.study.as_ref().and_then(|study| study.finished["curve"].as_array()) {
-            return Ok(curves::of_journal(points));
+        if let Some(study) = &self.study
+            && let Some(points) = study.finished["curve"].as_array()
+        {
+            return Ok(curves::of_journal(points, &study.finished["curves"]));
         }
         known.json(self.live.as_ref().filter(|live| live.has("metrics.csv")).unwrap_or(&self.folder))
     }

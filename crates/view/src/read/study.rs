@@ -107,7 +107,12 @@ impl<'a> Study<'a> {
         let read = if finished["summary"].is_object() {
             entry.stamp = format!("finished in {}", finished["wall_time_s"]);
             entry.reward = finished["measured"]["reward"].as_f64();
-            entry.take_summary(&finished["summary"])
+            let mut stored = finished["summary"].clone();
+            stored["result"] = finished["result"].clone();
+            if finished["measured"].is_object() {
+                stored["metrics"] = finished["measured"].clone();
+            }
+            entry.take_summary(&stored)
         } else if !finished.is_null() {
             (entry.state, entry.problem) = (State::Failed, finished["reason"].as_str().map(str::to_owned));
             Ok(())
@@ -122,7 +127,11 @@ impl<'a> Study<'a> {
         }
         if let Some((target, curve)) = self.head["target_accuracy"].as_f64().zip(finished["curve"].as_array())
         {
-            let reached = curve.iter().find(|point| point["accuracy"].as_f64() >= Some(target));
+            let reached = curve.iter().find(|point| {
+                point["accuracy"]
+                    .as_f64()
+                    .is_some_and(|own| hcddl_plan::plan::Target::accuracy(target).is_met_by(own))
+            });
             entry.time_to_target_s = reached.and_then(|point| Some(point["at"].as_f64()? / 1e9));
         }
         entry

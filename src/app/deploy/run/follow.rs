@@ -7,7 +7,7 @@ use crate::app::{Ending, Event};
 use hcddl_deploy::deploy::agent::Ended;
 use hcddl_deploy::deploy::controller::roster::{Roster, quorum};
 use hcddl_deploy::deploy::controller::{End, Following, HostState, Mode, Record};
-use hcddl_deploy::deploy::gather::Gathered;
+use hcddl_deploy::deploy::gather::Results;
 use hcddl_deploy::deploy::remote::RemoteError;
 use hcddl_domain::NodeId;
 use std::sync::Arc;
@@ -88,17 +88,17 @@ impl Run<'_> {
     }
 
     /// A scenario that states a minimum of workers needs no more than that. Servers pause below it, so a root that has finished had it.
-    fn has_kept_quorum(&self, gathered: &Gathered) -> bool {
+    fn has_kept_quorum(&self, gathered: &Results) -> bool {
         let lost =
             (0..).map(NodeId).zip(&gathered.nodes).filter(|(_, result)| result.is_none()).map(|(id, _)| id);
         let pauses = self.plan.peers.is_none() && self.plan.learning.split.is_none();
         self.plan.deploy.settings.min_workers.is_some()
-            && gathered.summary.reason.is_complete()
+            && gathered.record.end.is_complete()
             && (pauses || quorum(self.plan, &lost.collect()).is_ok())
     }
 
     /// Whether every node has a result, except those of revoked devices.
-    fn is_complete(&self, gathered: &Gathered) -> bool {
+    fn is_complete(&self, gathered: &Results) -> bool {
         let revoked = self.record.hosts.iter().filter(|host| self.roster.is_revoked(&host.host));
         let excused: Vec<NodeId> = revoked.flat_map(|host| absent::ids(self.plan, &host.nodes)).collect();
         (0..).map(NodeId).zip(&gathered.nodes).all(|(id, result)| result.is_some() || excused.contains(&id))
@@ -156,13 +156,13 @@ impl Run<'_> {
         // Stand-ins leave no results.
         let real = self.installer.programs.node_program.is_none();
         let gathered = real.then(|| results::gather(&self.dir, self.cx)).transpose()?;
-        self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.summary));
-        if let Some(Gathered { summary, .. }) = &gathered {
-            delivery::to_sites(cx, &self.fleet, &self.record, &self.dir, summary).await;
-            if summary.end().is_resumable() && summary.reason.problem().is_some() {
+        self.mirror.finish(gathered.as_ref().map(|gathered| &gathered.record));
+        if let Some(Results { record, .. }) = &gathered {
+            delivery::to_sites(cx, &self.fleet, &self.record, &self.dir, record).await;
+            if record.end.is_resumable() && record.end.problem().is_some() {
                 cx.note("to continue", &format!("hcddl deploy run --resume {}", self.dir.display()));
-            } else if !summary.reason.is_complete()
-                && summary.commits > 0
+            } else if !record.end.is_complete()
+                && record.totals.commits > 0
                 && !absent::can_rejoin(cx, self.plan)?
             {
                 cx.note(
@@ -181,7 +181,7 @@ impl Run<'_> {
         self.cx.step("run directory", &self.dir.display().to_string());
         // A node without a result may never have trained: that must not look like a good run.
         let complete = gathered.as_ref().is_none_or(|gathered| self.is_complete(gathered));
-        let stalled = gathered.as_ref().is_some_and(|gathered| gathered.summary.reason.problem().is_some());
+        let stalled = gathered.as_ref().is_some_and(|gathered| gathered.record.end.problem().is_some());
         let ending = match end {
             End::Interrupted => Ending::Interrupted,
             _ if stalled || by_others.is_some() => Ending::Failed,
@@ -190,7 +190,7 @@ impl Run<'_> {
             _ => Ending::Failed,
         };
         let status = Some(Status { record: self.record.clone(), hosts: states });
-        Ok(Deployed { status, results: gathered, ..self.result(ending) })
+        Ok(Deployed { status, results: gathered.map(Into::into), ..self.result(ending) })
     }
 
     /// Stops everything, fetches what there is, and leaves nothing on the hosts but programs and data. What cannot be

@@ -9,7 +9,7 @@ use crate::app::session::{self, Session};
 use hcddl_deploy::deploy::agent::{AgentStatus, Ended};
 use hcddl_deploy::deploy::controller::roster::Roster;
 use hcddl_deploy::deploy::controller::{self, Hold, HostState, Record};
-use hcddl_deploy::deploy::gather::Gathered;
+use hcddl_deploy::deploy::gather::Results;
 use hcddl_deploy::deploy::inventory::Host;
 use hcddl_deploy::deploy::live::Mirror;
 use hcddl_deploy::deploy::{Deployment, node};
@@ -159,12 +159,12 @@ impl Run<'_> {
         self.report_fetched(results::gather(&self.dir, self.cx)?).await.map(Some)
     }
 
-    async fn report_fetched(&self, gathered: Gathered) -> anyhow::Result<Deployed> {
+    async fn report_fetched(&self, gathered: Results) -> anyhow::Result<Deployed> {
         self.cx.step("run", "its files on the hosts are gone; this is what was fetched before");
-        self.mirror.finish(Some(&gathered.summary));
-        delivery::to_sites(self.cx, &self.fleet, &self.record, &self.dir, &gathered.summary).await;
-        let ending = known::ending(gathered.summary.reason.is_complete());
-        Ok(Deployed { results: Some(gathered), ..self.result(ending) })
+        self.mirror.finish(Some(&gathered.record));
+        delivery::to_sites(self.cx, &self.fleet, &self.record, &self.dir, &gathered.record).await;
+        let ending = known::ending(gathered.record.end.is_complete());
+        Ok(Deployed { results: Some(gathered.into()), ..self.result(ending) })
     }
 
     /// The results of a run that was removed from its hosts and cannot continue.
@@ -182,7 +182,7 @@ impl Run<'_> {
         }
         let gathered = results::gather(&self.dir, self.cx)?;
         let has_crashed = matches!(gathered.nodes.first(), Some(None));
-        if !is_discarded && (has_crashed || gathered.summary.end().is_resumable()) {
+        if !is_discarded && (has_crashed || gathered.record.end.is_resumable()) {
             return Ok(None);
         }
         self.report_fetched(gathered).await.map(Some)

@@ -9,22 +9,23 @@ use hcddl_plan::plan::Plan;
 use hcddl_report::read::commits::Commits;
 use hcddl_report::read::csv::Csv;
 use hcddl_runtime::record::rundir::file;
-use hcddl_sim::study::outcome::Finished;
+use hcddl_sim::study::entry::Entry;
 use hcddl_sim::study::watch::Watch;
 use std::collections::BTreeMap;
 
 const NEXT_STEP: &str = "repeat the study's command";
 
-pub(super) fn read(run: u64, plan: &Plan, deployed: Deployed) -> Result<Finished, UserError> {
-    let failed = |why: &str| {
-        Finished::failed(run, format!("{why}; see `hcddl deploy logs {}`", deployed.dir.display()))
-    };
-    let Some(summary) = deployed.results.map(|results| results.summary) else {
+pub(super) fn read(run: u64, plan: &Plan, deployed: Deployed) -> Result<Entry, UserError> {
+    let failed =
+        |why: &str| Entry::failed(run, format!("{why}; see `hcddl deploy logs {}`", deployed.dir.display()));
+    if deployed.results.is_none() {
         return Ok(failed("no results were fetched"));
-    };
+    }
+    let record = hcddl_report::read::run::record(&deployed.dir)?;
     // Divergence is a result of the method. Any other problem is the cluster's, and the run is tried again.
-    let problem = summary.reason.problem();
-    let has_diverged = problem.as_ref().is_some_and(|problem| problem.contains("not_finite"));
+    let problem = record.end.problem();
+    let has_diverged =
+        matches!(record.end, hcddl_protocol::node::end::End::Failed { has_diverged: true, .. });
     if deployed.ending != Ending::Done && !has_diverged {
         return Ok(failed(&problem.map_or("a host failed".to_owned(), |problem| problem.to_string())));
     }
@@ -42,7 +43,7 @@ pub(super) fn read(run: u64, plan: &Plan, deployed: Deployed) -> Result<Finished
             watch.count(*node, staleness);
         }
     }
-    Ok(watch.finish(run, plan, summary).unwrap_or_else(|| failed("the run was stopped")))
+    Ok(watch.finish(run, plan, record).unwrap_or_else(|| failed("the run was stopped")))
 }
 
 fn evaluation(metrics: &Csv, row: usize) -> Result<EvaluationRow, UserError> {

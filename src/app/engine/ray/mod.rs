@@ -3,7 +3,7 @@
 use super::{NodeOptions, RETRIES, Sink, Work, bundle, lines_of, tail};
 use crate::app::{Context, Usage};
 use anyhow::{Context as _, bail};
-use hcddl_sim::study::outcome::Finished;
+use hcddl_sim::study::entry::Entry;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::fs::{self, File};
@@ -162,7 +162,7 @@ impl Driver {
                 Message::Step(text) => cx.step("ray", &text),
                 Message::Warning(text) => cx.warn(&text),
                 Message::Finished(json) => sink(serde_json::from_slice(json.as_bytes())?)?,
-                Message::Lost(run, why) => sink(Finished::failed(run, why))?,
+                Message::Lost(run, why) => sink(Entry::failed(run, why))?,
                 Message::Invalid(text) => bail!(Usage(text)),
                 Message::Error(text) => bail!(text),
                 Message::Done => return Ok(()),

@@ -97,6 +97,8 @@ pub struct Inputs {
     pub identifiers: Vec<(String, Vec<String>)>,
     /// The true class for each prediction; empty if the input has no labels.
     pub labels: Vec<Option<u16>>,
+    /// Likewise, the scaled targets of each row. A missing one is NaN.
+    pub targets: Vec<f32>,
     /// What was skipped or not recognised.
     pub warnings: Vec<String>,
     /// For a table, the position of each row in it, and its decoding unless it gets no prediction.
@@ -110,6 +112,7 @@ impl Inputs {
             keys: Vec::new(),
             identifiers: Vec::new(),
             labels: Vec::new(),
+            targets: Vec::new(),
             warnings: Vec::new(),
             places: Vec::new(),
         }
@@ -118,6 +121,7 @@ impl Inputs {
     fn of_table(schema: &TableSchema, part: Encoded) -> Self {
         Self {
             labels: part.classes.unwrap_or_default(),
+            targets: part.targets.unwrap_or_default(),
             identifiers: part.identifiers,
             warnings: part.warnings,
             places: part.places,

@@ -7,8 +7,8 @@ use crate::deploy::result::NodeResult;
 use hcddl_domain::NodeId;
 use hcddl_learn::Learner;
 use hcddl_plan::measure::ledger::Ledger;
-use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::measure::privacy::{self, Usage};
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::{LocalWork, NoiseMode, Plan};
 use hcddl_runtime::record::order::{self, What};
 use std::collections::BTreeMap;
@@ -115,7 +115,7 @@ pub(super) fn report(
     plan: &Plan,
     learner: Option<&dyn Learner>,
     results: &[Option<NodeResult>],
-    summary: &mut Summary,
+    record: &mut RunRecord,
 ) -> Vec<String> {
     if !plan.is_private() {
         return Vec::new();
@@ -128,11 +128,11 @@ pub(super) fn report(
     }
     let (servers, trainers) =
         ledgers.into_iter().partition(|(id, _)| plan.nodes[id.index()].role.tier().is_some());
-    let of_records = report_records(&evidence, learner, trainers, summary);
+    let of_records = report_records(&evidence, learner, trainers, record);
     for (metric, nodes) in
-        [("epsilon", of_records), ("epsilon_clients", report_clients(&evidence, servers, summary))]
+        [("epsilon", of_records), ("epsilon_clients", report_clients(&evidence, servers, record))]
     {
-        let Some(terms) = summary.privacy.get_mut(metric).filter(|_| !nodes.is_empty()) else { continue };
+        let Some(terms) = record.privacy.get_mut(metric).filter(|_| !nodes.is_empty()) else { continue };
         terms.charged_in_full = nodes.iter().map(|node| plan.nodes[node.index()].name.to_string()).collect();
         let names = terms.charged_in_full.join(", ");
         warnings.push(format!(
@@ -149,7 +149,7 @@ fn report_records(
     evidence: &Evidence<'_>,
     learner: Option<&dyn Learner>,
     ledgers: Ledgers,
-    summary: &mut Summary,
+    record: &mut RunRecord,
 ) -> Vec<NodeId> {
     let plan = evidence.plan;
     let Some(settings) = plan.learning.rule.privacy else { return Vec::new() };
@@ -178,18 +178,18 @@ fn report_records(
     let known = privacy::largest(plan, counted.into_iter())
         .into_iter()
         // That metric may include the initial model already.
-        .chain(summary.metrics.get("epsilon").copied().filter(|_| plan.extension().initial_model.is_none()));
+        .chain(record.value("epsilon").filter(|_| plan.extension().initial_model.is_none()));
     let epsilon = known.fold(worst, f64::max);
     if settings.noise > 0.0 {
         // An infinite epsilon is reported only if the metric is there.
-        summary.metrics.insert("epsilon".to_owned(), epsilon);
+        record.counters.insert("epsilon".to_owned(), epsilon);
     }
-    privacy::report_samples(summary, plan, epsilon, nodes.as_deref(), is_secret);
+    privacy::report_samples(record, plan, epsilon, nodes.as_deref(), is_secret);
     assumed.into_keys().collect()
 }
 
 /// Returns the servers that are charged in full.
-fn report_clients(evidence: &Evidence<'_>, ledgers: Ledgers, summary: &mut Summary) -> Vec<NodeId> {
+fn report_clients(evidence: &Evidence<'_>, ledgers: Ledgers, record: &mut RunRecord) -> Vec<NodeId> {
     let (plan, mut servers, mut assumed) = (evidence.plan, BTreeMap::new(), Vec::new());
     for (server, ledger) in ledgers {
         if let Some(NodeLedger::Aggregator(ledger)) = ledger.filter(|_| evidence.is_final(server)) {
@@ -202,8 +202,8 @@ fn report_clients(evidence: &Evidence<'_>, ledgers: Ledgers, summary: &mut Summa
         assumed.push(server);
     }
     if !assumed.is_empty() && privacy::adds_noise(plan) {
-        summary.metrics.insert("epsilon_clients".to_owned(), f64::INFINITY);
+        record.counters.insert("epsilon_clients".to_owned(), f64::INFINITY);
     }
-    privacy::report_clients(summary, plan, &servers);
+    privacy::report_clients(record, plan, &servers);
     assumed
 }

@@ -7,7 +7,7 @@ use hcddl_learn::Learner;
 use hcddl_learn::tally::Tally;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, Scorer, SiteReports, Tested};
 use hcddl_plan::measure::metrics::Values;
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -73,33 +73,34 @@ impl PeerEvaluations {
         Self { rounds: rounds.collect(), last }
     }
 
-    /// Puts every peer's last evaluation into the run's summary.
-    pub fn complete(self, summary: &mut Summary) {
+    /// Puts every peer's last evaluation into the run's record.
+    pub fn complete(self, record: &mut RunRecord) {
         let Some((values, evaluation)) = self.last else { return };
-        (summary.accuracy, summary.loss) = (values.get("accuracy").copied(), values.get("loss").copied());
-        summary.metrics.extend(values);
-        summary.evaluation = Some(evaluation);
+        record.model.scores.extend(values);
+        record.evaluation = Some(evaluation);
     }
 }
 
-/// How many updates of each node are in the gathered commits.
-pub(super) fn committed_updates(run: &std::path::Path, plan: &Plan) -> Vec<u64> {
+/// How many updates of each node are in the gathered commits, and the last version of its server that has one.
+pub(super) fn committed_updates(run: &std::path::Path, plan: &Plan) -> Vec<(u64, u64)> {
     let text =
         std::fs::read_to_string(run.join(hcddl_runtime::record::rundir::file::COMMITS)).unwrap_or_default();
-    let mut counts: BTreeMap<&str, u64> = plan.nodes.iter().map(|node| (node.name.as_str(), 0)).collect();
-    for [contributors] in hcddl_files::columns::read(&text, ["contributors"]) {
-        contributors
-            .split(';')
-            .for_each(|name| counts.get_mut(name).into_iter().for_each(|count| *count += 1));
+    let mut counts = BTreeMap::from_iter(plan.nodes.iter().map(|node| (node.name.as_str(), (0, 0))));
+    for [version, contributors] in hcddl_files::columns::read(&text, ["version", "contributors"]) {
+        for name in contributors.split(';') {
+            if let Some((count, last)) = counts.get_mut(name) {
+                (*count, *last) = (*count + 1, version.parse().unwrap_or(*last));
+            }
+        }
     }
     plan.nodes.iter().map(|node| counts[node.name.as_str()]).collect()
 }
 
 /// The root began without them.
-pub(super) fn add_late_sizes(plan: &Plan, summary: &mut Summary) {
+pub(super) fn add_late_sizes(plan: &Plan, record: &mut RunRecord) {
     let recorded = plan.learning.sites.iter().flat_map(|sites| &sites.recorded).flat_map(|all| &all.sites);
     for site in
-        summary.evaluation.iter_mut().flat_map(|all| &mut all.sites).filter(|site| site.train_samples == 0)
+        record.evaluation.iter_mut().flat_map(|all| &mut all.sites).filter(|site| site.train_samples == 0)
     {
         site.train_samples =
             recorded.clone().find(|own| own.name == site.name).map_or(0, |own| own.train.into());

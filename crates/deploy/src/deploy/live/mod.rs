@@ -10,7 +10,7 @@ mod nodes;
 mod writer;
 
 use super::controller::{HostRecord, HostState, Record};
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::live::{FOLDER, Frame, INTERVAL, Kind, Live, State, Status};
 use std::path::{Path, PathBuf};
@@ -82,11 +82,11 @@ impl Mirror {
     }
 
     /// Marks the run as ended. A mirror that is only dropped leaves it detached.
-    pub fn finish(&self, summary: Option<&Summary>) {
+    pub fn finish(&self, record: Option<&RunRecord>) {
         let writer = self.writer().take();
         // A watcher may be the writer, and is about to end too.
         if let Some(live) = writer.map(Writer::into_live).or_else(|| reopen(&self.dir, 4 * INTERVAL)) {
-            complete(live, &self.dir, summary, State::Ended);
+            complete(live, &self.dir, record, State::Ended);
         }
     }
 }
@@ -98,9 +98,9 @@ impl Drop for Mirror {
 }
 
 /// Updates a run that no command follows, after it was fetched or removed from its hosts.
-pub fn settle(dir: &Path, summary: Option<&Summary>, is_running: bool) {
+pub fn settle(dir: &Path, record: Option<&RunRecord>, is_running: bool) {
     if let Some(live) = reopen(dir, INTERVAL) {
-        complete(live, dir, summary, if is_running { State::Detached } else { State::Ended });
+        complete(live, dir, record, if is_running { State::Detached } else { State::Ended });
     }
 }
 
@@ -116,19 +116,19 @@ fn reopen(dir: &Path, patience: Duration) -> Option<Live> {
     Live::open(&dir.join(FOLDER), &status(dir)?.name, Kind::Deployment, patience)
 }
 
-fn complete(mut live: Live, dir: &Path, summary: Option<&Summary>, state: State) {
+fn complete(mut live: Live, dir: &Path, record: Option<&RunRecord>, state: State) {
     live.final_state = state;
     let mut frame: Frame = live.history.last().cloned().unwrap_or_default();
     // A root that is running or has crashed leaves no totals.
-    if let Some(summary) = summary.filter(|summary| summary.virtual_time_s > 0.0) {
+    if let Some(record @ RunRecord { time_s: Some(time_s), .. }) = record {
         let status = &mut live.status;
-        (status.time_s, status.commits) = (summary.virtual_time_s, summary.commits);
+        (status.time_s, status.commits) = (*time_s, record.totals.commits);
         (status.accuracy, status.loss, status.energy_j) =
-            (summary.accuracy, summary.loss, Some(summary.energy_j));
+            (record.value("accuracy"), record.value("loss"), Some(record.totals.energy_j));
         (status.updates, status.bytes) =
-            (summary.client_fits, summary.bytes_up.saturating_add(summary.bytes_down));
+            (record.totals.client_fits, record.totals.bytes_up.saturating_add(record.totals.bytes_down));
     }
-    if summary.is_some() {
+    if record.is_some() {
         curves::replace_with_fetched(&mut live, dir);
     }
     if state == State::Ended {

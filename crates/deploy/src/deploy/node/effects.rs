@@ -32,6 +32,10 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
         }
     }
 
+    fn kept_model(&self) -> Option<hcddl_domain::Params> {
+        self.books.probe.kept_model()
+    }
+
     fn note_evaluation(&mut self, now: Time, _: NodeId, notice: Notice) {
         if self.books.follow_sites(now, notice, &self.core.account) {
             self.end_training(Reason::Target);

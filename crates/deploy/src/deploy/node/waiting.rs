@@ -55,7 +55,7 @@ impl<W: World> Stage<'_, W> {
         let waited = now.since(self.waiting.since.insert(before.unwrap_or((now, commits))).0);
         let cause = format!("{} waits for {awaited}", self.name(self.me));
         if waited > limit {
-            self.over = Some(End::of(end::End::PauseExpired { cause }.into()));
+            self.over = Some(End::of(end::End::PauseExpired { cause, is_relayed: false }.into()));
         } else if waited > self.settings.detection && self.books.progress.reason.is_none() {
             self.books.progress.reason = Some(Reason::Stalled(cause));
             self.waiting.is_shown = true;

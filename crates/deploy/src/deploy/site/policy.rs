@@ -221,14 +221,19 @@ impl Policy {
         let threshold = (plan.extension().selection.threshold.is_some()
             || ["forecast", "anomalies"].iter().any(|key| plan.learning.data.options.contains_key(*key)))
         .then_some("auroc");
-        let mut revealed =
-            BASIC_METRICS.into_iter().chain(plan.evaluation.detailed.iter().copied()).chain(threshold);
+        let own = plan.own_metrics_of_sites();
+        let mut revealed = BASIC_METRICS
+            .into_iter()
+            .chain(plan.evaluation.detailed.iter().copied())
+            .chain(threshold)
+            .map(str::to_owned)
+            .chain(own);
         let Some(allowed) = self.metrics.as_ref().filter(|_| is_evaluated) else { return Ok(()) };
         let need = format!(
             "`evaluation.metrics` may list only [{}], and `evaluation.threshold` counts as auroc, as do forecasts and anomalies",
             allowed.join(", ")
         );
-        Refusal::unless(revealed.all(|name| allowed.iter().any(|own| own == name)), "metrics", &need)
+        Refusal::unless(revealed.all(|name| allowed.contains(&name)), "metrics", &need)
     }
 
     /// Epsilons of different units cannot be added.

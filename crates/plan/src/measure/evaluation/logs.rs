@@ -2,12 +2,10 @@
 
 use super::{Scorer, THRESHOLD};
 use crate::measure::metrics::Values;
-use hcddl_learn::tally::{REFERENCES, Tally, Task};
+use hcddl_learn::tally::{Tally, Task};
 
 /// The threshold of a forecast: its interval's radius, as a multiple of the usual change over the horizon.
 pub const INTERVAL: &str = "interval_factor";
-pub(super) const SCORES: [&str; 6] =
-    [INTERVAL, "coverage", "alarm_rate", "false_alarm_rate", REFERENCES[0], REFERENCES[1]];
 
 /// The threshold that a model with these scores is saved with.
 #[must_use]

@@ -96,6 +96,9 @@ pub struct SiteSummary {
     /// Those of `alone`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub alone_intervals: BTreeMap<String, [f64; 2]>,
+    /// By metric, half the width of the 95 % interval of the difference between `metrics` and `alone`, which share their samples.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub gain_margins: Values,
     /// The same model on all test samples. Simulation only.
     #[serde(deserialize_with = "crate::measure::outcome::numbers")]
     pub alone_overall: Values,
@@ -120,10 +123,14 @@ impl EvaluationSummary {
     /// Takes over what does not depend on the evaluated model: the target, and the sites' baselines.
     #[doc(hidden)]
     pub fn keep_from(&mut self, other: Self) {
-        let mut alone: BTreeMap<String, _> =
-            other.sites.into_iter().map(|site| (site.node, (site.alone, site.alone_intervals))).collect();
+        let mut alone: BTreeMap<String, _> = other
+            .sites
+            .into_iter()
+            .map(|site| (site.node, (site.alone, site.alone_intervals, site.gain_margins)))
+            .collect();
         self.sites.iter_mut().for_each(|site| {
-            (site.alone, site.alone_intervals) = alone.remove(&site.node).unwrap_or_default()
+            (site.alone, site.alone_intervals, site.gain_margins) =
+                alone.remove(&site.node).unwrap_or_default()
         });
         self.target = other.target;
     }
@@ -184,19 +191,5 @@ impl EvaluationSummary {
             ));
         }
         caveats
-    }
-}
-
-impl crate::measure::outcome::Summary {
-    /// See [`EvaluationSummary::warnings`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn warnings(&self) -> &[String] {
-        self.evaluation.as_ref().map_or(&[], |evaluation| &evaluation.warnings)
-    }
-
-    #[doc(hidden)]
-    pub fn warn(&mut self, text: String) {
-        self.evaluation.get_or_insert_default().warnings.push(text);
     }
 }

@@ -1,14 +1,12 @@
 //! A run's result in words.
 
 use super::{RunRecord, TARGET_MISSED_S};
+use crate::measure::score::text;
 use crate::plan::Target;
 use hcddl_domain::Span;
 use hcddl_domain::text::in_line;
 use hcddl_protocol::node::end::End;
 use std::fmt;
-
-/// Without a target, the first of these that a run has is its headline.
-const HEADLINES: [&str; 5] = ["accuracy", "reward", "mae", "auroc", "loss"];
 
 impl RunRecord {
     /// The end of a sentence that starts with "ended".
@@ -23,33 +21,39 @@ impl RunRecord {
         }
     }
 
-    fn score(&self) -> String {
-        let scores = &self.model.scores;
-        let mut names = self.target.iter().map(|target| target.metric.as_str()).chain(HEADLINES);
-        let Some((name, value)) = names.find_map(|name| scores.get_key_value(name)) else {
+    fn headline(&self) -> String {
+        let scores = self.scores();
+        let Some(name) = self.objective.as_ref().map(|objective| &objective.metric) else {
             return "no score".to_owned();
         };
+        let Some(value) = self.score() else { return "no score".to_owned() };
         let noise = scores.get(&format!("{name}_noise_std")).map(|deviation| format!(" ± {deviation:.4}"));
-        let text = |value: &f64| {
-            let is_plain = *value == 0.0 || (1e-3..1e9).contains(&value.abs());
-            if is_plain { format!("{value:.4}") } else { format!("{value:.3e}") }
-        };
+        let initial = self.initial_score.map(|initial| format!(" ({} before training)", text(initial)));
         let naive = scores
             .get("mae_no_change")
             .filter(|_| name == "mae")
-            .map(|naive| format!(" against {} for no change", text(naive)));
-        format!("{} {}{}", in_line(name), text(value), noise.or(naive).unwrap_or_default())
+            .map(|naive| format!(" against {} for no change", text(*naive)));
+        format!("{} {}{}", in_line(name), text(value), noise.or(naive).or(initial).unwrap_or_default())
     }
 }
 
 impl fmt::Display for RunRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.model.is_best {
-            true => write!(f, "The best model, version {}, has {}", self.model.version.0, self.score())?,
+            true => write!(f, "The best model, version {}, has {}", self.model.version.0, self.headline())?,
+            false if self.model.scores.is_empty() && self.score().is_some() => match &self.evaluation {
+                Some(last) => write!(
+                    f,
+                    "The model had {} at version {}, its last evaluation",
+                    self.headline(),
+                    last.version.0
+                )?,
+                None => write!(f, "The model had {} at its last evaluation", self.headline())?,
+            },
             false if self.model.version.0 == 0 && self.time_s.is_some() => {
-                write!(f, "Nothing was committed: the initial model has {}", self.score())?
+                write!(f, "Nothing was committed: the initial model has {}", self.headline())?
             }
-            false => write!(f, "The model has {}", self.score())?,
+            false => write!(f, "The model has {}", self.headline())?,
         }
         let link = match self.end {
             End::Rounds | End::Target | End::EarlyStopping | End::TimeLimit | End::PrivacyBudget => {

@@ -2,13 +2,53 @@
 
 use super::Resolver;
 use crate::measure::evaluation::{DETAILED, wants_scores};
+use crate::measure::fairness::CLIENT;
 use crate::measure::metrics::Metric;
 use crate::measure::privacy::adds_noise;
+use crate::measure::score::{Score, VALIDATION};
+use crate::plan::Plan;
 use crate::plan::extension::TARGET_PERCENT;
-use crate::plan::{Plan, Target};
 use crate::scenario::file::EvaluationFile;
 use hcddl_domain::behaviour::Legacy;
+use hcddl_domain::error::UserError;
+use hcddl_domain::text::in_line;
 use hcddl_protocol::node::evaluation::Interval;
+
+/// Reads `objective` and `best`, and has the run measure what they name.
+pub(super) fn name_metrics(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
+    if plan.timing_only {
+        return Ok(());
+    }
+    let written = cx.source.added().evaluation;
+    if let Some(goal) = written.objective {
+        let objective = goal.resolve(cx.source, "evaluation.objective", |metric| plan.better(metric))?;
+        let source = if objective.metric.starts_with(CLIENT) { "clients" } else { &objective.metric };
+        let is_optional =
+            cx.registry.metrics.get(source).is_ok_and(|row| !matches!(row.build, Metric::Evaluated));
+        if is_optional
+            && plan.flower().is_none()
+            && !plan.evaluation.metrics.iter().any(|name| name == source)
+        {
+            plan.evaluation.metrics.push(source.to_owned());
+        }
+        plan.evaluation.extension.objective = Some(objective);
+    }
+    if let Some(goal) = written.best {
+        let best = goal.resolve(cx.source, "evaluation.best", |metric| plan.better(metric))?;
+        if !best.metric.starts_with(VALIDATION) {
+            let name = in_line(best.score().name);
+            let message = "a model that was chosen on the test samples would score too well on them";
+            return Err(cx.source.error(
+                "evaluation.best",
+                message,
+                "",
+                format!("write `{VALIDATION}{name}`"),
+            ));
+        }
+        plan.evaluation.extension.best = Some(best);
+    }
+    Ok(())
+}
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
     // First, because baselines are a reason to ask the sites.
@@ -18,9 +58,15 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
     let is_own_data = plan.learning.sites.is_some() || plan.data_abilities().has_columns;
     let wants_all = is_own_data && !cx.source.has("evaluation.metrics");
     let added = cx.source.added();
-    let target = added.training.target.as_ref().map(Target::base);
+    // From the file, because a timing-only run must know what its sites would send.
+    let goals =
+        [&added.evaluation.objective, &added.evaluation.best].into_iter().flatten().map(|goal| goal.metric());
+    let named =
+        Vec::from_iter(goals.chain(added.training.target.iter().map(|target| target.metric.as_str())));
     let is_wanted = |name: &&str| {
-        wants_all || target == Some(*name) || plan.evaluation.metrics.iter().any(|metric| metric == name)
+        wants_all
+            || named.iter().any(|metric| Score::of(metric).name == *name)
+            || plan.evaluation.metrics.iter().any(|metric| metric == name)
     };
     // A user's metric of the same name replaces the built-in one.
     let is_built_in =

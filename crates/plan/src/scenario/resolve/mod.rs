@@ -125,6 +125,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     };
     flower::check(&cx, &plan)?;
     plan.learning.sites = sites::resolve(&mut cx, &plan)?;
+    evaluation::name_metrics(&mut cx, &mut plan)?;
     evaluation::complete(&mut cx, &mut plan);
     privacy::complete(&mut cx, &mut plan)?;
     selection::complete(&mut cx, &mut plan)?;

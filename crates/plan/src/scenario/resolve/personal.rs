@@ -12,9 +12,18 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
         return;
     }
     let method = |tier: usize| cx.registry.method_of_tier(&plan.tiers[tier]).ok().flatten();
-    if (0..plan.tiers.len()).filter_map(method).any(|own| own.client().is_some() && own.personal())
+    let is_personal = (0..plan.tiers.len()).filter_map(method).any(|own| own.personal());
+    let has_clients = |plan: &Plan| plan.evaluation.metrics.iter().any(|name| name == "clients");
+    plan.evaluation.extension.is_personal = is_personal || plan.evaluation.fine_tune > 0 && has_clients(plan);
+    let has_own_tests = cx.source.has("partition.test_share")
+        && !plan.is_private()
+        && !cx.source.behaviour.has(Legacy::SeparateHeadlines);
+    if (0..plan.tiers.len())
+        .filter_map(method)
+        .any(|own| (own.client().is_some() || has_own_tests) && own.personal())
         && plan.learning.sites.is_none()
         && !cx.source.has("evaluation.metrics")
+        && !has_clients(plan)
     {
         plan.evaluation.metrics.push("clients".to_owned());
     }
@@ -49,6 +58,7 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
         && plan.learning.sites.is_none()
         && !plan.is_private()
         && !cx.source.has("evaluation.metrics")
+        && !has_clients(plan)
     {
         plan.evaluation.metrics.push("clients".to_owned());
     }

@@ -91,9 +91,17 @@ pub(super) fn evaluation(cx: &mut Resolver<'_>, topology: &Topology) -> Result<E
     }
     if cx.file.timing_only && cx.file.has_sites() && !topology.is_peer_graph() {
         // The other keys decide what the sites are asked for.
-        for key in
-            ["per_node", "keep_models", "fine_tune", "baselines", "best", "keep", "patience", "own_models"]
-        {
+        for key in [
+            "per_node",
+            "keep_models",
+            "fine_tune",
+            "baselines",
+            "objective",
+            "best",
+            "keep",
+            "patience",
+            "own_models",
+        ] {
             cx.without_effect(&format!("evaluation.{key}"), "a timing-only run has nothing to evaluate");
         }
     } else if cx.file.timing_only {

@@ -109,6 +109,7 @@ fn type_name(root: &Value, property: &Value) -> String {
             "Rate" => return "bandwidth".to_owned(),
             "Bytes" => return "size".to_owned(),
             "LiarsFile" => return "text, list or number".to_owned(),
+            "Goal" => return "text or map".to_owned(),
             "DropoutFile" => return "number or map".to_owned(),
             "PlaceFile" | "TracePlaceFile" | "MixingFile" => return "text or list".to_owned(),
             _ => {}

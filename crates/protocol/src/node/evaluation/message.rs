@@ -46,6 +46,19 @@ impl RequestId {
     }
 }
 
+/// The root's request for baselines carries the last model. Where the validation scores have chosen another, only the carrier
+/// knows it, and puts it in.
+#[inline]
+pub fn insert_kept_model(message: &mut Message, kept: impl FnOnce() -> Option<Params>) {
+    if RequestId::of(message.head).is_baseline
+        && message.kind == REQUEST
+        && let Some(body) = message.bodies.first_mut()
+        && let Some(model) = kept()
+    {
+        body.data = Data::Dense(model);
+    }
+}
+
 pub(super) fn read_result(message: Message) -> (RequestId, NodeId, Option<Coded>) {
     let (head, data, _) = message.open();
     (RequestId::of(head), NodeId(head.detail.long as u32), data.and_then(coded))
@@ -61,11 +74,15 @@ pub(super) fn coded(data: Data) -> Option<Coded> {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Request {
     pub id: RequestId,
-    /// A baseline needs none.
+    /// A baseline is compared with it.
     pub model: Option<Params>,
 }
 
 impl Request {
+    pub fn evaluated(&self) -> Option<Params> {
+        self.model.clone().filter(|_| !self.id.is_baseline)
+    }
+
     pub fn message(&self) -> Message {
         let head = self.id.head(NodeId(0));
         match &self.model {
@@ -80,6 +97,7 @@ impl Request {
         let is_free = message.bodies.last().is_some_and(|body| body.name != ATTACHMENT);
         // The version decides in a timing-only run, where all models are equal.
         let fits = is_free
+            && !self.id.is_baseline
             && message.head.root == self.id.version
             && self.model.as_ref().zip(message.params()).is_some_and(carries);
         if fits {

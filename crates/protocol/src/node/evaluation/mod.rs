@@ -11,7 +11,7 @@ mod server;
 mod site;
 
 pub use super::job::Evaluate;
-pub use message::{Notice, REQUEST, RESULT, report};
+pub use message::{Notice, REQUEST, RESULT, insert_kept_model, report};
 pub use root::RootConfig;
 pub use schedule::{Interval, Schedule};
 pub use server::{ENABLE, EvaluatingServer, Routes};

@@ -17,6 +17,8 @@ pub struct RootConfig {
     pub schedule: Schedule,
     pub has_target: bool,
     pub has_baselines: bool,
+    /// Whether the sites get the run's model to compare their baselines with.
+    pub pairs_baselines: bool,
     pub incarnation: u32,
     pub init: Params,
     /// Releases up to 0.2.0 evaluated outside the nodes. Their runs do nothing here before [`super::ENABLE`].
@@ -40,6 +42,9 @@ pub(super) struct RootState {
     /// For an interval of time.
     #[serde(default)]
     last_asked: Time,
+    /// The model of the last result, for the request for baselines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reported_model: Option<Params>,
 }
 
 pub(super) struct Root {
@@ -58,9 +63,8 @@ impl Root {
         out.0.extend(self.state.ending.clone().map(|reason| Notice::TrainingEnded(reason).effect(cx)));
         for Open { mut request, reports, .. } in inherited {
             request.id.incarnation = self.config.incarnation;
-            out.0.extend(
-                request.model.clone().map(|model| Notice::Asked(request.id.version, model).effect(cx)),
-            );
+            out.0
+                .extend(request.evaluated().map(|model| Notice::Asked(request.id.version, model).effect(cx)));
             relay.ask_the_rest(cx.now, request, reports, out);
         }
         if self.config.schedule.at_start && matches!(self.state.unevaluated, Some((Version(0), _))) {
@@ -126,7 +130,8 @@ impl Root {
         {
             if let Some(Open { request, reports, .. }) = relay.state.open.pop_front() {
                 self.state.reported = request.id.version;
-                out.push(Notice::of_reports(request.id.version, request.model, reports).effect(cx));
+                self.state.reported_model = request.evaluated().filter(|_| self.config.pairs_baselines);
+                out.push(Notice::of_reports(request.id.version, request.evaluated(), reports).effect(cx));
                 self.state.is_being_judged = self.config.has_target;
                 out.0.extend(
                     self.config.has_target.then_some(Effect::SetTimer { after: Span(1), token: JUDGED }),
@@ -142,7 +147,7 @@ impl Root {
                 version: self.state.reported,
                 is_baseline: true,
             };
-            relay.ask(cx.now, Request { id, model: None }, out);
+            relay.ask(cx.now, Request { id, model: self.state.reported_model.take() }, out);
         }
     }
 }

@@ -62,7 +62,11 @@ impl EvaluatingSite {
             let key = self.key(request);
             let Some((_, answer)) = self.state.answers.iter().find(|(known, _)| Some(*known) == key) else {
                 self.state.jobs += 1;
-                let job = Evaluate { version: request.id.version, model: request.model.clone() };
+                let job = Evaluate {
+                    version: request.id.version,
+                    is_baseline: request.id.is_baseline,
+                    model: request.model.clone(),
+                };
                 return out.run(JobId(OWN | self.state.jobs), job.into());
             };
             out.send(self.parent, request.id.result(cx.me, answer.clone()));

@@ -133,7 +133,7 @@ impl Server {
 
     pub(super) fn stop_waiting(&mut self, out: &mut Effects) {
         if let Some((quorum, Attendance { paused_since: Some(_), .. })) = self.attendance() {
-            let reason = End::PauseExpired { cause: quorum.cause.clone() }.into();
+            let reason = End::PauseExpired { cause: quorum.cause.clone(), is_relayed: false }.into();
             self.finish(reason, out);
         }
     }

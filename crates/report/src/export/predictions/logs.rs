@@ -1,9 +1,12 @@
 //! The columns of forecasts and of anomalies.
 
 use super::Predictions;
+use super::scores::{Scores, Scoring};
 use hcddl_learn::data::table::log::{Drift, LogTask, Steered, Steering};
 use hcddl_learn::data::table::{Decoding, TableSchema};
+use hcddl_learn::saved::SavedModel;
 use hcddl_learn::tally::anomaly_score;
+use hcddl_plan::measure::objective::Objective;
 use std::collections::BTreeMap;
 
 /// This many times the planned share of alarms draws a warning.
@@ -22,9 +25,15 @@ pub struct History {
     /// The windows that a detector has judged, and those that raised an alarm.
     windows: usize,
     alarms: usize,
+    pub(super) scoring: Scoring,
 }
 
 impl History {
+    #[must_use]
+    pub fn scores(&self, model: &SavedModel, of_run: Option<&Objective>) -> Option<Scores> {
+        self.scoring.scores(model, of_run)
+    }
+
     /// Why the run's scores may not hold for this input. Ask after its last row.
     #[must_use]
     pub fn warnings(&self, schema: &TableSchema) -> Vec<String> {

@@ -18,7 +18,7 @@ pub(super) struct Chart {
     pub ticks: Vec<(f64, String)>,
     pub is_numeric: bool,
     x_log: bool,
-    y_label: &'static str,
+    y_label: String,
     is_time: bool,
     y_log: bool,
     #[serde(skip)]
@@ -77,7 +77,7 @@ impl Answer<'_> {
             panels[facets.of_setting[setting]].lines[lines.of_setting[setting]][rank] =
                 Point { setting, value, interval, bound: self.bound(setting) };
         }
-        let (y_label, quantity) = self.measure();
+        let (y_label, quantity) = self.measure.clone();
         Some(Chart {
             x_label: short_names(&study.head.axes).swap_remove(along),
             ticks: order.iter().enumerate().map(tick).collect(),
@@ -169,7 +169,7 @@ impl Chart {
         let y = Axis {
             log: self.y_log,
             min: (self.is_time && !self.y_log).then_some(0.0),
-            ..Axis::fitted(self.y_label, self.quantity)
+            ..Axis::fitted(&self.y_label, self.quantity)
         };
         let legend = measured.map(|_| "● simulated    ◆ measured");
         figure::Panel {

@@ -3,7 +3,7 @@
 //! Everything is a cost, so lower is better: the logarithm of a time, a loss, or a negated score.
 
 use crate::read::Study;
-use crate::study::Versus;
+use crate::study::Criterion;
 use hcddl_domain::math;
 use hcddl_plan::measure::record::COARSE;
 use hcddl_stats::Interval;
@@ -46,6 +46,11 @@ pub struct Contrast {
 }
 
 impl Contrast {
+    /// Whether every pair of runs has the same cost.
+    pub fn is_tie(&self) -> bool {
+        self.gain < NEGLIGIBLE && self.interval.is_none_or(|interval| interval.high < NEGLIGIBLE)
+    }
+
     pub fn is_decided(&self) -> bool {
         self.interval.is_some_and(|interval| interval.low > NEGLIGIBLE)
     }
@@ -53,7 +58,7 @@ impl Contrast {
 
 pub(super) struct Judge<'a> {
     pub study: &'a Study,
-    pub versus: Versus,
+    pub criterion: Criterion,
     /// Timing-only runs that end by the clock all take the same time, and differ in the work that they do.
     pub is_per_step: bool,
     /// The probability that a contrast's interval leaves out at each end.
@@ -66,18 +71,19 @@ impl Judge<'_> {
         let run = &self.study.runs[index];
         let log = |seconds: f64| math::ln(seconds.max(1e-9));
         let steps = if self.is_per_step { run.value("gradient_steps") } else { 1.0 };
-        let value = run.value(self.versus.column().0) / steps;
+        let value = run.value(self.criterion.column()) / steps;
         let outcome = run.outcome();
-        match self.versus {
-            Versus::Target if outcome.reached => {
+        match &self.criterion {
+            Criterion::Target if outcome.reached => {
                 Cost::Between(log(self.study.earliest_target(index)), log(outcome.cost))
             }
-            Versus::Target if outcome.cost.is_finite() => Cost::Above(log(outcome.cost)),
-            Versus::Time if run.status == "finished" && value.is_finite() => {
+            Criterion::Target if outcome.cost.is_finite() => Cost::Above(log(outcome.cost)),
+            Criterion::Time if run.status == "finished" && value.is_finite() => {
                 Cost::Between(log(value), log(value))
             }
-            Versus::Accuracy | Versus::Reward if value.is_finite() => Cost::Between(-value, -value),
-            Versus::Loss if value.is_finite() => Cost::Between(value, value),
+            Criterion::Score(by) if value.is_finite() => {
+                Cost::Between(by.better.cost(value), by.better.cost(value))
+            }
             _ => Cost::Never,
         }
     }

@@ -12,7 +12,8 @@ impl Answer<'_> {
 
     /// The conclusion, and a row for each common setting. `None` if the studies measure different things.
     pub(crate) fn against(&self, measured: &Answer<'_>) -> Option<(Vec<String>, Table)> {
-        if self.judge.versus != measured.judge.versus || self.study.target() != measured.study.target() {
+        if self.judge.criterion != measured.judge.criterion || self.study.target() != measured.study.target()
+        {
             return None;
         }
         let mut rows = Vec::new();
@@ -31,7 +32,7 @@ impl Answer<'_> {
                 error.map_or("–".to_owned(), |error| format!("{error:+.1} %")),
             ]);
         }
-        let what = self.measure().0;
+        let what = &self.measure.0;
         let mut sentences = self.conclusion(measured);
         let errors = sorted(errors);
         if let Some((median, largest)) = quantile(&errors, 0.5).zip(errors.last()) {

@@ -6,7 +6,7 @@ mod measured;
 mod table;
 mod words;
 
-use super::Versus;
+use super::Criterion;
 use super::layout::Layout;
 use crate::figure::Quantity;
 use crate::page::{ANSWER, Block, Section};
@@ -14,6 +14,7 @@ use crate::read::Study;
 use contrast::{Contrast, Estimate, Judge};
 use hcddl_domain::math;
 use hcddl_sim::study::outline::Outline;
+use hcddl_sim::study::summary::Column;
 use serde_json::{Value, json};
 
 /// Tuning can pick a poor level by chance, which the final runs cannot see. It is allowed half of their variance again.
@@ -26,6 +27,11 @@ pub struct Answer<'a> {
     judge: Judge<'a>,
     /// By setting.
     estimates: Vec<Estimate>,
+    pub(super) column: Column,
+    /// The name and the kind of what is compared.
+    measure: (String, Quantity),
+    /// The objective, if all methods end with the same value of it.
+    tie: Option<String>,
     /// For each condition under which two methods have run.
     verdicts: Vec<Verdict>,
 }
@@ -42,21 +48,50 @@ struct Verdict {
 impl<'a> Answer<'a> {
     #[must_use]
     pub fn of(study: &'a Study) -> Self {
+        let answer = Self::by(study, Criterion::of(study, study));
+        let contrasts = || answer.verdicts.iter().flat_map(|verdict| &verdict.contrasts);
+        let are_whole = answer.estimates.iter().all(|estimate| estimate.reached == estimate.runs);
+        if answer.is_time() || answer.verdicts.is_empty() || !are_whole || !contrasts().all(Contrast::is_tie)
+        {
+            return answer;
+        }
+        Self { tie: Some(answer.measure.0), ..Self::by(study, Criterion::Time) }
+    }
+
+    fn by(study: &'a Study, criterion: Criterion) -> Self {
         let outline = study.outline();
         let layout = Layout::of(study, &outline);
         let conditions = layout.conditions.labels.len();
-        let versus = Versus::of(study, study);
+        let is_per_step = criterion == Criterion::Time
+            && study.head.timing_only
+            && study.runs.iter().any(|run| run.status == "finished" && !run.ended_by_rounds);
+        let measure = if is_per_step {
+            ("time per gradient step".to_owned(), Quantity::Seconds)
+        } else {
+            criterion.measure(study)
+        };
         let judge = Judge {
             study,
-            versus,
-            is_per_step: versus == Versus::Time
-                && study.runs.iter().any(|run| run.status == "finished" && !run.ended_by_rounds),
+            criterion,
+            is_per_step,
             // Otherwise equal methods would differ under some condition of most large studies (Bonferroni).
             tail: 0.025 / conditions as f64,
             widening: if outline.tuned.is_empty() { 1.0 } else { TUNING_VARIANCE.sqrt() },
         };
         let estimates = (0..study.settings.len()).map(|setting| judge.estimate(setting)).collect();
-        let mut answer = Self { study, outline, layout, judge, estimates, verdicts: Vec::new() };
+        let mut answer = Self {
+            study,
+            outline,
+            layout,
+            judge,
+            estimates,
+            column: measure.1.column([]),
+            measure,
+            tie: None,
+            verdicts: Vec::new(),
+        };
+        answer.column =
+            answer.measure.1.column((0..study.settings.len()).map(|setting| answer.result(setting).0));
         answer.verdicts = (0..conditions).filter_map(|condition| answer.verdict(condition)).collect();
         answer
     }
@@ -84,29 +119,15 @@ impl<'a> Answer<'a> {
     }
 
     fn is_time(&self) -> bool {
-        matches!(self.judge.versus, Versus::Target | Versus::Time)
-    }
-
-    fn measure(&self) -> (&'static str, Quantity) {
-        match self.judge.versus {
-            Versus::Target => ("time to target", Quantity::Seconds),
-            Versus::Time if self.judge.is_per_step => ("time per gradient step", Quantity::Seconds),
-            Versus::Time => (self.outline.clock(), Quantity::Seconds),
-            Versus::Accuracy => ("final accuracy", Quantity::Share),
-            Versus::Reward => ("final reward", Quantity::Plain),
-            Versus::Loss => ("final loss", Quantity::Plain),
-        }
+        matches!(self.judge.criterion, Criterion::Target | Criterion::Time)
     }
 
     /// A setting's result in its own unit, and its interval. It is NaN if no run has one.
-    fn result(&self, setting: usize) -> (f64, Option<[f64; 2]>) {
+    pub(super) fn result(&self, setting: usize) -> (f64, Option<[f64; 2]>) {
         let Estimate { cost, margin, reached, .. } = self.estimates[setting];
-        let value = |end: f64| match self.judge.versus {
-            Versus::Target | Versus::Time => math::exp(cost + end),
-            // A Flower app may report its accuracy in percent.
-            Versus::Accuracy if cost >= -1.0 => (end - cost).clamp(0.0, 1.0),
-            Versus::Accuracy | Versus::Reward => end - cost,
-            Versus::Loss => cost + end,
+        let value = |end: f64| match &self.judge.criterion {
+            Criterion::Target | Criterion::Time => math::exp(cost + end),
+            Criterion::Score(by) => self.study.clamp(&by.metric, by.better.cost(cost) + end),
         };
         (if reached > 0 { value(0.0) } else { f64::NAN }, margin.map(|margin| [-margin, margin].map(value)))
     }
@@ -120,7 +141,7 @@ impl<'a> Answer<'a> {
         };
         json!({
             "sentences": self.sentences(), "warnings": self.warnings(), "verdicts": Value::from_iter(self.verdicts.iter().map(verdict)),
-            "chart": self.chart(), "markdown": self.markdown(), "latex": self.latex(),
+            "objective": self.study.objective(),             "chart": self.chart(), "markdown": self.markdown(), "latex": self.latex(),
         })
     }
 

@@ -1,10 +1,9 @@
 //! The answer as a table, also in Markdown and LaTeX.
 
-use super::{Answer, Versus};
+use super::{Answer, Criterion};
 use crate::page::Table;
 use crate::read::study::short_names;
-use crate::study::{privacy, with_interval};
-use hcddl_stats::Interval;
+use crate::study::privacy;
 
 impl Answer<'_> {
     /// On which side of the truth a result lies, if it is not exact.
@@ -18,9 +17,13 @@ impl Answer<'_> {
         }
     }
 
-    pub(super) fn cell(&self, setting: usize) -> String {
-        let (value, interval) = self.result(setting);
-        let text = with_interval(self.measure().1, value, interval.map(|[low, high]| Interval { low, high }));
+    pub(crate) fn cell(&self, setting: usize) -> String {
+        self.text(setting, self.result(setting).1)
+    }
+
+    pub(crate) fn text(&self, setting: usize, interval: Option<[f64; 2]>) -> String {
+        let value = self.result(setting).0;
+        let text = self.column.cell(value, interval);
         if value.is_nan() { text } else { format!("{} {text}", self.bound(setting)).trim().to_owned() }
     }
 
@@ -45,9 +48,9 @@ impl Answer<'_> {
             self.outline.tuned.keys().map(|axis| format!("best {}", axis.rsplit('.').next().unwrap_or(axis))),
         );
         let words = header.len();
-        let counted = if self.judge.versus == Versus::Target { "reached" } else { "runs" };
+        let counted = if self.judge.criterion == Criterion::Target { "reached" } else { "runs" };
         let behind = if self.is_time() { "times the best" } else { "behind the best" };
-        header.extend([counted, self.measure().0, behind].map(str::to_owned));
+        header.extend([counted, &self.measure.0, behind].map(str::to_owned));
         let epsilons = privacy::epsilons(self.study);
         header.extend(epsilons.iter().map(|(name, _)| format!("largest {name}")));
         let row = |setting: usize| {

@@ -1,9 +1,10 @@
 //! The answer in sentences.
 
-use super::{Answer, Contrast, Verdict, Versus};
+use super::{Answer, Contrast, Criterion, Verdict};
 use crate::figure::Quantity;
 use crate::figure::quantity::digits;
 use hcddl_domain::math;
+use hcddl_plan::measure::fairness::CLIENT;
 use hcddl_stats::quantile::mean;
 
 /// The ratio of work from which two methods are not compared fairly. Backup workers stay below it.
@@ -27,9 +28,9 @@ impl Answer<'_> {
         if self.verdicts.is_empty() {
             return Vec::new();
         }
-        let what = match self.study.target().filter(|_| self.judge.versus == Versus::Target) {
+        let what = match self.study.target().filter(|_| self.judge.criterion == Criterion::Target) {
             Some(target) => format!("{} to {target}", self.outline.clock()),
-            None => self.measure().0.to_owned(),
+            None => self.measure.0.to_owned(),
         };
         let so_far = if self.study.head.complete { "" } else { " in the runs so far" };
         let varied = self.study.head.seeds.iter().filter(|(_, seeds)| seeds.len() > 1);
@@ -39,15 +40,27 @@ impl Answer<'_> {
         } else {
             format!("with 95 % intervals over {} seeds", varied.join(" x "))
         };
-        let mut sentences = vec![format!("By the {what}{so_far}, {basis}:")];
+        let tie =
+            self.tie.as_ref().map(|score| format!("The methods have the same {score}. ")).unwrap_or_default();
+        let mut sentences = vec![format!("{tie}By the {what}{so_far}, {basis}:")];
+        let by_time = (!self.is_time()).then(|| Answer::by(self.study, Criterion::Time));
         for verdict in &self.verdicts {
+            let text = self.sentence(verdict)
+                + &by_time.as_ref().and_then(|times| times.faster(verdict)).unwrap_or_default();
             sentences.push(match self.layout.conditions.labels[verdict.condition].as_str() {
-                "" => self.sentence(verdict),
-                condition => format!("At {condition}: {}", self.sentence(verdict)),
+                "" => text,
+                condition => format!("At {condition}: {text}"),
             });
         }
         sentences.extend(self.changes());
         sentences
+    }
+
+    /// Of an answer by time: how the two methods differ that their scores leave undecided.
+    fn faster(&self, by_score: &Verdict) -> Option<String> {
+        let closest = by_score.contrasts.first().filter(|contrast| !contrast.is_decided())?;
+        let times = self.judge.contrast(closest.first, closest.second).filter(Contrast::is_decided)?;
+        Some(format!(" By the {}, {} {}.", self.measure.0, self.method(times.first), self.advantage(&times)))
     }
 
     fn sentence(&self, verdict: &Verdict) -> String {
@@ -58,7 +71,7 @@ impl Answer<'_> {
         }
         if self.estimates[verdict.leader].reached == 0 {
             let lack =
-                if self.judge.versus == Versus::Target { "reaches the target" } else { "has a result" };
+                if self.judge.criterion == Criterion::Target { "reaches the target" } else { "has a result" };
             return format!("No method {lack}.");
         }
         let other = |contrast: &Contrast| self.method(contrast.first + contrast.second - verdict.leader);
@@ -94,7 +107,7 @@ impl Answer<'_> {
         if !is_whole(contrast.first) || !is_whole(contrast.second) || self.is_coarse(contrast) {
             return None;
         }
-        let number = |gain: f64| match self.measure().1 {
+        let number = |gain: f64| match self.measure.1 {
             Quantity::Seconds if gain > math::ln(1e6) => "∞".to_owned(),
             Quantity::Seconds => format!("{:.2}", math::exp(gain)),
             Quantity::Share => format!("{:.2}", 100.0 * gain),
@@ -110,7 +123,7 @@ impl Answer<'_> {
         let [first, second] = [contrast.first, contrast.second].map(|setting| &self.estimates[setting]);
         match (self.amount(contrast), contrast.interval) {
             (Some(factor), _) if self.is_time() => format!("is {factor} times as fast as {other}"),
-            (Some(points), _) if self.judge.versus == Versus::Accuracy => {
+            (Some(points), _) if self.measure.1 == Quantity::Share => {
                 format!("is {points} points above {other}")
             }
             (Some(amount), _) => format!("is {amount} better than {other}"),
@@ -127,7 +140,7 @@ impl Answer<'_> {
             }
             (None, _) => {
                 let does =
-                    if self.judge.versus == Versus::Target { "reaches the target" } else { "finishes" };
+                    if self.judge.criterion == Criterion::Target { "reaches the target" } else { "finishes" };
                 format!(
                     "{does} in {} of {} runs, {other} in {} of {}",
                     first.reached, first.runs, second.reached, second.runs
@@ -166,7 +179,7 @@ impl Answer<'_> {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.outline.notes.clone();
-        if self.judge.versus == Versus::Target {
+        if self.judge.criterion == Criterion::Target {
             let coarse = self.estimates.iter().filter(|estimate| estimate.is_coarse).count();
             if coarse > 0 {
                 let all = self.estimates.len();
@@ -177,6 +190,18 @@ impl Answer<'_> {
             }
         }
         warnings.extend(self.without_effect());
+        let objective = self.study.objective();
+        warnings.extend(
+            objective.as_ref().and_then(|own| own.score().out_of_range(self.study.outlier(&own.metric)?)),
+        );
+        if objective.is_none() && !self.study.head.timing_only && self.judge.criterion == Criterion::Time {
+            warnings.push("the runs have no score in common, so only their times are compared; name one with `evaluation.objective`".to_owned());
+        }
+        let is_shared = self.study.head.target_accuracy.is_some()
+            || objective.is_some_and(|own| !own.metric.starts_with(CLIENT));
+        if self.outline.has_personal_models && is_shared {
+            warnings.push("the scores are those of the server's model, and leave out the clients' personal models; give the clients test samples, and set `evaluation.objective: client_accuracy_mean` for all levels".to_owned());
+        }
         warnings.extend(self.verdicts.iter().find_map(|verdict| self.unequal_work(verdict.condition)));
         warnings
     }

@@ -6,7 +6,6 @@ use hcddl_plan::measure::evaluation::{EvaluationSummary, threshold_in};
 use hcddl_plan::measure::metrics::{Values, is_counter};
 use hcddl_plan::measure::outcome::Best;
 use hcddl_plan::measure::record::encode_end;
-use hcddl_plan::plan::BestBy;
 use hcddl_protocol::node::Reason;
 use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
@@ -35,11 +34,14 @@ impl Probe<'_> {
             accuracy: value("accuracy"),
             loss: value("loss"),
         };
-        let score = |best: &Best| match self.plan.evaluation.best {
-            BestBy::ValLoss => -best.val_loss,
-            BestBy::ValAccuracy if best.val_accuracy.is_nan() => -best.val_loss,
-            BestBy::ValAccuracy => best.val_accuracy,
+        let by = self.plan.selection_objective();
+        // A checkpoint of 0.2.0 has only the two scores of `Best`.
+        let score = |best: &Best, values: &Values| match by.metric.as_str() {
+            "val_accuracy" if !best.val_accuracy.is_nan() => Some(best.val_accuracy),
+            "val_accuracy" | "val_loss" => Some(-best.val_loss),
+            metric => values.get(metric).map(|value| -by.better.cost(*value)),
         };
+        let Some(own) = score(&best, values) else { return };
         let (state, selection) = (&mut self.state, self.plan.extension().selection);
         // Random weights are no result, even where training does not beat their loss. An untrained forecaster is "no change",
         // which one that adapts has among its candidates anyway.
@@ -54,7 +56,9 @@ impl Probe<'_> {
         };
         let is_comparable = missing(&state.summary) == missing(&state.of_best.summary);
         let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0) && is_comparable);
-        if score(&best) > before.map_or(f64::NEG_INFINITY, |(before, _)| score(before)) {
+        if own
+            > before.and_then(|(before, _)| score(before, &state.of_best.scores)).unwrap_or(f64::NEG_INFINITY)
+        {
             state.best = Some((best, model));
             state.of_best = BestState {
                 scores: values.clone(),
@@ -70,6 +74,16 @@ impl Probe<'_> {
 
     fn has_met_target(&self) -> bool {
         self.target.as_ref().is_some_and(|target| target.stop) && self.state.target_reached.is_some()
+    }
+
+    /// The best model, if the run would save that instead of the last.
+    pub fn kept_model(&self) -> Option<Params> {
+        let best = self
+            .state
+            .best
+            .as_ref()
+            .filter(|_| self.plan.extension().selection.keeps_best && !self.has_met_target());
+        best.map(|(_, model)| model.clone())
     }
 
     /// Whether the evaluations so far end the run.

@@ -28,8 +28,16 @@ impl Probe<'_> {
             Some(state) => self.state.client_states.insert(node, state),
             None => self.state.client_states.remove(&node),
         };
-        let reported = trained.tensor.values().map(|values| code.reported(values));
+        let mut reported = trained.tensor.values().map(|values| code.reported(values));
+        reported.iter_mut().for_each(|own| own.extend(self.fit_loss(trained.loss.into())));
         self.state.reported.extend(reported.filter(|own| !own.is_empty()).map(|own| (node, own)));
+    }
+
+    /// The loss of a user's own loop travels with every update, and so not among the other numbers that it reports.
+    pub(super) fn fit_loss(&self, loss: f64) -> Option<(String, f64)> {
+        let capabilities = self.tools.learner.capabilities();
+        (capabilities.has_own_loop && capabilities.scoring.is_some() && loss.is_finite())
+            .then(|| ("fit_loss".to_owned(), loss))
     }
 
     /// The clients' last reports, averaged by their sizes. A deployed root has only what it has aggregated of them.
@@ -60,11 +68,11 @@ impl Probe<'_> {
 
     fn with_state(&self, pool: &mut Pool, node: NodeId, model: &Params) -> Option<Vec<Handle<Tally>>> {
         let state = self.state.client_states.get(&node)?.clone();
-        let learner = self.tools.learner.clone();
+        let (learner, wanted) = (self.tools.learner.clone(), self.evaluator.wanted);
         let model = model.clone();
         Some(vec![pool.start(move || {
             let found = learner.capabilities().user_code.zip(model.values());
-            found.map(|(code, model)| code.tally_with_state(model, node, &state)).unwrap_or_default()
+            found.map(|(code, model)| code.tally_with_state(model, node, &state, wanted)).unwrap_or_default()
         })])
     }
 

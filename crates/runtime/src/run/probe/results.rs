@@ -97,7 +97,7 @@ impl Probe<'_> {
 
     pub(super) fn conclude(&mut self, row: Row, model: Option<Params>, observer: &mut dyn Observer) {
         let Row { version, at, spent, mut values, kept } = row;
-        fairness::summarise(&mut values, &self.state.last, at, None);
+        fairness::summarise_each(&mut values, |metric| self.plan.better(metric));
         if let Some(target) = &self.target {
             fairness::add_times_to_target(&mut values, &self.state.last, at, target);
         }
@@ -110,6 +110,7 @@ impl Probe<'_> {
         spread(&mut values);
         if let Some(model) = model {
             values.extend(self.evaluator.custom_metrics(&model));
+
             let evaluated = Reached { version, at, model };
             if values.contains_key("val_loss") {
                 self.judge(evaluated.clone(), &values, kept);

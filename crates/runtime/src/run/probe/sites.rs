@@ -5,6 +5,7 @@ use crate::run::pool::{Handle, Pool};
 use crate::run::privacy::charge_evaluation;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Coded, NodeId, Params, Time, Version};
+use hcddl_files::bytes::from_compact;
 use hcddl_plan::measure::account::Account;
 use hcddl_plan::measure::evaluation::{Scorer, SiteReport, SiteReports, clients};
 use hcddl_plan::measure::outcome::Observer;
@@ -71,7 +72,11 @@ impl Probe<'_> {
     fn decode(&self, reports: BTreeMap<NodeId, Coded>) -> SiteReports {
         let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
         let read = |(site, coded): (NodeId, Coded)| {
-            let report = hcddl_files::bytes::from_compact(&coded.payload?)
+            let payload = coded.payload?;
+            // The zeros that pad a report read as an empty appendix.
+            let report = from_compact(&payload)
+                .map(|(report, appendix)| SiteReport::with(report, appendix))
+                .or_else(|_| from_compact(&payload))
                 .ok()
                 .filter(|report| scorer.accepts(report));
             if report.is_none() {

@@ -10,7 +10,7 @@ pub use protocol::cluster;
 
 use super::conductor::Conductor;
 use super::jobs::{Job, Promise};
-use super::{Parts, RunResult};
+use super::{Parts, Simulated};
 use hcddl_cluster::device::JobCost;
 use hcddl_domain::digest::of_values;
 use hcddl_domain::work::UpdateKind;
@@ -31,7 +31,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 /// Runs a plan with one server, until the app ends it. The plan's policy is not used.
-pub(super) fn run(parts: Parts<'_>, app: &dyn App) -> Result<RunResult, RunError> {
+pub(super) fn run(parts: Parts<'_>, app: &dyn App) -> Result<Simulated, RunError> {
     let Parts { plan, registry, learner, options, observer, director, interrupt } = parts;
     if director.is_some() || options.clock == Clock::Real {
         let message = "exploration, schedules and the real clock do not apply to a Flower app";
@@ -53,21 +53,21 @@ pub(super) fn run(parts: Parts<'_>, app: &dyn App) -> Result<RunResult, RunError
     let (version, jobs_started) = (version_row(&conductor), vec![0; plan.nodes.len()]);
     let mut driven = Driven { conductor, server, version, jobs_started, alarm: None, target, streak: None };
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(RunError::Runtime)?;
-    let mut summary = runtime.block_on(async {
+    let mut record = runtime.block_on(async {
         driven.conductor.begin_run(&init).await?;
         driven.conductor.finished = Some(driven.follow(running.as_mut()).await?);
         driven.conductor.probe.state.evaluated = Some(driven.version.version);
-        Ok::<_, RunError>(driven.conductor.end(&init, started).await?.summary)
+        Ok::<_, RunError>(driven.conductor.end(&init, started).await?.record)
     })?;
     let (values, warnings) = running.finish();
-    summary.weight_digest = of_values(&values).to_string();
-    warnings.into_iter().for_each(|text| summary.warn(text));
+    record.totals.weight_digest = of_values(&values).to_string();
+    warnings.into_iter().for_each(|text| record.warn(text));
     if written_target.is_some() {
-        summary.evaluation.get_or_insert_default().target = written_target;
+        record.evaluation.get_or_insert_default().target = written_target;
     }
-    summary.evaluation.iter_mut().for_each(|evaluation| evaluation.version = Version(summary.commits));
+    record.evaluation.iter_mut().for_each(|evaluation| evaluation.version = Version(record.totals.commits));
     let model = if values.is_empty() { Params::absent(0) } else { Params::new(values) };
-    Ok(RunResult { summary, model, models: BTreeMap::new(), best: None })
+    Ok(Simulated { record, model, models: BTreeMap::new(), best: None })
 }
 
 struct Driven<'a> {

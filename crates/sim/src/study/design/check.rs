@@ -27,6 +27,7 @@ impl Study<'_> {
         let counts_commits = Behaviour::of(self.provenance.revision()).has(Legacy::StudiesCountCommits);
         let (mut growths, mut work) = (Vec::new(), Vec::new());
         let mut draws_hardware = false;
+        let mut has_personal_models = false;
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.unpinned(&cell)?;
@@ -52,6 +53,7 @@ impl Study<'_> {
             );
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
             timing_only &= plan.timing_only;
+            has_personal_models |= plan.extension().is_personal && plan.extension().objective.is_none();
             draws_hardware |= plan.extension().hardware_follows_interleaving;
             let next = known.len() as u32;
             let class = *known.entry(learner_class(&plan, &written)).or_insert(next);
@@ -103,6 +105,7 @@ impl Study<'_> {
         (self.timing_only, self.models, self.memory_bytes) = (timing_only, models, memory_bytes);
         (self.classes, self.seeded) = (classes, seeded);
         self.growths = growths;
+        self.outline.has_personal_models = has_personal_models;
         self.outline.hardware_follows_interleaving = draws_hardware;
         self.warnings = warnings.into_iter().collect();
         (self.inputs, self.refusal) = (inputs, refusal);

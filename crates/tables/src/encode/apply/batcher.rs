@@ -2,6 +2,7 @@
 
 use super::{Decoding, Encoded, Visit};
 use crate::cell::Record;
+use crate::cell::is_anomalous;
 use crate::cell::vocabulary::Lookup;
 use crate::encode::apply::Apply;
 use crate::encode::{Encoder, Quoting, scaled};
@@ -9,6 +10,7 @@ use crate::error::{Result, TableError};
 use crate::read::file::TableFile;
 use crate::schema::TableSchema;
 use crate::survey::outputs::Outputs;
+use hcddl_data::dataset::table::log::LogTask;
 use std::collections::BTreeSet;
 
 pub(crate) struct Batcher<'a> {
@@ -27,6 +29,11 @@ pub(crate) struct Batcher<'a> {
     said: BTreeSet<String>,
 }
 
+/// The column that a detector is scored by.
+fn known_anomalies(schema: &TableSchema) -> Option<&String> {
+    if let LogTask::Anomalies { label, .. } = &schema.windowing()?.task { label.as_ref() } else { None }
+}
+
 impl<'a> Batcher<'a> {
     /// A stream has no `part_rows`.
     pub fn new(
@@ -35,11 +42,15 @@ impl<'a> Batcher<'a> {
         part_rows: Option<usize>,
         visit: Visit<'a>,
     ) -> Self {
-        let columns: Option<Vec<usize>> = schema.outputs().map(|name| file.columns.find(name)).collect();
+        let columns: Option<Vec<usize>> = match known_anomalies(schema) {
+            Some(name) => file.columns.find(name).map(|column| vec![column]),
+            None => schema.outputs().map(|name| file.columns.find(name)).collect(),
+        };
+        let has_label = schema.label.is_some() || known_anomalies(schema).is_some();
         let identifiers = schema.identifiers(file);
         let mut empty = Encoded::default();
-        empty.classes = (columns.is_some() && schema.label.is_some()).then(Vec::new);
-        empty.targets = (columns.is_some() && schema.label.is_none()).then(Vec::new);
+        empty.classes = (columns.is_some() && has_label).then(Vec::new);
+        empty.targets = (columns.is_some() && !has_label).then(Vec::new);
         empty.identifiers =
             identifiers.iter().map(|at| (file.header.names[*at].clone(), Vec::new())).collect();
         Self {
@@ -80,12 +91,12 @@ impl<'a> Batcher<'a> {
             cells.push(record.cell(*at).to_string());
         }
         if let Some(classes) = &mut part.classes {
-            classes.push(
-                outputs
-                    .label(record)
-                    .filter(|_| decoding.is_some())
-                    .and_then(|label| Some(self.classes.find(label)? as u16)),
-            );
+            classes.push(outputs.label(record).filter(|_| decoding.is_some()).and_then(|label| {
+                match known_anomalies(self.schema) {
+                    Some(_) => Some(is_anomalous(label).into()),
+                    None => Some(self.classes.find(label)? as u16),
+                }
+            }));
         }
         if let Some(targets) = &mut part.targets {
             targets.extend(self.schema.targets.iter().enumerate().map(|(number, target)| {

@@ -5,7 +5,7 @@ use crate::app::engine::slurm::client::Account;
 use crate::app::engine::slurm::jobs::Task;
 use crate::app::engine::{RETRIES, tail};
 use anyhow::ensure;
-use hcddl_sim::study::outcome::Finished;
+use hcddl_sim::study::entry::Entry;
 use std::collections::BTreeMap;
 
 impl Follower<'_, '_> {
@@ -71,7 +71,7 @@ impl Follower<'_, '_> {
         };
         if let Some(why) = verdict {
             ensure!(log.exists(), unshared);
-            (self.sink)(Finished::failed(run, format!("its task {why}; see `{}`", log.display())))?;
+            (self.sink)(Entry::failed(run, format!("its task {why}; see `{}`", log.display())))?;
             self.pending.remove(&task.runs.remove(0));
         } else if !state.is_empty() {
             self.cx.note("slurm", &format!("task {name}: {state} on {node}"));

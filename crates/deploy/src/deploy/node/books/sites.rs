@@ -35,8 +35,11 @@ impl Books<'_> {
         if !plan.evaluation.baselines || plan.learning.sites.is_none() || plan.peers.is_none() {
             return Ok(());
         }
-        let report =
-            Baseline::new(plan, learner.as_ref(), me, self.version.0).at_site(&self.probe.evaluator, me);
+        let report = Baseline::new(plan, learner.as_ref(), me, self.version.0).at_site(
+            &self.probe.evaluator,
+            me,
+            None,
+        );
         report.map_or(Ok(()), |report| {
             self.append(&PeerReport { version: self.version, is_baseline: true, report })
         })
