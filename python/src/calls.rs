@@ -277,10 +277,12 @@ pub fn run_in_thread<T: Send + 'static>(
     let failure = Arc::new(Failure::default());
     let (send, receive) = sync_channel(1);
     let receive = Mutex::new(receive);
-    let run = Arc::clone(&failure);
+    let (run, levels) = (Arc::clone(&failure), crate::logging::levels(py)?);
     // A thread of its own, so that this one can look for Ctrl-C, whatever the command is waiting for.
     let thread = std::thread::Builder::new().name("hcddl".to_owned()).spawn(move || {
-        let done = run.during(|| work(Arc::clone(&run.interrupt)));
+        let done = run.during(|| {
+            app::log::listening(&levels, crate::logging::lines(), || work(Arc::clone(&run.interrupt)))
+        });
         // Nobody takes it when Python is going down.
         let _ = send.send(done);
     })?;

@@ -18,6 +18,7 @@ mod flower;
 mod fold;
 mod latency;
 mod learner;
+mod logging;
 mod metric;
 mod model;
 mod optimizer;

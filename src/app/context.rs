@@ -66,7 +66,9 @@ impl<'a> Context<'a> {
         self.check_cancelled()?;
         let has_logger = tracing::dispatcher::get_default(|logger| !logger.is::<NoSubscriber>());
         let result = match &self.observer {
-            Some(observer) if !has_logger => forward_logged_warnings(Arc::clone(observer), work),
+            Some(observer) if !has_logger || super::log::is_listening() => {
+                forward_logged_warnings(Arc::clone(observer), work)
+            }
             _ => work(),
         };
         result.map_err(Error::from)

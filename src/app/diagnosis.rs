@@ -41,7 +41,8 @@ fn bottleneck(
     let simulate = |registry: &Registry| {
         search::best(&Baseline::new(registry, plan, learner, record, &real)?, &timeline, &path)
     };
-    // Users' code must see only the run that they asked for.
+    // Users' code and their trace must see only the run that they asked for.
+    let _untraced = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::new());
     let unwatched = Registry { around: None, ..registry.clone() };
     let simulated = match &registry.host {
         None => simulate(&unwatched),

@@ -55,6 +55,8 @@ pub(crate) mod gallery;
 pub(crate) mod import;
 mod init;
 mod input;
+#[doc(hidden)]
+pub mod log;
 mod model;
 pub(crate) mod node;
 pub(crate) mod observer;

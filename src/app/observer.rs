@@ -131,7 +131,10 @@ impl outcome::Observer for Relay<'_> {
 pub(crate) fn forward_logged_warnings<T>(observer: Arc<dyn Observer>, work: impl FnOnce() -> T) -> T {
     let warnings = Warnings(observer).with_filter(LevelFilter::WARN);
     tracing::subscriber::with_default(
-        layer::SubscriberExt::with(tracing_subscriber::registry(), warnings),
+        layer::SubscriberExt::with(
+            layer::SubscriberExt::with(tracing_subscriber::registry(), warnings),
+            super::log::listener(),
+        ),
         work,
     )
 }

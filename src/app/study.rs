@@ -78,6 +78,8 @@ pub struct StudyResult {
     pub failed: Vec<(u64, String)>,
     /// A summary for people: which method wins, and a row for each combination of levels.
     pub table: String,
+    /// The same with fewer columns, for a terminal.
+    pub(crate) brief: String,
 }
 
 /// Runs a parameter sweep, like `hcddl study`.
@@ -125,8 +127,11 @@ pub fn merge_studies(cx: &Context<'_>, shards: &[PathBuf], out: &Path) -> Result
         if shards.is_empty() {
             return Err(Usage("name at least one shard directory".to_owned()).into());
         }
-        let table = summary::table(&merge::merge(shards, out)?)?;
-        Ok(answered(cx, StudyResult { dir: out.to_owned(), ending: Ending::Done, failed: Vec::new(), table }))
+        let [table, brief] = summary::tables(&merge::merge(shards, out)?)?;
+        Ok(answered(
+            cx,
+            StudyResult { dir: out.to_owned(), ending: Ending::Done, failed: Vec::new(), table, brief },
+        ))
     })
 }
 
@@ -239,8 +244,8 @@ fn answered(cx: &Context<'_>, mut result: StudyResult) -> StudyResult {
     answer.warnings().iter().for_each(|warning| cx.warn(warning));
     let lines: Vec<String> =
         answer.sentences().iter().map(|sentence| hcddl_domain::text::in_line(sentence)).collect();
-    if !lines.is_empty() {
-        result.table = result.table.replacen('\n', &format!("\n\n{}\n\n", lines.join("\n")), 1);
+    for table in [&mut result.table, &mut result.brief].into_iter().filter(|_| !lines.is_empty()) {
+        *table = table.replacen('\n', &format!("\n\n{}\n\n", lines.join("\n")), 1);
     }
     result
 }
@@ -290,7 +295,8 @@ fn execute(cx: &Context<'_>, options: &StudyOptions, designed: &Designed<'_>) ->
         (false, true) => Ending::Done,
         (false, false) => Ending::Failed,
     };
-    Ok(StudyResult { dir: out.clone(), ending, failed, table: summary::table(&dir)? })
+    let [table, brief] = summary::tables(&dir)?;
+    Ok(StudyResult { dir: out.clone(), ending, failed, table, brief })
 }
 
 /// The scenario that is varied, with its options and files, if it is one without any level.

@@ -64,7 +64,7 @@ pub fn execute(args: &AttackArgs, registry: &Registry) -> anyhow::Result<Ending>
     };
     let (found, picture) = app::attack::invert(&context(registry), &options)?;
     output::note("image", &format!("{}: originals above, reconstructions below", picture.display()));
-    output::result(&table(&found))?;
+    output::screen(&table(&found))?;
     Ok(Ending::Done)
 }
 

@@ -49,6 +49,10 @@ pub fn command(
     (done, CALLER.take().map(|caller| caller.said).unwrap_or_default())
 }
 
+pub(super) fn is_there() -> bool {
+    tell(|_| ())
+}
+
 /// Tells the caller, if there is one.
 fn tell(what: impl FnOnce(&mut Said)) -> bool {
     CALLER.with_borrow_mut(|caller| caller.as_mut().map(|caller| what(&mut caller.said)).is_some())

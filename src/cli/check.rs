@@ -29,7 +29,7 @@ pub fn execute(args: &CheckArgs, registry: &Registry) -> anyhow::Result<Ending> 
             checked.lines.into_iter().map(|(what, text)| (what, text.into())).collect();
         output::result(&format!("{:#}\n", json!({ "plan": plan, "warnings": warnings })))?;
     } else {
-        output::result(&checked.text())?;
+        output::screen(&checked.text())?;
         for warning in warnings {
             output::note("warning", warning);
         }

@@ -38,7 +38,7 @@ pub fn execute(args: &CompareArgs) -> anyhow::Result<Ending> {
         hcddl_files::atomic::replace(path, svg.as_bytes())
             .with_context(|| format!("cannot write `{}`", path.display()))?;
     }
-    output::result(&text)?;
+    output::screen(&text)?;
     Ok(Ending::Done)
 }
 

@@ -111,7 +111,7 @@ fn show(search: &Search, quiet: bool) -> anyhow::Result<()> {
                     distribution, or search wider with --delays x3";
         output::note("warning", next);
     }
-    output::result(&text)
+    output::screen(&text)
 }
 
 /// The command that plays a schedule.

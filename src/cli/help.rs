@@ -13,6 +13,18 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Other commands", &["doctor", "profile", "node", "completions", "man", "help"]),
 ];
 
+/// A command with more flags lists them under these headings, after the flags of its own.
+const UNGROUPED_MAX: usize = 14;
+const HEADINGS: [(&str, &str); 7] = [
+    ("Scenario", "seed set data-dir timing-only schedule from emulate"),
+    ("Hosts", "inventory inventory-json local group limit user private-key forks timeout"),
+    ("Devices that register", "join token devices patience"),
+    ("Programs on the hosts", "binary python requirements wheel ship"),
+    ("Long runs", "resume take-over detach autostart remove-autostart checkpoint-every"),
+    ("Output", "out json quiet view tensorboard no-timeline details verbose log-format"),
+    ("Execution", "threads runner clock kernels"),
+];
+
 /// Parses a command line. Building the help of all commands is slow, so that happens only if clap has something to print.
 pub(super) fn parse(arguments: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Cli, clap::Error> {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
@@ -50,7 +62,26 @@ pub(super) fn examples(path: &str) -> Vec<&'static str> {
     lines.skip(1).take_while(|line| !line.is_empty()).collect()
 }
 
+fn group_flags(command: &mut Command) {
+    let has = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
+    let (deploys, is_long) = (has("inventory-json"), command.get_arguments().count() > UNGROUPED_MAX);
+    *command = std::mem::take(command).mut_args(|flag| {
+        let name = flag.get_long().unwrap_or_default();
+        // Other commands use some of the hosts' words in another sense.
+        let mut headings = HEADINGS.iter().enumerate().filter(|(at, _)| deploys || !(1..4).contains(at));
+        match headings.find(|(_, (_, names))| names.split(' ').any(|own| own == name)) {
+            // These share the flags of a scenario with `sim`, but only a simulation can follow them.
+            _ if deploys && ["timing-only", "schedule"].contains(&name) => flag.hide(true),
+            Some((_, (heading, _))) if is_long && flag.get_help_heading().is_none() => {
+                flag.help_heading(*heading)
+            }
+            _ => flag,
+        }
+    });
+}
+
 fn add_examples(command: &mut Command, path: &str) {
+    group_flags(command);
     let lines = examples(path);
     if !lines.is_empty() {
         let header = command.get_styles().get_header();

@@ -47,7 +47,7 @@ pub use terminal::Bars;
 
 use crate::app::{self, Overrides, Usage};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{ArgAction, Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand};
 use hcddl_deploy::deploy::agent::FULL_CODE;
 use hcddl_plan::registry::Registry;
 use std::ffi::OsString;
@@ -65,9 +65,11 @@ pub struct Cli {
     /// The command line for a service of `--autostart`.
     #[arg(skip)]
     service_arguments: Vec<String>,
-    /// Log more to stderr (-v for progress, -vv for every event).
-    #[arg(short, long, global = true, action = ArgAction::Count)]
-    verbose: u8,
+    #[command(flatten)]
+    log: log::LogArgs,
+    /// In a terminal, print every figure of a result, as in a pipe
+    #[arg(long, global = true)]
+    details: bool,
     /// Instruction set: portable, avx2, avx512f or neon; results are bit-identical [default:
     /// $HCDDL_KERNELS, else the fastest of this machine]
     #[arg(long, global = true, value_name = "NAME")]
@@ -243,7 +245,15 @@ pub fn run_code(arguments: impl IntoIterator<Item = OsString>, registry: &Regist
             return u8::try_from(error.exit_code()).unwrap_or(hcddl_domain::error::EXIT_USER);
         }
     };
-    log::to_stderr(cli.verbose, cli.command.node());
+    let run = if let Command::Node(args) = &cli.command { args.run() } else { None };
+    log::to_stderr(&cli.log, cli.command.node(), run);
+    output::want_details(cli.details);
+    if cli.log.verbose > 1 && matches!(cli.command, Command::Deploy(_)) {
+        output::note(
+            "note",
+            "-vv traces the controller; with `--set deploy.log=debug`, the nodes trace in their logs",
+        );
+    }
     let is_node = cli.command.node().is_some();
     match perform_with_downloads(cli, &arguments, registry) {
         Ok(Ending::Done) => hcddl_domain::error::EXIT_OK,

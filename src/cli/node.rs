@@ -49,6 +49,10 @@ pub struct NodeArgs {
 }
 
 impl NodeArgs {
+    pub fn run(&self) -> Option<&std::path::Path> {
+        self.dir.as_deref()
+    }
+
     /// What the process is called in its log.
     pub fn name(&self) -> &str {
         self.node.as_deref().or(self.name.as_deref()).unwrap_or("device")

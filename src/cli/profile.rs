@@ -37,6 +37,6 @@ pub fn execute(args: &ProfileArgs, registry: &Registry) -> anyhow::Result<Ending
     } else {
         app::profile::measure(&StartOptions { out: args.out.clone(), ..target.options()? }, cx)?
     };
-    output::result(&text)?;
+    output::screen(&text)?;
     Ok(Ending::Done)
 }

@@ -78,7 +78,7 @@ pub fn execute(args: &ReplayArgs, registry: &Registry) -> anyhow::Result<Ending>
     }
     replay.notes.iter().for_each(|(topic, text)| output::note(topic, text));
     if let Some(summary) = &replay.summary {
-        output::result(&hcddl_report::terminal::table(summary))?;
+        output::screen(&hcddl_report::terminal::table(summary))?;
     }
     Ok(replay.ending)
 }

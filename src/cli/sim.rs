@@ -130,6 +130,8 @@ pub fn execute(args: &SimArgs, registry: &Registry) -> anyhow::Result<Ending> {
     }
     if done.runs.len() > 1 && done.ending != Ending::Interrupted && !quiet {
         output::note("note", &format!("compare them with `hcddl report {}/*`", done.dir.display()));
+    } else if !quiet {
+        output::next_steps(&done.dir);
     }
     Ok(done.ending)
 }
@@ -143,13 +145,16 @@ struct Printer {
 
 impl Observer for Printer {
     fn on(&self, event: Event<'_>) {
-        let text = match event {
-            Event::NextScenario(name) if !self.json => format!("\n{name}\n"),
-            Event::SimulationEnded(run) if self.json => hcddl_files::json(&run.record.stored()),
-            Event::SimulationEnded(run) => hcddl_report::terminal::of_record(&run.record),
+        let written = match event {
+            Event::NextScenario(name) if !self.json => output::result(&format!("\n{name}\n")),
+            Event::SimulationEnded(run) if self.json => {
+                output::result(&hcddl_files::json(&run.record.stored()))
+            }
+            Event::SimulationEnded(run) => output::record(&run.record),
+            Event::Step { topic: "evaluation" | "run directory", .. } if output::is_brief() => return,
             _ => return self.terminal.on(event),
         };
-        if let Err(error) = output::result(&text) {
+        if let Err(error) = written {
             let _ = self.failure.set(error);
         }
     }

@@ -100,7 +100,7 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
         Some(Action::Merge(args)) => app::merge_studies(cx, &args.parts, &args.out)?,
         None if args.run.dry_run => {
             let (study, trials) = app::design_study(cx, &options(&args.run)?)?;
-            output::result(&plan(&study, trials))?;
+            output::screen(&plan(&study, trials))?;
             return Ok(Ending::Done);
         }
         None => {
@@ -111,7 +111,7 @@ pub fn execute(args: &StudyArgs, registry: &Registry) -> anyhow::Result<Ending> 
             app::study(cx, &options)?
         }
     };
-    output::result(&done.table)?;
+    output::screen(if output::is_brief() { &done.brief } else { &done.table })?;
     Ok(done.ending)
 }
 

@@ -130,7 +130,8 @@ impl Observer for Bars {
     }
 
     fn wants_progress(&self) -> bool {
-        self.enabled && std::io::stderr().is_terminal()
+        // A bar would tear the lines of a trace.
+        self.enabled && std::io::stderr().is_terminal() && !hcddl_protocol::node::trace::is_on()
     }
 }
 

@@ -75,6 +75,6 @@ pub fn execute(args: &TuneArgs, registry: &Registry) -> anyhow::Result<Ending> {
         data_dir: args.data_dir.clone(),
     };
     let tuned = app::tune(&Terminal::new(args.quiet, true).into_context(registry), &options)?;
-    output::result(&tuned.summary)?;
+    output::screen(&tuned.summary)?;
     Ok(if tuned.verdict == TuneVerdict::Unreached { Ending::Failed } else { Ending::Done })
 }

@@ -11,7 +11,7 @@ from pages import ROOT, read
 # Each page must be among the first three results for its terms.
 TERMS = {
     "index": ["federated learning", "distributed training"],
-    "concepts": ["deterministic discrete-event simulation", "worker", "aggregate"],
+    "actors": ["deterministic discrete-event simulation", "worker", "aggregate"],
     "algorithms": ["aggregator"],
     "algorithms/client-selection": ["client"],
     "reproducibility": ["deterministic"],

@@ -102,8 +102,9 @@ impl Judge {
             results: format!("{summary:?} {:?}", log.evaluations),
             reason: summary.reason,
             deployment: format!(
-                "{:?} {:?} {:?} {}",
+                "{:?} {:?} {:?} {:?} {}",
                 plan.deploy,
+                plan.extension().node_log,
                 plan.extension().members,
                 plan.extension().max_pause,
                 plan.extension().emulates_network

@@ -275,6 +275,8 @@ groups:
     deploy.start_timeout: *timeouts
     deploy.lease: *timeouts
     deploy.emulate_network: *flags
+    deploy.log: [info, debug]
+    deploy.log_format: [text, json]
     python: [one.py, other.py]
     deploy.tls: *flags
     deploy.checkpoint_every: ['2', '3']

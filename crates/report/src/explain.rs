@@ -1,7 +1,9 @@
 //! A plan in words: `hcddl check`.
 
 mod formula;
+mod injection;
 
+use crate::terminal::counted;
 use hcddl_cluster::net::{Congestion, Resolution};
 use hcddl_domain::units::Rate;
 use hcddl_domain::{Choice, NodeId};
@@ -40,16 +42,19 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
             continue;
         }
         say(&format!("tier {}", tier.name), tier_in_words(tier, &plan.codecs));
-        say(&format!("update {}", tier.name), formula::of(tier));
+        say(
+            &format!("update {}", tier.name),
+            formula::of(tier, plan.extension().weights.get(index).and_then(Option::as_deref)),
+        );
     }
     if let Some(peers) = &plan.peers {
-        say("peers", format!("mix by {}", choice(&peers.algorithm)));
+        say("peers", format!("Peers mix their models by {}.", choice(&peers.algorithm)));
     }
     say("network", network(&plan.network));
     for (key, text) in links(&plan.network) {
         say(&format!("link {key}"), text);
     }
-    let metrics = plan.evaluation.metrics.join(", ");
+    let metrics = format!("It measures {}", plan.evaluation.metrics.join(", "));
     say(
         "evaluation",
         match (plan.extension().evaluation_interval, plan.evaluation.every) {
@@ -61,16 +66,29 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
             (None, 0) => format!("{metrics} at the end"),
             (None, 1) => format!("{metrics} at every version"),
             (None, every) => format!("{metrics} every {every} versions and at the end"),
-        },
+        } + "."
+            + &plan
+                .stated_objective()
+                .map(|own| format!(" The objective is a {} {}.", own.better.word(), own.metric))
+                .unwrap_or_default(),
     );
     let (events, rules) = (plan.faults.events.len(), plan.faults.rules.len());
     if events + rules > 0 {
         let detection = plan.faults.detection;
-        say("faults", format!("{events} events, {rules} message rules; detected after {detection}"));
+        say(
+            "faults",
+            format!(
+                "The run has {} and {}. A lost node is detected after {detection}.",
+                counted(events, "scheduled fault"),
+                counted(rules, "message rule")
+            ),
+        );
     }
     if !plan.injections.is_empty() {
-        let count = plan.injections.len();
-        say("injections", format!("{count} into latency or compute time, applied in order"));
+        say(
+            "injections",
+            Vec::from_iter(plan.injections.iter().map(|own| injection::of(plan, own))).join(" "),
+        );
     }
     if let Some(split) = plan.learning.split {
         let after = |layers: usize, how: &str| {
@@ -111,7 +129,11 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
         let nodes = plan.traces.len() - rates;
         say(
             "traces",
-            format!("{rates} links with varying bandwidth, {nodes} nodes with varying availability"),
+            format!(
+                "Traces vary the bandwidth of {} and the availability of {}.",
+                counted(rates, "link"),
+                counted(nodes, "node")
+            ),
         );
     }
     if plan.expect != Expect::default() {
@@ -121,7 +143,7 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     say("seeds", format!("data {}, init {}, interleaving {}", seeds.data, seeds.init, seeds.interleaving));
     if let Some(flower) = plan.flower() {
         let app = flower["app"].as_str().map_or(String::new(), |app| format!(" in {app}"));
-        let of_the_app = ["model", "data", "training", "ends", "tier", "evaluation"];
+        let of_the_app = ["model", "data", "training", "ends", "tier", "update", "evaluation"];
         lines.retain(|(subject, _)| !of_the_app.iter().any(|own| subject.starts_with(own)));
         lines.insert(
             2,
@@ -231,7 +253,7 @@ fn training(plan: &Plan) -> String {
         LocalWork::Steps(steps) => plural(steps, "gradient step"),
         LocalWork::Epochs(epochs) => plural(epochs, "epoch"),
     };
-    let mut text = format!("{local} per job, batch size {}", learning.batch);
+    let mut text = format!("A job is {local} with batch size {}", learning.batch);
     if !learning.own.is_empty() {
         let _ = write!(text, " (overridden for {})", plural(learning.own.len() as u64, "node"));
     }
@@ -248,7 +270,7 @@ fn training(plan: &Plan) -> String {
     if rule.proximal > 0.0 {
         let _ = write!(text, ", proximal term {}", rule.proximal);
     }
-    text
+    text + "."
 }
 
 fn stop(plan: &Plan) -> String {
@@ -261,27 +283,27 @@ fn stop(plan: &Plan) -> String {
     ends.extend(
         plan.extension().target.iter().filter(|target| target.stop).map(|target| format!("with {target}")),
     );
-    ends.join(", or ")
+    format!("The run ends {}.", ends.join(", or "))
 }
 
 fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
     let kind = |kind| match kind {
         UpdateKind::Gradient => "gradients",
-        UpdateKind::Delta => "deltas",
-        UpdateKind::Model => "models",
+        UpdateKind::Delta => "the change in weights",
+        UpdateKind::Model => "trained models",
     };
     let schedule = tier.schedule.as_ref().map_or(String::new(), |s| format!(" ({} schedule)", choice(s)));
-    let apply = tier.optimizer.as_ref().map_or("forwards the aggregate".to_owned(), |optimizer| {
-        format!("optimizer {}{schedule}", choice(optimizer))
+    let apply = tier.optimizer.as_ref().map_or("the aggregate is forwarded".to_owned(), |optimizer| {
+        format!("the optimizer is {}{schedule}", choice(optimizer))
     });
     let traffic = match tier.traffic {
-        Traffic::Broadcast => "sent",
-        Traffic::Pull => "pulled",
-        Traffic::Relay => "relayed between clients",
-        Traffic::Overlay => "relayed between clients, with updates summed on the way",
+        Traffic::Broadcast => "the server replies with its model",
+        Traffic::Pull => "pull the server's model",
+        Traffic::Relay => "relay the server's model to each other",
+        Traffic::Overlay => "sum them on the way. They relay the server's model to each other",
     };
     let mut text = format!(
-        "policy {}, aggregator {}, {apply}; clients send {}{}; models are {traffic}{}",
+        "The policy is {}, the aggregator is {}, and {apply}. Clients send {}{}, and {traffic}{}.",
         choice(&tier.policy),
         choice(&tier.fold),
         kind(tier.update),
@@ -291,7 +313,7 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
     if let Some(secure) = &tier.secure {
         let _ = write!(
             text,
-            "; secure aggregation, which needs {:.0} % of the clients to respond",
+            " Secure aggregation needs {:.0} % of the clients to respond.",
             100.0 * secure.threshold
         );
     }
@@ -304,10 +326,10 @@ fn tier_in_words(tier: &TierPlan, codecs: &[Choice]) -> String {
         let wait =
             if uplink.wait { "its clients wait for the reply" } else { "its clients continue training" };
         let adopt = match uplink.adopt_permille {
-            1000 => "adopts the reply and keeps unpushed changes".to_owned(),
-            permille => format!("mixes the reply in with weight {}", f64::from(permille) / 1000.0),
+            1000 => "adopts its parent's reply, and keeps the changes that it has not pushed".to_owned(),
+            permille => format!("mixes its parent's reply in with weight {}", f64::from(permille) / 1000.0),
         };
-        let _ = write!(text, "; pushes {} {when}, {wait}, {adopt}", kind(uplink.send));
+        let _ = write!(text, " The server pushes {} {when}, and {wait}. It {adopt}.", kind(uplink.send));
     }
     text
 }
@@ -321,21 +343,21 @@ fn network(network: &NetworkPlan) -> String {
         Contention::Tcp(settings) => {
             let bbr = if settings.congestion == Congestion::Bbr { " with BBR" } else { "" };
             let what = if settings.resolution == Resolution::Packets { "packets" } else { "windows" };
-            format!("queues of {} and TCP {what}{bbr}", settings.queue)
+            format!("Transfers are modelled as TCP {what}{bbr}, with queues of up to {}", settings.queue)
         }
-        Contention::None => "transfers do not compete for bandwidth".to_owned(),
-        Contention::Fifo => "transfers use a link one at a time".to_owned(),
+        Contention::None => "Transfers do not compete for bandwidth".to_owned(),
+        Contention::Fifo => "Transfers use a link one at a time".to_owned(),
         Contention::FairShare { unfairness } if unfairness > 0.0 => {
-            format!("transfers share bandwidth, unfairness {unfairness}")
+            format!("Transfers share bandwidth, unfairness {unfairness}")
         }
-        Contention::FairShare { .. } => "transfers share bandwidth fairly".to_owned(),
+        Contention::FairShare { .. } => "Transfers share bandwidth fairly".to_owned(),
     };
     let reliable = if network.reliable {
-        format!("; resent after {} until acknowledged", network.resend_after)
+        format!(" A message is sent again every {} until it is acknowledged.", network.resend_after)
     } else {
         String::new()
     };
-    format!("{contention}{reliable}")
+    format!("{contention}.{reliable}")
 }
 
 /// Each kind of link in words; those of a thousand single links are counted instead.
@@ -349,13 +371,14 @@ fn links(network: &NetworkPlan) -> Vec<(String, String)> {
             let mean = link
                 .latency
                 .mean()
-                .map_or("latency without a mean".to_owned(), |mean| format!("{mean} on average"));
+                .map_or("The latency has no mean.".to_owned(), |mean| format!("The mean latency is {mean}."));
             let rate = if link.rate_max.is_finite() {
-                format!(", at most {}", Rate(link.rate_max))
+                format!(" A transfer gets at most {}.", Rate(link.rate_max))
             } else {
                 String::new()
             };
-            let loss = if link.loss > 0.0 { format!(", packet loss {}", link.loss) } else { String::new() };
+            let loss =
+                if link.loss > 0.0 { format!(" The packet loss is {}.", link.loss) } else { String::new() };
             (link.name.clone(), format!("{mean}{rate}{loss}"))
         })
         .collect();

@@ -19,6 +19,8 @@ pub mod run;
 mod scores;
 #[doc(hidden)]
 pub use scores::doubts;
+#[doc(hidden)]
+pub mod screen;
 pub mod sheet;
 pub mod study;
 pub mod terminal;

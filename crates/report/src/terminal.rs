@@ -7,6 +7,7 @@ use hcddl_plan::measure::evaluation::{EvaluationSummary, WORST_SITE};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::measure::outcome::{Staleness, TimeSplit};
 use hcddl_plan::measure::record::{Figure, RunRecord};
+use hcddl_protocol::node::end::End;
 use std::collections::BTreeMap;
 
 /// `1 host`, `2 hosts`.
@@ -34,6 +35,59 @@ pub fn of_record(record: &RunRecord) -> String {
         text.push_str(&format!("{}\n", split(record, &record.totals.time_split)));
     }
     text.extend(record.evaluation.iter().map(|details| evaluation(record, details)));
+    text
+}
+
+/// The result for a terminal: the sentence, and the few figures that matter for this kind of run.
+#[doc(hidden)]
+#[must_use]
+pub fn brief(record: &RunRecord) -> String {
+    let totals = &record.totals;
+    let score = |(name, _): (String, _)| {
+        let value = hcddl_plan::measure::score::text(record.value(&name)?);
+        Some((
+            in_cell(&name, 30),
+            value + &scores::noise(record.scores(), &name) + &scores::context(record, &name),
+        ))
+    };
+    let mut rows = Vec::from_iter(scores::leading(&[record]).into_iter().filter_map(score));
+    let mut row = |name: &str, text: Option<String>| rows.extend(text.map(|text| (name.to_owned(), text)));
+    for name in ["coverage", "alarm_rate", "false_alarm_rate", "backdoor", "consensus_error"] {
+        row(name, record.value(name).map(number));
+    }
+    for (name, terms) in &record.privacy {
+        row(
+            name,
+            record.value(name).map(|epsilon| format!("{} {}", number(epsilon), terms.phrases().join("; "))),
+        );
+    }
+    row(
+        "commits",
+        Some(format!("{}, from {}", totals.commits, counted(totals.client_fits as usize, "training job"))),
+    );
+    let stale = record.measured(Figure::Staleness, totals.staleness).filter(|stale| stale.max > 0);
+    row("staleness", stale.map(|stale| format!("{:.2} on average, and at most {}", stale.mean, stale.max)));
+    let unused = totals.dropped_updates.iter().map(|(why, count)| format!("{count} {why}"));
+    let unused = Vec::from_iter(
+        unused.chain((totals.lost_updates > 0).then(|| format!("{} lost", totals.lost_updates))),
+    );
+    row("unused updates", (!unused.is_empty()).then(|| unused.join(", ")));
+    row("traffic", Some(format!("{} up, {} down", bytes(totals.bytes_up), bytes(totals.bytes_down))));
+    row("energy", (!record.is_deployed && totals.energy_j > 0.0).then(|| joules(totals.energy_j)));
+    let is_evident = matches!(record.end, End::Rounds | End::Target | End::Interrupted);
+    let end = if is_evident { String::new() } else { format!(" It ended {}.", record.ended()) };
+    let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
+    let mut text = format!("{record}{end}\n\n");
+    text.extend(rows.iter().map(|(name, value)| format!("  {name:width$}  {value}\n")));
+    text.push('\n');
+    text.extend(scores::baselines_by_site(record).next().map(|verdict| format!("{}.\n", verdict.caption)));
+    text.extend(
+        record
+            .evaluation
+            .iter()
+            .flat_map(|details| details.caveats(totals.commits))
+            .map(|caveat| format!("note: {caveat}\n")),
+    );
     text
 }
 

@@ -33,5 +33,5 @@ fn show(target: &Target<'_>, found: &[Findings], as_json: bool) -> anyhow::Resul
         let nodes = target.nodes_of(index).join(" ");
         format!("{verdict}{:width$}  {nodes}: {}\n", host.name, said.join("; "))
     };
-    output::result(&rows.map(line).collect::<String>())
+    output::screen(&rows.map(line).collect::<String>())
 }

@@ -41,7 +41,7 @@ pub fn watch(args: &WatchArgs, registry: &Registry) -> anyhow::Result<Ending> {
     crate::cli::interrupt::announce_as("no longer watching; the run continues");
     let watched = deploy::watch(&Terminal::new(false, true).into_context(registry), &options)?;
     if let Some(Status { record, hosts }) = &watched.status {
-        output::result(&progress::table(record, hosts))?;
+        output::screen(&progress::table(record, hosts))?;
     }
     Ok(confirm(
         watched.ending,

@@ -36,7 +36,7 @@ pub fn execute(args: &TargetArgs, registry: &Registry) -> anyhow::Result<Ending>
     text.extend(rows.iter().map(|row| line(keys.map(|key| cell(row, key)).to_vec())));
     text += "\npushed to each host:\n";
     text.extend(pushed.iter().map(|what| format!("  {what}\n")));
-    output::result(&text)?;
+    output::screen(&text)?;
     Ok(Ending::Done)
 }
 

@@ -9,13 +9,14 @@ use std::path::Path;
 
 /// Says what came out; results of a run that ended early are what there is.
 pub fn show(dir: &Path, gathered: &Gathered) -> anyhow::Result<()> {
-    output::result(&hcddl_report::terminal::of_record(&record(dir)?))?;
+    output::record(&record(dir)?)?;
     for warning in &gathered.warnings {
         output::note("warning", warning);
     }
     if !gathered.energy.is_empty() {
         output::note("energy", &gathered.energy);
     }
+    output::next_steps(dir);
     Ok(())
 }
 

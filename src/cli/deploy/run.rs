@@ -149,5 +149,5 @@ fn show(args: &RunArgs, deployed: &deploy::Deployed) -> anyhow::Result<()> {
     deployed
         .status
         .iter()
-        .try_for_each(|status| output::result(&progress::table(&status.record, &status.hosts)))
+        .try_for_each(|status| output::screen(&progress::table(&status.record, &status.hosts)))
 }

@@ -127,6 +127,7 @@ features:
   - chance: 0.15
     of:
       emulated network: {sets: [deploy.emulate_network=true]}
+      traced nodes: {sets: [deploy.log=debug, 'deploy.log_format=<text|json>']}
       named members: {sets: ['deploy.members=[east, west]']}
       normalized weights:
         excludes: [peers, any policy, client privacy, secure aggregation]

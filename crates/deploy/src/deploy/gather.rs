@@ -181,7 +181,7 @@ pub fn results(run: &Path, plan: &Plan) -> anyhow::Result<Vec<NodeResult>> {
 /// The error with which a node's process ended. One that is followed by the records of a restart does not count.
 fn last_error(log: &Path) -> Option<String> {
     let text = read_bounded(log).ok()?;
-    let is_record = |line: &str| line.starts_with(|c: char| c.is_ascii_digit());
+    let is_record = |line: &str| line.starts_with(|c: char| c.is_ascii_digit() || c == '{');
     let mut ending = text.lines().rev().take_while(|line| !is_record(line));
     let cause =
         ending.find(|line| line.starts_with("error: ") || line.starts_with("memory allocation of "))?;

@@ -55,6 +55,8 @@ pub struct Factory<'a> {
     cut: Option<Arc<Cut>>,
     /// How encodings of each codec travel, if in pieces.
     pieces: Vec<Option<Pieces>>,
+    /// Of all nodes, if the run is traced.
+    names: Option<Arc<[String]>>,
 }
 
 /// How messages are kept from being lost.
@@ -112,6 +114,8 @@ impl<'a> Factory<'a> {
             init,
             delivery,
             is_deployed: false,
+            names: hcddl_protocol::node::trace::is_on()
+                .then(|| plan.nodes.iter().map(|node| node.name.to_string()).collect()),
             secret,
             noise: NoiseSource::default(),
             cut,
@@ -323,6 +327,7 @@ impl<'a> Factory<'a> {
         };
         let server = server
             .with_algorithm(algorithm)
+            .with_names(self.names.clone())
             .with_parent_steps(self.passes_steps(id))
             .with_rules(self.plan.behaviour(), has_barrier)
             .with_base_of_oldest_work(self.plan.push_staleness(id) == PushStaleness::OldestWork);

@@ -381,7 +381,7 @@ impl Account {
             let of_one = commit.contributors.chunk_by(|a, b| a.node == b.node).map(<[_]>::len).max();
             self.most_at_once = self.most_at_once.max(of_one.unwrap_or(0) as u64);
             for contribution in &commit.contributors {
-                let staleness = (commit.version.0 - 1).saturating_sub(contribution.base.0);
+                let staleness = commit.staleness(contribution);
                 *self.staleness.entry(staleness).or_insert(0) += 1;
             }
         }

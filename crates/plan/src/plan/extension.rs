@@ -48,6 +48,9 @@ pub struct Extension {
     /// How long a server waits for workers. Runs of 0.2.0 never pause.
     pub max_pause: Option<hcddl_domain::Span>,
     pub emulates_network: bool,
+    pub node_log: NodeLog,
+    /// For each tier with a built-in policy, the weight of an update as a formula.
+    pub weights: Vec<Option<String>>,
     /// Whether a deployment began without some sites, and so without their sizes.
     pub has_late_sites: bool,
     /// `deploy.members`, sorted.
@@ -101,6 +104,47 @@ pub enum PushStaleness {
     LastDownload,
     /// The one that it had when it handed out the oldest job in the push.
     OldestWork,
+}
+
+/// The keys of `deploy` that a node's process needs before it reads anything else.
+#[derive(Clone, Copy, Debug, Default, PartialEq, serde::Deserialize)]
+#[serde(default)]
+pub struct NodeLog {
+    pub log: Option<LogLevel>,
+    pub log_format: LogFormat,
+}
+
+impl NodeLog {
+    #[must_use]
+    pub fn read(scenario: &std::path::Path) -> Option<Self> {
+        serde::Deserialize::deserialize(
+            &hcddl_yaml::parse(&std::fs::read_to_string(scenario).ok()?).ok()?.value["deploy"],
+        )
+        .ok()
+    }
+}
+
+/// How much a deployed node traces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum LogLevel {
+    /// Commits.
+    Info,
+    /// Also messages, jobs and policy calls.
+    Debug,
+}
+
+/// The form of a log's lines.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub enum LogFormat {
+    /// For people.
+    #[default]
+    Text,
+    /// One JSON object on each line.
+    Json,
 }
 
 /// What the validation set decides.

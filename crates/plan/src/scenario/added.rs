@@ -3,7 +3,7 @@
 
 use super::every::Every;
 use super::goal::Goal;
-use crate::plan::extension::{PushStaleness, ThresholdMetric};
+use crate::plan::extension::{LogFormat, LogLevel, PushStaleness, ThresholdMetric};
 use crate::plan::privacy::InitialData;
 use hcddl_domain::Span;
 use hcddl_domain::units::Duration;
@@ -69,11 +69,21 @@ pub(super) struct DeployFile {
     /// The names of the devices or inventory hosts that train, such as `[east, west]`. They become the workers or peers in
     /// alphabetical order. `topology: flat` without a number has one worker for each.
     pub members: Option<Vec<String>>,
+    /// What each node traces in its log, up to 32 MiB: `info` for commits, or `debug` for messages, jobs and policy calls too.
+    pub log: Option<LogLevel>,
+    /// Whether those logs are `text` or `json` lines. Default: `text`.
+    pub log_format: Option<LogFormat>,
 }
 
 impl Default for DeployFile {
     fn default() -> Self {
-        Self { max_pause: Duration(Span::from_millis(3_600_000)), emulate_network: false, members: None }
+        Self {
+            max_pause: Duration(Span::from_millis(3_600_000)),
+            emulate_network: false,
+            members: None,
+            log: None,
+            log_format: None,
+        }
     }
 }
 

@@ -23,6 +23,8 @@ pub mod reliable;
 pub mod secure;
 pub mod server;
 pub mod split;
+#[doc(hidden)]
+pub mod trace;
 #[cfg(test)]
 pub(crate) mod transcript;
 pub mod uplink;
@@ -194,6 +196,16 @@ pub struct Commit {
     pub contributors: Vec<Contribution>,
     /// The new model.
     pub model: Params,
+}
+
+impl Commit {
+    /// The commits between the model that a contribution started from and this one.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn staleness(&self, contribution: &Contribution) -> u64 {
+        self.version.0.saturating_sub(1).saturating_sub(contribution.base.0)
+    }
 }
 
 /// One update within a commit.

@@ -96,6 +96,10 @@ fn project(shares: &mut BTreeMap<NodeId, f64>) {
 }
 
 impl Policy for Agnostic {
+    fn weight_formula(&self) -> String {
+        "K * lambda_i / sum(lambda), with the mixture weights lambda".to_owned()
+    }
+
     chooses_as!(sync);
 
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {

@@ -85,6 +85,16 @@ impl Async {
 }
 
 impl Policy for Async {
+    fn weight_formula(&self) -> String {
+        match self.weighting {
+            Weighting::One => "1".to_owned(),
+            Weighting::Inverse => "1 / max(1, staleness)".to_owned(),
+            Weighting::Constant { alpha } => alpha.to_string(),
+            Weighting::Polynomial { alpha, a } => format!("{alpha} * (1 + staleness)^-{a}"),
+            Weighting::Hinge { alpha, a, b } => format!("{alpha} / (1 + {a} * max(0, staleness - {b}))"),
+        }
+    }
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start => Verdict::nothing().reply(view.free()),

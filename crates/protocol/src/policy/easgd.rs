@@ -78,6 +78,10 @@ struct Together {
 }
 
 impl Policy for Together {
+    fn weight_formula(&self) -> String {
+        self.alpha.to_string()
+    }
+
     chooses_as!(sync);
 
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {

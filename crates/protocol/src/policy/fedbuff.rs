@@ -102,6 +102,10 @@ impl FedBuff {
 }
 
 impl Policy for FedBuff {
+    fn weight_formula(&self) -> String {
+        format!("(1 + staleness)^-{}", self.exponent)
+    }
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         self.concurrency.map(|cap| ("concurrency", cap)).into_iter().collect()
     }

@@ -169,6 +169,11 @@ pub trait Policy: Send {
     /// Learns that the loss and the return of this child, which follow, stand for a job that has failed.
     #[doc(hidden)]
     fn note_failed_job(&mut self, _child: NodeId) {}
+    /// The weight that a built-in policy gives an update, for `hcddl check`.
+    #[doc(hidden)]
+    fn weight_formula(&self) -> String {
+        "1".to_owned()
+    }
     /// Its state as JSON.
     fn save(&self) -> String;
     /// Continues from the state of [`Policy::save`].

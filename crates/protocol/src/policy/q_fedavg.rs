@@ -74,6 +74,10 @@ impl Policy for ByLoss {
 
     state_is_that_of!(rounds);
 
+    fn weight_formula(&self) -> String {
+        "loss_i".to_owned()
+    }
+
     fn uses_losses(&self) -> bool {
         true
     }

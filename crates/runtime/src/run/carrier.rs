@@ -4,6 +4,7 @@
 
 use super::RunError;
 use super::execute::Tools;
+use super::trace::Tracer;
 use hcddl_domain::cache::prefetch;
 use hcddl_domain::{JobId, Message, NodeId, Span, Time, Token};
 use hcddl_plan::factory::{Begin, Factory};
@@ -106,6 +107,7 @@ pub struct Core<'a, R> {
     pub counted: BTreeMap<(NodeId, NodeId), u64>,
     /// Unless a scenario asks for them, a deployment's acknowledgements belong to the transport, as its heartbeats do.
     pub counts_acks: bool,
+    pub tracer: Option<Box<Tracer<'a>>>,
     /// One buffer serves all events.
     effects: Effects,
     /// The incarnation and the sampling of each server.
@@ -124,6 +126,7 @@ impl<'a, R: Runner> Core<'a, R> {
             account,
             counted,
             counts_acks: true,
+            tracer: Tracer::new(plan),
             effects,
             servers: BTreeMap::new(),
         }
@@ -180,6 +183,11 @@ impl<'a, R: Runner> Core<'a, R> {
     #[inline]
     pub fn hand(&mut self, now: Time, node: NodeId, event: Event) {
         self.account.events += 1;
+        if let Some(tracer) = &mut self.tracer
+            && (self.counts_acks || !matches!(&event, Event::Received { message, .. } if message.kind == ACK))
+        {
+            tracer.event(now, node, &event);
+        }
         if let Event::Up(other) | Event::Down(other) = &event {
             self.note_absence(node, *other, matches!(event, Event::Down(_)));
         }
@@ -189,6 +197,9 @@ impl<'a, R: Runner> Core<'a, R> {
     fn sent(&mut self, now: Time, from: NodeId, to: NodeId, message: &Message) {
         if !self.counts_acks && message.kind == ACK {
             return;
+        }
+        if let Some(tracer) = &self.tracer {
+            tracer.sent("send", now, (from, to), message);
         }
         if message.kind == UPDATE {
             let is_new = message.sequence == 0 || {
@@ -289,6 +300,9 @@ pub trait Carrier<'a> {
             core.effects = effects;
             self.finish(now, node, Reason::Failed(why));
             return Ok(());
+        }
+        if let Some(tracer) = &mut core.tracer {
+            tracer.effects(now, node, &effects.0);
         }
         self.look(now, node, &effects.0);
         let mut left = effects.0.drain(..);

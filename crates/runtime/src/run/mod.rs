@@ -15,6 +15,8 @@ pub mod rules;
 pub mod scoring;
 #[doc(hidden)]
 pub mod steps;
+#[doc(hidden)]
+pub mod trace;
 
 use hcddl_domain::{NodeId, OptionError};
 

@@ -335,6 +335,9 @@ impl<R: Runner> Conductor<'_, R> {
             }
             return Rest::Nothing;
         }
+        if let Some(tracer) = &mut self.core.tracer {
+            tracer.delay = self.network.delays.as_mut().and_then(|delays| delays.remove(&(from, to, number)));
+        }
         // Who gets through is there.
         if self.bonds.are_apart(from, to) {
             return Rest::Meeting { from, to, message: Box::new(message) };
@@ -405,17 +408,16 @@ impl<R: Runner> Conductor<'_, R> {
         if self.down.contains(&node) {
             return Rest::Nothing;
         }
-        let (class, what) = match &event {
-            Event::Start => (0, "starts"),
-            Event::Received { .. } => (1, "receives a message"),
-            Event::Done { .. } => (2, "ends a job"),
-            Event::Timer(_) => (3, "wakes"),
-            Event::Up(_) => (4, "detects that a node is up"),
-            Event::Down(_) => (5, "detects that a node is lost"),
-            Event::Stop(_) => (6, "stops"),
-            Event::Reconnected(_) => (8, "is connected again"),
+        let class = match &event {
+            Event::Start => 0,
+            Event::Received { .. } => 1,
+            Event::Done { .. } => 2,
+            Event::Timer(_) => 3,
+            Event::Up(_) => 4,
+            Event::Down(_) => 5,
+            Event::Stop(_) => 6,
+            Event::Reconnected(_) => 8,
         };
-        tracing::debug!("{}: {} {what}", self.now, self.plan.nodes[node.index()].name);
         self.trace.push(&[self.now.0, u64::from(node.0) | (class << 32), words[0], words[1]]);
         if self.observer.wants_events() {
             self.observer.event(self.now, node, &event);

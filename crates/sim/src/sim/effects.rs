@@ -129,6 +129,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         }
         match self.network.send(now, from, to, message, &mut self.rules, &mut self.heap) {
             Sent::Lost(message) => {
+                self.core.tracer.iter().for_each(|tracer| tracer.sent("lose", now, (from, to), &message));
                 self.core.account.departed(now, from);
                 self.miss(from, to, &message);
                 self.suspect(from, to);
@@ -157,8 +158,6 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let top = self.core.is_top(node);
         let bytes_in = self.core.account.committed(node, &commit, top, self.plan.peers.is_none());
         if top {
-            let (name, updates) = (&self.plan.nodes[node.index()].name, commit.contributors.len());
-            tracing::info!("{}: {name} commits version {} ({updates} updates)", now, commit.version.0);
             // Where several servers hold the model it is not put together for every version.
             if !commit.model.is_empty() {
                 self.models.insert(node, commit.model.clone());

@@ -19,7 +19,7 @@ impl<R: Runner> Conductor<'_, R> {
         let plan = self.plan;
         let event = &plan.faults.events[index as usize];
         self.trace.push(&[self.now.0, u64::from(index) | (7 << 32), 0, 0]);
-        tracing::info!("{}: {:?}", self.now, event.fault);
+        tracing::info!(target: "hcddl::node", time_s = self.now.seconds(), key = %format!("faults.events.{index}"), "fault");
         self.show_fault(&event.fault);
         match &event.fault {
             Fault::Crash(node) => {

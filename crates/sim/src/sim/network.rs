@@ -108,6 +108,8 @@ pub(crate) struct ModelledNetwork<'a> {
     latencies: Vec<Span>,
     injector: Injector<'a>,
     pub state: NetworkState,
+    /// If the run is traced, those of the messages under way.
+    pub delays: Option<BTreeMap<(NodeId, NodeId, u64), hcddl_runtime::run::trace::Delay>>,
 }
 
 /// A route at one moment.
@@ -139,6 +141,7 @@ impl<'a> ModelledNetwork<'a> {
             fabric: hcddl_cluster::net::build(&plan.network.contention, &capacities, plan.seeds.interleaving),
             bare: plan.network.contention == Contention::None && constant,
             rates: capacities,
+            delays: hcddl_protocol::node::trace::is_on().then(BTreeMap::new),
             injector: Injector::new(plan.round_trip_injections(), plan.seeds.interleaving),
             latencies: plan.network.links.iter().map(|link| usual_latency(link.latency.as_ref())).collect(),
             state: NetworkState { tree, flows, ..Default::default() },
@@ -209,6 +212,13 @@ impl<'a> ModelledNetwork<'a> {
             chain.message(&Sending { now, from, to, number, message: &message, link, chances: (0.0, 0.0) });
         if fate.lost {
             return Sent::Lost(Box::new(message));
+        }
+        if let Some(delays) = &mut self.delays {
+            let rates = route.path.way().map(|port| self.rates[port.0 as usize] / route.path.airtime);
+            let rate = rates.filter(|rate| *rate > 0.0).fold(route.cap, f64::min);
+            let transfer =
+                Span::from_seconds(wire_bytes(message.bytes(), route.path.link.efficiency) as f64 / rate);
+            delays.insert((from, to, number - 1), chain.last_delay(now, transfer));
         }
         let latency = fate.latency.unwrap_or_default();
         if message.lane().is_behind() && !fate.carried {

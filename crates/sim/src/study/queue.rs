@@ -55,11 +55,18 @@ pub fn entries<E>(
     let learners = Learners::new(numbers.iter().map(key), threads);
     let next = AtomicUsize::new(0);
     let (send, receive) = mpsc::channel();
-    let here =
-        |number: u64| guarded(number, || attempt(study, number, &study.cell(number), &learners, interrupt));
+    // A subscriber of this thread alone, such as Python's, hears the other threads too.
+    let subscriber =
+        hcddl_protocol::node::trace::is_on().then(|| tracing::dispatcher::get_default(Clone::clone));
+    let here = |number: u64| {
+        let _subscriber = subscriber.as_ref().map(tracing::dispatcher::set_default);
+        let _span =
+            subscriber.as_ref().map(|_| tracing::error_span!(target: "hcddl::run", "run", number).entered());
+        guarded(number, || attempt(study, number, &study.cell(number), &learners, interrupt))
+    };
     let threads = threads.min(numbers.len());
     // Before the threads, whose locks a copy would inherit.
-    let mut forks = forks(study, threads, &|number| {
+    let mut forks = forks(study, if subscriber.is_some() { 1 } else { threads }, &|number| {
         learners.release_before(key(&number));
         here(number)
     });

@@ -148,6 +148,12 @@ pub fn quantile(values: &[f64], q: f64) -> Option<f64> {
 /// # Errors
 /// When the finished runs cannot be read.
 pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
+    Ok(tables(dir)?[0].clone())
+}
+
+/// That table, and one without the quartiles and the further metrics.
+#[doc(hidden)]
+pub fn tables(dir: &StudyDir) -> Result<[String; 2], StudyError> {
     let json = &dir.json;
     let outline = Outline::read(dir.path(), &json.axes)?;
     let each = json.runs_of_setting();
@@ -207,24 +213,30 @@ pub fn table(dir: &StudyDir) -> Result<String, StudyError> {
     }
     let column = Column::of_times(rows.iter().map(|row| typical_time(&row.durations)));
     add(outline.clock(), &|row| column.cell(typical_time(&row.durations), None));
-    let mut table = Table::new();
-    table.load_style(presets::UTF8_BORDERS_ONLY);
-    let axes = json.setting_axes().iter().map(|axis| axis.name.clone());
-    let tuned = outline.tuned.keys().map(|axis| format!("best {axis}"));
-    table.set_header(
-        axes.chain(tuned).chain(columns.iter().map(|(name, _)| hcddl_domain::text::in_cell(name, 80))),
-    );
-    for setting in 0..rows.len() {
-        let figures = columns.iter().map(|(_, cells)| cells[setting].clone());
-        table.add_row(labels(dir, setting).into_iter().chain(outline.chosen(setting)).chain(figures));
-    }
-    for column in table.column_iter_mut().skip(json.setting_axes().len() + outline.tuned.len()) {
-        column.set_cell_alignment(CellAlignment::Right);
-    }
+    let draw = |is_brief: bool| {
+        let columns = Vec::from_iter(
+            columns.iter().filter(|(name, _)| !is_brief || name != "quartiles" && !names.contains(name)),
+        );
+        let mut table = Table::new();
+        table.load_style(presets::UTF8_BORDERS_ONLY);
+        let axes = json.setting_axes().iter().map(|axis| axis.name.clone());
+        let tuned = outline.tuned.keys().map(|axis| format!("best {axis}"));
+        table.set_header(
+            axes.chain(tuned).chain(columns.iter().map(|(name, _)| hcddl_domain::text::in_cell(name, 80))),
+        );
+        for setting in 0..rows.len() {
+            let figures = columns.iter().map(|(_, cells)| cells[setting].clone());
+            table.add_row(labels(dir, setting).into_iter().chain(outline.chosen(setting)).chain(figures));
+        }
+        for column in table.column_iter_mut().skip(json.setting_axes().len() + outline.tuned.len()) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
+        table
+    };
     let (done, runs) = (dir.finished(), json.runs);
     let state = if done == runs { format!("{runs} runs") } else { format!("{done} of {runs} runs") };
     let note = if json.timing_only { "" } else { "; means of scores, and geometric means of times" };
-    Ok(format!("{}: {state}{note}\n{table}\n", json.name))
+    Ok([false, true].map(|is_brief| format!("{}: {state}{note}\n{}\n", json.name, draw(is_brief))))
 }
 
 /// The labels of a level combination; the last axis changes fastest.

@@ -83,8 +83,8 @@ pub(super) fn check(
         Ok((present, all)) if can_rejoin(cx, plan)? => {
             problems.for_each(|problem| cx.warn(&problem));
             cx.warn(&format!(
-                "continuing with {present} of {all} workers, without {}; rounds wait for them once, for \
-                 `deploy.start_timeout`; set `deploy.min_workers` to require more",
+                "continuing with {present} of {all} workers, without {}; the first round waits `deploy.start_timeout` \
+                 for them, and later rounds do not wait; set `deploy.min_workers` to require more",
                 names.join(", ")
             ));
             return Ok(());

@@ -11,6 +11,7 @@ use hcddl_domain::{Lane, Message, NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::plan::route::Route;
 use hcddl_runtime::run::rules::{Chain, Sending};
+use hcddl_runtime::run::trace::Delay;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// See the module.
@@ -22,13 +23,23 @@ pub(super) struct Late<'a> {
     /// By the moment when they are told, then as they came.
     waiting: BTreeMap<(Time, u64), (NodeId, Input)>,
     received: u64,
+    /// If the run is traced, those of the messages that were not told yet, by sender and ordinal.
+    pub delays: Option<BTreeMap<(NodeId, u64), Delay>>,
     /// When each emulated port has carried all that this node has received.
     free: BTreeMap<(PortId, Lane), Time>,
 }
 
 impl<'a> Late<'a> {
     pub fn new(plan: &'a Plan, me: NodeId) -> Self {
-        Self { plan, me, last: BTreeMap::new(), waiting: BTreeMap::new(), received: 0, free: BTreeMap::new() }
+        Self {
+            plan,
+            me,
+            last: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            received: 0,
+            delays: hcddl_protocol::node::trace::is_on().then(BTreeMap::new),
+            free: BTreeMap::new(),
+        }
     }
 
     /// When a message that is here now is to be told; `None` for at once.
@@ -46,7 +57,7 @@ impl<'a> Late<'a> {
         }
         // Within a host nothing is delayed, as in a simulation.
         let route = self.plan.route(from, self.me)?;
-        let due = if emulates {
+        let (due, delay) = if emulates {
             let sending = Sending {
                 now,
                 from,
@@ -56,11 +67,16 @@ impl<'a> Late<'a> {
                 link: route.index,
                 chances: (0.0, 0.0),
             };
-            self.transferred(now, &route, message) + rules.emulated(&sending)
+            let (end, transfer) = self.transferred(now, &route, message);
+            (end + rules.emulated(&sending), rules.last_delay(now, transfer))
         } else {
             let usual = route.link.latency.mean().unwrap_or_default();
-            now + Span(rules.arrived(now, from, self.me, ordinal, usual).0.saturating_sub(usual.0))
+            let added = rules.arrived(now, from, self.me, ordinal, usual).0.saturating_sub(usual.0);
+            (now + Span(added), Delay { since: now, link: None, injection: added as i64 })
         };
+        if let Some(delays) = &mut self.delays {
+            delays.insert((from, ordinal), delay);
+        }
         let lane = (from, message.lane());
         let before = self.last.get(&lane).copied().unwrap_or(Time::ZERO);
         let at = due.max(before);
@@ -68,10 +84,11 @@ impl<'a> Late<'a> {
         (at > now).then_some(at)
     }
 
-    /// When the last byte would have passed every port, behind the earlier transfers to this node.
-    fn transferred(&mut self, now: Time, route: &Route<'_>, message: &Message) -> Time {
+    /// When the last byte would have passed every port, behind the earlier transfers to this node, and how long it takes alone.
+    fn transferred(&mut self, now: Time, route: &Route<'_>, message: &Message) -> (Time, Span) {
         let bytes = wire_bytes(message.bytes(), route.link.efficiency) as f64;
         let mut end = now + Span::from_seconds(bytes / route.link.rate_max);
+        let mut alone = end.since(now);
         // Both ends in one WiFi cell are the same port.
         for port in BTreeSet::from_iter(route.way().copied()) {
             let rate = self.plan.network.ports[port.0 as usize].bytes_per_second;
@@ -79,9 +96,9 @@ impl<'a> Late<'a> {
             // Control messages pass the tensors.
             let free = self.free.entry((port, message.lane())).or_default();
             *free = now.max(*free) + takes;
-            end = end.max(*free);
+            (end, alone) = (end.max(*free), alone.max(takes));
         }
-        end
+        (end, alone)
     }
 
     /// Keeps an input until its moment.

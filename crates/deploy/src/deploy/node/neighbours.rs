@@ -73,6 +73,9 @@ impl<W: World> Stage<'_, W> {
     pub(super) async fn deliver(&mut self, input: Input) -> anyhow::Result<()> {
         let Input::Received { from, stamp, message, credit } = input else { return Ok(()) };
         let what = What::Received { from, life: stamp.life, ordinal: stamp.ordinal };
+        if let Some(tracer) = &mut self.core.tracer {
+            tracer.delay = self.late.delays.as_mut().and_then(|delays| delays.remove(&(from, stamp.ordinal)));
+        }
         self.core.account.came(self.me, message.bytes());
         let handled = self.dispatch(what, Event::Received { from, message }).await;
         drop(credit);

@@ -74,14 +74,17 @@ pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
     plan.evaluation.detailed = DETAILED.into_iter().filter(is_wanted).filter(is_built_in).collect();
     plan.evaluation.extension.asks_sites =
         plan.learning.sites.is_some() && plan.peers.is_none() && wants_scores(plan, &cx.registry.metrics);
-    plan.evaluation.extension.is_synchronous = plan.tiers.iter().all(|tier| {
-        let policy = cx
-            .registry
-            .policies
-            .resolve(&tier.policy)
-            .and_then(|(row, choice)| (row.build)(&choice, cx.registry));
-        policy.is_ok_and(|policy| policy.claims.ignores_speed) && tier.uplink.is_none_or(|uplink| uplink.wait)
-    });
+    let (extension, built_in) = (&mut plan.evaluation.extension, hcddl_protocol::policy::table());
+    extension.is_synchronous = true;
+    for tier in &plan.tiers {
+        let Ok((row, choice)) = cx.registry.policies.resolve(&tier.policy) else { continue };
+        let own = (row.build)(&choice, cx.registry).ok();
+        extension.is_synchronous &= own.as_ref().is_some_and(|own| own.claims.ignores_speed)
+            && tier.uplink.is_none_or(|uplink| uplink.wait);
+        let is_built_in =
+            built_in.rows().iter().any(|known| (known.name, known.summary) == (row.name, row.summary));
+        extension.weights.push(own.filter(|_| is_built_in).map(|own| own.policy.weight_formula()));
+    }
 }
 
 /// Evaluates a run with a target so often that its time is known to a few per cent, unless the scenario decides.

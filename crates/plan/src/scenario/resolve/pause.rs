@@ -4,8 +4,10 @@ use super::Resolver;
 use crate::plan::Plan;
 
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) {
-    plan.evaluation.extension.max_pause = Some(cx.source.added().deploy.max_pause.0);
-    plan.evaluation.extension.emulates_network = cx.source.added().deploy.emulate_network;
+    let (written, extension) = (cx.source.added().deploy, &mut plan.evaluation.extension);
+    (extension.max_pause, extension.emulates_network) = (Some(written.max_pause.0), written.emulate_network);
+    (extension.node_log.log, extension.node_log.log_format) =
+        (written.log, written.log_format.unwrap_or_default());
     if plan.peers.is_some() || plan.learning.split.is_some() {
         cx.without_effect(
             "deploy.min_workers",

@@ -42,7 +42,7 @@ pub(super) struct Algorithm {
     /// `state.adopted`, decoded.
     extra: Values,
     /// The rest of the decision whose verdict is obeyed next.
-    requests: Decision,
+    pub requests: Decision,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

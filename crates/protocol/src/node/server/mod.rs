@@ -15,6 +15,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod time;
+mod trace;
 mod update;
 
 #[doc(hidden)]
@@ -118,6 +119,7 @@ pub struct Server {
     has_barrier: bool,
     passes_steps: bool,
     algorithm: Option<Box<algorithm::Algorithm>>,
+    names: Option<std::sync::Arc<[String]>>,
 }
 
 /// The policy's one timer.
@@ -187,6 +189,7 @@ impl Server {
             behaviour: Behaviour::default(),
             has_barrier: false,
             passes_steps: false,
+            names: None,
             algorithm: None,
         }
     }
@@ -246,10 +249,25 @@ impl Server {
     }
 
     fn ask(&mut self, cx: &Cx, event: PolicyEvent) -> Verdict {
-        if self.algorithm.is_some() {
-            return self.decide(cx, AlgorithmEvent::Server(event));
+        self.ask_about(cx, AlgorithmEvent::Server(event))
+    }
+
+    #[inline]
+    fn ask_about(&mut self, cx: &Cx, event: AlgorithmEvent) -> Verdict {
+        match self.names.clone() {
+            Some(names) => self.ask_traced(cx, event, &names),
+            None => self.ask_untraced(cx, event),
         }
-        self.policy.on(event, &self.state.view(cx))
+    }
+
+    #[inline]
+    fn ask_untraced(&mut self, cx: &Cx, event: AlgorithmEvent) -> Verdict {
+        match event {
+            AlgorithmEvent::Server(event) if self.algorithm.is_none() => {
+                self.policy.on(event, &self.state.view(cx))
+            }
+            event => self.decide(cx, event),
+        }
     }
 
     /// Hands queued inputs to the policy until a fold runs.
@@ -275,7 +293,7 @@ impl Server {
                 Input::Event(PolicyEvent::Start) if self.postpones(PolicyEvent::Start) => return,
                 Input::Event(event) => event,
                 Input::Parent => {
-                    let verdict = self.decide(cx, AlgorithmEvent::Parent);
+                    let verdict = self.ask_about(cx, AlgorithmEvent::Parent);
                     self.obey(cx, verdict, out);
                     continue;
                 }

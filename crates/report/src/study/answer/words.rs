@@ -49,11 +49,25 @@ impl Answer<'_> {
                 + &by_time.as_ref().and_then(|times| times.faster(verdict)).unwrap_or_default();
             sentences.push(match self.layout.conditions.labels[verdict.condition].as_str() {
                 "" => text,
-                condition => format!("At {condition}: {text}"),
+                _ => format!("With {}: {text}", self.condition(verdict.leader)),
             });
         }
         sentences.extend(self.changes());
         sentences
+    }
+
+    /// As `latency = 50ms`. The last word of a key says enough only if it is not very short.
+    fn condition(&self, setting: usize) -> String {
+        let axes = &self.study.head.axes;
+        let all =
+            axes.iter().zip(crate::read::study::short_names(axes)).zip(&self.study.settings[setting].levels);
+        let parts = all.filter(|((axis, _), _)| !self.outline.compared.contains(&axis.name)).map(
+            |((axis, short), level)| {
+                let is_clear = short.len() > 4 || ["lr", "wan", "lan", "loss"].contains(&short.as_str());
+                format!("{} = {}", if is_clear { &short } else { &axis.name }, axis.levels[*level])
+            },
+        );
+        Vec::from_iter(parts).join(" and ")
     }
 
     /// Of an answer by time: how the two methods differ that their scores leave undecided.

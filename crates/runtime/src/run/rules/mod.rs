@@ -128,6 +128,8 @@ pub struct Chain<'a> {
     phases: Phases<'a>,
     device: Device<'a>,
     heat: Heat<'a>,
+    /// The latency of the last message before injections and faults, and after them.
+    last_latencies: [Option<Span>; 2],
 }
 
 /// What the chain remembers of a run.
@@ -155,6 +157,7 @@ impl<'a> Chain<'a> {
             phases: Phases::new(plan),
             device: Device::new(plan),
             heat: Heat::new(plan),
+            last_latencies: [None; 2],
         }
     }
 
@@ -186,9 +189,11 @@ impl<'a> Chain<'a> {
             return fate;
         }
         self.latency.message(sending, &mut fate);
+        let plain = fate.latency;
         self.injections.message(sending, &mut fate);
         // After what may replace the latency: a fault's delay comes on top.
         fate.latency = fate.latency.map(|latency| latency + fate.delay);
+        self.last_latencies = [plain, fate.latency];
         self.retransmissions.message(sending, &mut fate);
         fate
     }
@@ -239,8 +244,21 @@ impl<'a> Chain<'a> {
     pub fn emulated(&mut self, sending: &Sending<'_>) -> Span {
         let mut fate = Fate::default();
         self.latency.message(sending, &mut fate);
+        let plain = fate.latency;
         self.injections.message(sending, &mut fate);
+        self.last_latencies = [plain, fate.latency];
         fate.latency.unwrap_or_default()
+    }
+
+    /// For a trace, the delay of the message that was last asked about, which takes `transfer` at full bandwidth.
+    #[doc(hidden)]
+    pub fn last_delay(&self, since: Time, transfer: Span) -> super::trace::Delay {
+        let [plain, injected] = self.last_latencies.map(Option::unwrap_or_default);
+        super::trace::Delay {
+            since,
+            link: Some(plain + transfer),
+            injection: injected.0 as i64 - plain.0 as i64,
+        }
     }
 
     /// What the real time of a job that began at `now` is multiplied by.
