@@ -63,6 +63,7 @@ nav:
       - Test under faults:
           - how-to/inject-faults.md
           - how-to/write-tests.md
+          - how-to/trace-a-run.md
           - how-to/explore-interleavings.md
       - Run on real devices:
           - how-to/deploy-to-devices.md
@@ -70,7 +71,7 @@ nav:
           - how-to/train-with-privacy.md
           - how-to/calibrate-a-simulation.md
   - Concepts:
-      - concepts.md
+      - actors.md
       - figures.md
       - reproducibility.md
       - deployment.md
