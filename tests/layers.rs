@@ -143,8 +143,9 @@ const LAYERS: [(&str, &[&str]); 28] = [
     (
         "crates/report",
         &[
-            "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "fit", "memory",
-            "page", "validity", "run", "study", "compose", "compare", "holdings", "junit", "progress",
+            "screen", "figure", "carbon", "read", "sheet", "export", "scores", "terminal", "explain", "fit",
+            "memory", "page", "validity", "run", "study", "compose", "compare", "holdings", "junit",
+            "progress",
         ],
     ),
     ("crates/view", &["folder", "read", "access", "assets", "routes", "server"]),

@@ -340,7 +340,7 @@ fn a_run_from_scenario_to_report() {
         "Critical path",
         "without that cost, commits come",
         "activity of each node over time",
-        "aggregator weighted",
+        "the aggregator is weighted",
         "device speeds are defaults",
     ] {
         assert!(page.contains(part), "{part}");

@@ -738,6 +738,11 @@ class Deploy(TypedDict, total=False):
     members: Union[Any, None]
     """The names of the devices or inventory hosts that train, such as `[east, west]`. They become the workers
     or peers in alphabetical order. `topology: flat` without a number has one worker for each."""
+    log: Union[str, None]
+    """What each node traces in its log, up to 32 MiB: `info` for commits, or `debug` for messages, jobs and
+    policy calls too."""
+    log_format: Union[str, None]
+    """Whether those logs are `text` or `json` lines. Default: `text`."""
 
 
 class Expect(TypedDict, total=False):

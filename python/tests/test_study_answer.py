@@ -17,7 +17,7 @@ def test_the_figure_and_the_interval_follow_from_the_runs(tmp_path):
     logs = np.log(study.runs["time_to_target_s"].to_numpy()).reshape(2, 2, 4)
     low, high = np.exp(scipy.stats.ttest_rel(logs[0, 0], logs[0, 1]).confidence_interval(0.975))
     factor = np.exp(np.mean(logs[0, 0] - logs[0, 1]))
-    text = study.answer.split(f"At latency 50ms: b wins. It is {factor:.2f} [")[1].split("]")[0]
+    text = study.answer.split(f"With latency = 50ms: b wins. It is {factor:.2f} [")[1].split("]")[0]
     assert [float(end) for end in text.split(",")] == pytest.approx([low, high], abs=0.006)
     figure = study.plot()
     figure.savefig(tmp_path / "figure.svg")

@@ -56,7 +56,7 @@ fn terminal_and_report_say_where_the_winner_changes() {
     );
     let times = numbers(&farms, "out/runs.csv", "time_to_target_s");
     let factor = (0..4).map(|seed| times[seed] / times[8 + seed]).product::<f64>().sqrt().sqrt();
-    assert!(said.contains(&format!("At latency 1s: long|50% wins. It is {factor:.2} [")), "{said}");
+    assert!(said.contains(&format!("With latency = 1s: long|50% wins. It is {factor:.2} [")), "{said}");
     farms.run(&["report", "out"], true, &[]);
     let [page, latex, markdown] = ["report.html", "answer.tex", "answer.md"]
         .map(|name| fs::read_to_string(farms.path(&format!("out/report/{name}"))).unwrap());
