@@ -52,6 +52,8 @@ fn filter(defaults: &str) -> EnvFilter {
 pub fn to_stderr(args: &LogArgs, node: Option<&str>, run: Option<&Path>) {
     let mut defaults =
         format!("{},{QUIET}", ["warn", "info", "debug", "trace"][usize::from(args.verbose.min(3))]);
+    // A bare level in `RUST_LOG`, which may be meant for another program, must not undo the flag.
+    defaults += ["", ",hcddl=info", ",hcddl=debug", ",hcddl=trace"][usize::from(args.verbose.min(3))];
     defaults.extend(node.map(|_| ",progress=info"));
     // The node reads its scenario again, and reports what is wrong with it then.
     let asked = run.and_then(|run| NodeLog::read(&run.join("scenario.yml"))).unwrap_or_default();

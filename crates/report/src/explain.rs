@@ -54,7 +54,13 @@ pub fn plan(plan: &Plan, learner: Option<&dyn Learner>) -> Vec<(String, String)>
     for (key, text) in links(&plan.network) {
         say(&format!("link {key}"), text);
     }
-    let metrics = format!("It measures {}", plan.evaluation.metrics.join(", "));
+    // Which scores there are follows from the task, whatever the plan lists.
+    let further =
+        plan.evaluation.metrics.iter().filter(|name| !["accuracy", "loss"].contains(&name.as_str()));
+    let metrics = match Vec::from_iter(further.cloned()).join(", ") {
+        further if further.is_empty() => "It scores the model".to_owned(),
+        further => format!("It scores the model and measures {further}"),
+    };
     say(
         "evaluation",
         match (plan.extension().evaluation_interval, plan.evaluation.every) {

@@ -166,7 +166,9 @@ impl Predictions {
         }
         for row in 0..self.rows() {
             let text = |(_, column): &(String, Vec<String>)| {
-                escape(column.get(row).map_or("", String::as_str)).to_string()
+                // Users compare these cells with their own labels, and one that begins with an apostrophe is no formula.
+                let cell = column.get(row).map_or("", String::as_str);
+                if cell.starts_with('\'') { cell.to_owned() } else { escape(cell).to_string() }
             };
             // Unlike `Display`, `Debug` writes tiny probabilities with an exponent.
             let numbers = self.numbers.iter().map(|(_, column)| {
