@@ -99,6 +99,8 @@ pub enum Legacy {
     PartialAlgorithmsInTrees,
     /// Sites get no federated model to compare their baselines with, and built-in personal models are scored only on request.
     SeparateHeadlines,
+    /// A worker's drawn speed and traces depend on how many servers come before it.
+    DrawsByNode,
 }
 
 impl Legacy {
@@ -138,6 +140,7 @@ impl Legacy {
             | Self::OneBoundForAllVectors
             | Self::PartialAlgorithmsInTrees
             | Self::SeparateHeadlines
+            | Self::DrawsByNode
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

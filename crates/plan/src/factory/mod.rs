@@ -410,7 +410,15 @@ impl<'a> Factory<'a> {
         let seed = self.plan.seeds.interleaving;
         let worker = worker
             .with_collection(self.plan.algorithm(parent).is_some_and(|above| above.abilities.collects))
-            .with_dropout(probability.map(|probability| Dropout { probability, seed, worker: id }))
+            .with_dropout(probability.map(|probability| Dropout {
+                probability,
+                seed,
+                worker: self.plan.nodes[id.index()].draw_key(
+                    id,
+                    self.plan.behaviour(),
+                    self.plan.learning.split.is_some(),
+                ),
+            }))
             .with_reported_size(self.workers_report_sizes().then(|| self.learner.shard_len(id) as u32));
         Ok(Box::new(worker))
     }

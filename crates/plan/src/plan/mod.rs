@@ -2,6 +2,7 @@
 //! take a [`Plan`]; only `scenario/` makes one.
 
 mod deploy;
+mod draws;
 #[doc(hidden)]
 pub mod extension;
 mod faults;

@@ -87,13 +87,14 @@ pub struct Worker {
 pub struct Dropout {
     pub probability: f64,
     pub seed: u64,
-    pub worker: NodeId,
+    /// Names the worker's random stream.
+    pub worker: u64,
 }
 
 impl Dropout {
     /// The job is named by its first batch, so that methods which train alike meet the same failures.
     fn strikes(self, batch: u64) -> bool {
-        Stream::new(self.seed, "dropout", u64::from(self.worker.0), batch).uniform() < self.probability
+        Stream::new(self.seed, "dropout", self.worker, batch).uniform() < self.probability
     }
 }
 

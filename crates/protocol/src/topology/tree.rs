@@ -25,6 +25,8 @@ struct Options {
     fanout: Option<Vec<u64>>,
     /// Workers of the root, instead of `fanout`.
     workers: u64,
+    /// Deals the `workers` evenly over so many local servers instead. A study can thus give a tree and a flat topology the same workers.
+    local_servers: u64,
     /// Servers below the root, instead of `fanout`.
     servers: Vec<ServerOptions>,
     /// Number of servers across which the root's model is sharded (MXNet's key slicing, GeoMX's MultiGPS).
@@ -33,7 +35,7 @@ struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { fanout: None, workers: 0, servers: Vec::new(), global_servers: 1 }
+        Self { fanout: None, workers: 0, local_servers: 0, servers: Vec::new(), global_servers: 1 }
     }
 }
 
@@ -51,6 +53,25 @@ fn build(choice: &Choice, _: &dyn Tables) -> Result<Topology, OptionError> {
     let mut grower = Grower::default();
     let root = |grower: &mut Grower| grower.root("global_servers", options.global_servers);
     match options.fanout {
+        _ if options.local_servers > 0 => {
+            let Options { workers, local_servers, .. } = options;
+            if options.fanout.is_some() || !options.servers.is_empty() || workers < local_servers {
+                let message = format!(
+                    "{local_servers} local servers need at least as many `workers`, and neither `fanout` nor `servers`"
+                );
+                return Err(OptionError::new(
+                    "local_servers",
+                    message,
+                    "`{name: tree, workers: 8, local_servers: 2}`",
+                ));
+            }
+            let root = root(&mut grower)?;
+            for index in 0..local_servers {
+                let server = grower.server(Some(root))?;
+                grower
+                    .workers(workers / local_servers + u64::from(index < workers % local_servers), server)?;
+            }
+        }
         Some(_) if options.workers > 0 || !options.servers.is_empty() => {
             return Err(OptionError::new(
                 "fanout",

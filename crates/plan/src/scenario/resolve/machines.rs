@@ -192,7 +192,16 @@ fn slowdowns(cx: &mut Resolver<'_>, names: &Names<'_>, nodes: &mut [NodePlan]) -
     let seed = cx.hardware_seed();
     for (i, node) in nodes.iter_mut().enumerate() {
         if node.role.trains() {
-            let mut stream = Stream::new(seed, "heterogeneity", i as u64, 0);
+            let mut stream = Stream::new(
+                seed,
+                "heterogeneity",
+                node.draw_key(
+                    hcddl_domain::NodeId(i as u32),
+                    cx.source.behaviour,
+                    cx.file.training.split.is_some(),
+                ),
+                0,
+            );
             node.slowdown = slowdown.draw(&mut stream);
         }
     }

@@ -102,7 +102,12 @@ impl Found {
             }
             let passed = period.map_or(Span::ZERO, |period| {
                 let seed = world.seeds.interleaving;
-                let mut stream = Stream::new(seed, "trace-start", u64::from(id.0), i as u64);
+                let mut stream = Stream::new(
+                    seed,
+                    "trace-start",
+                    nodes[id.index()].draw_key(id, cx.source.behaviour, cx.file.training.split.is_some()),
+                    i as u64,
+                );
                 Span(stream.below(period.0))
             });
             self.node(cx, world, nodes, (i, file), columns, (id, passed))?;
@@ -158,7 +163,12 @@ impl Found {
         (id, passed): (NodeId, Span),
     ) -> Result<(), UserError> {
         let (path, from) = (format!("traces.{i}"), Time(file.from.0.0));
-        let key = |column: u64| (u64::from(id.0), ((i as u64) << 2) | column);
+        let key = |column: u64| {
+            (
+                nodes[id.index()].draw_key(id, cx.source.behaviour, cx.file.training.split.is_some()),
+                ((i as u64) << 2) | column,
+            )
+        };
         let ports = [
             (&columns.rate, [true, true], 0),
             (&columns.up, [true, false], 1),
