@@ -270,6 +270,8 @@ fn every_ready_study_resolves() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/studies");
     let mut found: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     found.sort();
+    // It names policies of the Python package, whose tests run it.
+    found.retain(|path| !path.ends_with("benchmark.yml"));
     assert!(found.len() >= 6, "{found:?}");
     let page = fs::read_to_string(folder.join("../../docs/studies.md")).unwrap();
     for path in found {
@@ -308,7 +310,9 @@ fn every_published_study_resolves() {
             // Without their data, which may be far away, times and bytes are what there is to look at.
             let options = StudyOptions { timing_only: true, runs_max: 1000 };
             let registry = Registry::default();
-            let study = Study::new(written, options, &registry);
+            let options = StudyOptions { timing_only: !written.source.has("rank_by"), ..options };
+            let variant = Variant { stage: Stage::Tuned(Vec::new()), hosts: None };
+            let study = Study::in_dir(written, options, &registry, &root.join("none"), variant, &root);
             let study = study.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
             assert!(study.question.is_some(), "{}", path.display());
             let line = format!("hcddl study scenarios/{folder}/{}", path.file_name().unwrap().display());

@@ -413,7 +413,8 @@ class Study(_Directory):
     def answer(self) -> str:
         """Which method wins under each condition and by how much, or that the runs cannot tell."""
         answer = self._answer()
-        return "\n".join([*answer["sentences"], *(f"Warning: {warning}." for warning in answer["warnings"])])
+        overview = answer["overview"]["text"].splitlines() if answer["overview"] else []
+        return "\n".join([*answer["sentences"], *overview, *(f"Warning: {warning}." for warning in answer["warnings"])])
 
     def plot(self, width: float = 3.4) -> Any:
         """The result against the study's numeric axis, with a line for each method, as a matplotlib figure.

@@ -1,4 +1,4 @@
-"""Imports the file that a scenario names under `python`."""
+"""Imports the file that a scenario or a named level of a study names under `python`."""
 
 from __future__ import annotations
 
@@ -29,8 +29,15 @@ def is_imported(file: Path) -> bool:
 
 
 def import_for_source(path: str, text: str | None) -> None:
-    if file := _named(Path(path), text):
-        import_file(file)
+    owners: dict[tuple[str, str], Path] = {}
+    for file in _named(Path(path), text):
+        _import_beside(file, owners)
+
+
+def _import_beside(file: Path, owners: dict[tuple[str, str], Path]) -> None:
+    for key in import_file(file):
+        if owners.setdefault(key, file) != file:
+            raise _error(file, f"registers `{key[1]}`, as {owners[key]} does", "rename one of them")
 
 
 def import_for_command(paths: list[Path], sets: list[str]) -> None:
@@ -40,10 +47,8 @@ def import_for_command(paths: list[Path], sets: list[str]) -> None:
         # A stored run or study below a folder of tests executes no code.
         found = (path for path in given.rglob("*.y*ml") if not path.with_name("provenance.json").exists())
         for scenario in sorted(found) if given.is_dir() else [given]:
-            if file := _named(scenario, override):
-                for key in import_file(file):
-                    if owners.setdefault(key, file) != file:
-                        raise _error(file, f"registers `{key[1]}`, as {owners[key]} does", "rename one of them")
+            for file in _named(scenario, override):
+                _import_beside(file, owners)
                 # Local nodes then start as that program, without a launcher of their own.
                 if "HCDDL_PROGRAM" in os.environ:
                     pass_to_children(file)
@@ -56,15 +61,20 @@ def pass_to_children(file: Path) -> None:
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(file.parent), os.environ.get("PYTHONPATH")]))
 
 
-def _named(path: Path, text: str | None) -> Path | None:
+def _named(path: Path, text: str | None) -> list[Path]:
     scenario = _read(path, text)
+    levels = [level for axis in _maps_in(scenario.get("axes")) for level in _maps_in(axis)]
     if isinstance(of_study := scenario.get("scenario"), str):
         path = path.parent / of_study
         scenario = _read(path, None)
     elif isinstance(of_study, dict):
         scenario = of_study
-    file = scenario.get("python")
-    return (path.parent / file).resolve() if isinstance(file, str) else None
+    files = (keys.get("python") for keys in (scenario, *levels))
+    return list(dict.fromkeys((path.parent / file).resolve() for file in files if isinstance(file, str)))
+
+
+def _maps_in(value: object) -> list[dict[str, Any]]:
+    return [below for below in value.values() if isinstance(below, dict)] if isinstance(value, dict) else []
 
 
 def _read(path: Path, text: str | None) -> dict[str, Any]:

@@ -122,6 +122,10 @@ fn answer_tables(subjects: &[Subject]) -> Vec<(String, String)> {
         let stem = if subjects.len() > 1 { format!("{number}-answer") } else { "answer".to_owned() };
         let answer = Answer::of(study);
         tables.extend([(format!("{stem}.md"), answer.markdown()), (format!("{stem}.tex"), answer.latex())]);
+        if let Some([markdown, latex]) = answer.overview_files() {
+            let stem = stem.replace("answer", "overview");
+            tables.extend([(format!("{stem}.md"), markdown), (format!("{stem}.tex"), latex)]);
+        }
     }
     tables
 }

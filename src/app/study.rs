@@ -38,7 +38,7 @@ pub struct StudyOptions {
     pub timing_only: bool,
     /// A study with more runs is refused.
     pub max_runs: u64,
-    /// `KEY=VALUE` overrides of scenario keys, or of the study's `seeds`, `target_accuracy` and `keep`.
+    /// `KEY=VALUE` overrides of scenario keys, or of the study's `seeds`, `target_accuracy`, `keep`, `rank_by` and `baseline`.
     pub sets: Vec<String>,
     /// The dataset directory, instead of the scenario's or `HCDDL_DATA`.
     pub data_dir: Option<PathBuf>,
@@ -220,7 +220,7 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     let mut choice = tuning::Choice { stage: Stage::Only, warnings: Vec::new() };
     if stage::is_tuned(&written)? {
         // Mistakes are reported before the tuning has taken its time.
-        design_final(cx, options, written.clone(), &out, Stage::Tuned(Vec::new()))?;
+        design_final(cx, options, written.clone(), &out, Stage::Tuned(Vec::new()))?.study.extends(&out)?;
         choice = match tuning::run(cx, options, &written, &out)? {
             ControlFlow::Continue(choice) => choice,
             ControlFlow::Break(result) => return Ok(result),
@@ -229,11 +229,11 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
     let mut designed = design_final(cx, options, written, &out, choice.stage)?;
     advise(cx, &designed.study);
     if designed.study.trial().is_some() {
-        return execute(cx, options, &designed);
+        return execute(cx, options, &mut designed);
     }
-    designed.study.outline.notes = choice.warnings;
+    designed.study.outline.notes.extend(choice.warnings);
     designed.study.outline.validity = card::of(&designed.study)?;
-    Ok(answered(cx, execute(cx, options, &designed)?))
+    Ok(answered(cx, execute(cx, options, &mut designed)?))
 }
 
 /// Puts the answer between the title and the table.
@@ -244,16 +244,39 @@ fn answered(cx: &Context<'_>, mut result: StudyResult) -> StudyResult {
     answer.warnings().iter().for_each(|warning| cx.warn(warning));
     let lines: Vec<String> =
         answer.sentences().iter().map(|sentence| hcddl_domain::text::in_line(sentence)).collect();
+    if let Some(overview) = answer.overview_text() {
+        result.table += &overview;
+        if answer.has_many_methods() {
+            result.brief = format!("{}\n{overview}", result.brief.lines().next().unwrap_or_default());
+        } else {
+            result.brief += &overview;
+        }
+    }
     for table in [&mut result.table, &mut result.brief].into_iter().filter(|_| !lines.is_empty()) {
         *table = table.replacen('\n', &format!("\n\n{}\n\n", lines.join("\n")), 1);
     }
     result
 }
 
-fn execute(cx: &Context<'_>, options: &StudyOptions, designed: &Designed<'_>) -> anyhow::Result<StudyResult> {
+fn execute(
+    cx: &Context<'_>,
+    options: &StudyOptions,
+    designed: &mut Designed<'_>,
+) -> anyhow::Result<StudyResult> {
     let Designed { study, out, data } = designed;
     let base = base(study, cx).unwrap_or_else(|| study.written.base_text.clone());
-    let copies = [(file::COPY, study.written.text.as_str()), (file::SCENARIO, base.as_str())];
+    let text = study.written.text.clone();
+    let copies = [(file::COPY, text.as_str()), (file::SCENARIO, base.as_str())];
+    if options.shard.is_none() && study.extends(out)? {
+        if super::engine::has_slurm_jobs(out) {
+            return Err(Usage(format!(
+                "`{}` still has jobs on Slurm; finish the study as it was before you add to it",
+                out.display()
+            ))
+            .into());
+        }
+        study.grow(out, &copies)?.iter().for_each(|warning| cx.warn(warning));
+    }
     let mut dir = StudyDir::open(out, StudyJson::of(study, options.shard), &copies)?;
     study.check_code(&dir)?.iter().for_each(|warning| cx.warn(warning));
     study.record(&dir)?;

@@ -46,7 +46,7 @@ pub(super) struct RunArgs {
     /// The study file
     #[arg(value_name = "STUDY", required = true)]
     pub(super) file: Option<PathBuf>,
-    /// Output directory; an unfinished study in it is continued [default: runs/<name>]
+    /// Output directory; a study in it is continued or extended [default: runs/<name>]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Number of parallel runs; 0 for one per core, or for as many as the cluster allows
@@ -71,7 +71,7 @@ pub(super) struct RunArgs {
     /// Allow any number of runs
     #[arg(long)]
     yes: bool,
-    /// Override a scenario key, or the study's seeds, target_accuracy or keep; repeatable
+    /// Override a scenario key, or the study's seeds, target_accuracy, keep, rank_by or baseline; repeatable
     #[arg(long = "set", value_name = "PATH=VALUE")]
     pub(super) sets: Vec<String>,
     /// Dataset directory [default: $HCDDL_DATA, else the cache of `hcddl data fetch`]
@@ -152,6 +152,10 @@ fn plan(study: &Study<'_>, trials: u64) -> String {
     for (name, list) in [("data", &seeds.data), ("init", &seeds.init), ("interleaving", &seeds.interleaving)]
     {
         let list: Vec<String> = list.0.iter().map(u64::to_string).collect();
+        if study.outline.has_repeats {
+            text.push_str(&format!("independent seeds: {}\n", list.join(", ")));
+            break;
+        }
         text.push_str(&format!("{name} seeds: {}\n", list.join(", ")));
     }
     if let Some(target) = study.target_accuracy {

@@ -97,3 +97,29 @@ fn identical_methods_on_other_seeds_are_seldom_called_different() {
         assert!((1..=16).contains(&different));
     }
 }
+
+#[test]
+#[ignore = "slow: run .ci/full sweeps"]
+fn twelve_identical_methods_seldom_have_a_winner() {
+    // Each slows another of twelve workers, which the data seed makes exchangeable.
+    let methods =
+        Vec::from_iter((1..=12).map(|own| format!("m{own}: {{devices.slowdown: {{worker{own}: 20}}}}")))
+            .join(", ");
+    let (mut winners, mut first_is_beaten) = (0, 0);
+    for case in 0..100 {
+        let farms = folder(&format!(
+            "scenario: {{topology: flat(12), model: softmax, tiers: {{global: {{policy: fedasync}}}}, training: {{rounds: 40}}, \
+             evaluation: {{every: 0, objective: loss}}}}\nseeds: {{repeats: {:?}}}\naxes: {{method: {{{methods}}}}}",
+            Vec::from_iter((10 * case..).take(3 + case % 3))
+        ));
+        run(&farms, "out", &[], &[]);
+        let (losses, answer) = (numbers(&farms, "out/runs.csv", "loss"), answer(&farms, "out"));
+        assert!(!losses[1..].contains(&losses[0]), "the methods are one run");
+        winners += u32::from(answer["verdicts"][0]["winner"].is_string());
+        first_is_beaten += u32::from(
+            !answer["overview"]["tables"][0]["rows"][0][1].as_str().unwrap().starts_with(['*', '=']),
+        );
+    }
+    println!("{winners} of 100 name a winner, and {first_is_beaten} call the first method beaten");
+    assert!(winners <= 8 && first_is_beaten <= 8);
+}

@@ -148,12 +148,18 @@ class RunsPage {
     setText(this.about, about(this.listing));
   }
 
-  #showAnswer({ sentences, warnings, chart }) {
+  #showAnswer({ sentences, warnings, chart, overview }) {
+    const row = (tag, cells) => h("tr", {}, cells.map((cell) => h(tag, {}, cell)));
+    const table = ({ caption, header, rows }) => [
+      h("div", { class: "scroll", tabindex: 0 }, h("table", {}, h("thead", {}, row("th", header)), h("tbody", {}, rows.map((cells) => row("td", cells))))),
+      h("p", { class: "muted" }, caption),
+    ];
     const src = `figure?${new URLSearchParams({ id: this.study })}`;
     update(
       this.verdict,
       sentences.map((sentence) => h("p", {}, sentence)),
       warnings.map((warning) => h("p", { class: "muted" }, `Warning: ${warning}.`)),
+      (overview?.tables ?? []).flatMap(table),
       chart && h("img", { src, alt: `${chart.y_label} against ${chart.x_label}` }),
     );
     this.verdict.hidden = false;

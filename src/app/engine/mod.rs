@@ -14,6 +14,8 @@ pub use devices::DeviceOptions;
 pub use ray::RayOptions;
 pub use slurm::SlurmOptions;
 
+pub(super) use slurm::has_jobs as has_slurm_jobs;
+
 use crate::app::{Context, Error, Usage};
 use hcddl_sim::study::entry::Entry;
 use hcddl_sim::study::{Study, queue};

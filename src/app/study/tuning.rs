@@ -4,6 +4,7 @@ use super::{Designed, StudyOptions, StudyResult, design_variant, execute};
 use crate::app::tune::axis;
 use crate::app::{Context, Ending, Engine, Usage};
 use hcddl_sim::study::design::stage::{Stage, TUNING_DIR, Variant};
+use hcddl_sim::study::dir::read_json;
 use hcddl_sim::study::file::StudyWritten;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -19,13 +20,10 @@ pub(super) fn design<'a>(
     written: &StudyWritten,
     out: &Path,
 ) -> anyhow::Result<Designed<'a>> {
-    design_variant(
-        cx,
-        options,
-        written.clone(),
-        &out.join(TUNING_DIR),
-        Variant { stage: Stage::Tuning, hosts: None },
-    )
+    let dir = out.join(TUNING_DIR);
+    let begun = dir.is_dir().then(|| read_json(&dir)).transpose()?.flatten();
+    let stage = Stage::Tuning { seeds: begun.map(|json| json.seeds.data.len()) };
+    design_variant(cx, options, written.clone(), &dir, Variant { stage, hosts: None })
 }
 
 /// Breaks off with the trials' own result unless all of them have run: a gap would distort the choice.
@@ -47,10 +45,11 @@ pub(super) fn run(
     if matches!(options.engine, Engine::Devices(_)) {
         options.engine = Engine::Local;
     }
-    let designed = design(cx, &options, written, out)?;
+    let mut designed = design(cx, &options, written, out)?;
     let study = &designed.study;
     cx.step("tuning", &format!("{} simulated runs on {} other seeds", study.runs, study.runs_of_setting()));
-    let mut result = execute(cx, &options, &designed)?;
+    let mut result = execute(cx, &options, &mut designed)?;
+    let study = &designed.study;
     if result.ending != Ending::Done {
         result.table.insert_str(0, "tuning of ");
         return Ok(ControlFlow::Break(result));
@@ -61,6 +60,6 @@ pub(super) fn run(
         study.target_accuracy.is_none() && target.is_some_and(|target| target.at_most.is_some());
     let trials = hcddl_report::read::Study::read(&result.dir)?;
     let chosen = axis::choose(&trials, study.tuned_axes(), is_minimised);
-    let warnings = axis::edges(&trials, study.tuned_axes(), &chosen);
+    let warnings = axis::edges(study, &chosen);
     Ok(ControlFlow::Continue(Choice { stage: Stage::Tuned(chosen), warnings }))
 }

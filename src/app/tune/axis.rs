@@ -7,6 +7,7 @@ use hcddl_report::read::Study;
 use hcddl_report::study::Criterion;
 use hcddl_sim::study::axis::Axis;
 use hcddl_sim::study::design::stage::candidate;
+use hcddl_sim::study::options::Options;
 use hcddl_sim::study::trial::BEST_SCORE;
 
 const NAMED_MAX: usize = 3;
@@ -14,17 +15,18 @@ const NAMED_MAX: usize = 3;
 /// The number of the best candidate for each setting. `is_minimised` says that the target is an upper bound.
 pub fn choose(trials: &Study, tuned: &[Axis], is_minimised: bool) -> Vec<usize> {
     let criterion = Criterion::of(trials, trials);
+    let cost = trials.outline().rank_by.unwrap_or_default().column();
     let score = |setting: usize| {
         let mut log_costs = Vec::new();
         let mut scores = Vec::new();
         for run in trials.of_setting(setting).into_iter().map(|run| &trials.runs[run]) {
             let last = run.value(criterion.column());
             let (time, score) = match &criterion {
-                Criterion::Target if is_minimised => (run.value("time_to_target_s"), -run.value(BEST_SCORE)),
+                Criterion::Target if is_minimised => (run.value(cost), -run.value(BEST_SCORE)),
                 Criterion::Target if trials.head.target_accuracy.is_some() => {
-                    (run.value("time_to_target_s"), run.value("best_accuracy"))
+                    (run.value(cost), run.value("best_accuracy"))
                 }
-                Criterion::Target => (run.value("time_to_target_s"), run.value(BEST_SCORE)),
+                Criterion::Target => (run.value(cost), run.value(BEST_SCORE)),
                 _ if run.status != "finished" => (f64::NAN, f64::NAN),
                 Criterion::Time => (last, 0.0),
                 Criterion::Score(by) => (f64::NAN, -by.better.cost(last)),
@@ -43,24 +45,55 @@ fn candidates(tuned: &[Axis]) -> usize {
     tuned.iter().map(|axis| axis.levels.len()).product()
 }
 
+/// The smallest and the largest level of a numeric axis, and the direction beyond each. Nothing lies below 0.
+fn ends(axis: &Axis) -> Vec<(usize, &'static str)> {
+    let Some(scale) = axis.scale() else { return Vec::new() };
+    let mut order: Vec<usize> = (0..scale.len()).collect();
+    order.sort_by(|a, b| scale[*a].total_cmp(&scale[*b]));
+    [(order[0], "smaller"), (order[order.len() - 1], "larger")]
+        .into_iter()
+        .filter(|(level, _)| scale[*level] != 0.0)
+        .collect()
+}
+
+/// Names the options of levels for which most conditions chose the same end.
+fn edges_of_options(own: &Options, axes: &[Axis], tuned: &[Axis], chosen: &[usize]) -> Option<String> {
+    let owner = axes.iter().find(|axis| axis.name == own.owner)?;
+    let mut found = Vec::new();
+    for (level, options) in own.axes.iter().enumerate() {
+        let settings = (0..chosen.len()).filter(|setting| own.level_in(axes, *setting) == level);
+        let picks = Vec::from_iter(
+            settings.filter_map(|setting| Some(candidate(options, candidate(tuned, chosen[setting]).pop()?))),
+        );
+        for (index, option) in options.iter().enumerate() {
+            let is_usual = |(end, _): &(usize, &str)| {
+                2 * picks.iter().filter(|pick| pick[index] == *end).count() > picks.len()
+            };
+            let name = option.name.rsplit('.').next().unwrap_or_default();
+            found.extend(ends(option).into_iter().filter(is_usual).map(|(end, _)| {
+                format!("{name}={} for {}", option.levels[end].label, owner.levels[level].label)
+            }));
+        }
+    }
+    (!found.is_empty()).then(|| format!("under most conditions the best option is at the edge of its range: {}; add a value beyond it, if there is one", found.join(", ")))
+}
+
 /// A warning for each end of a numeric axis that was chosen.
-pub fn edges(trials: &Study, tuned: &[Axis], chosen: &[usize]) -> Vec<String> {
+pub fn edges(trials: &hcddl_sim::study::Study<'_>, chosen: &[usize]) -> Vec<String> {
+    let (tuned, own) = (trials.tuned_axes(), trials.own_options());
+    let axes = &trials.axes[..trials.axes.iter().take_while(|axis| !tuned.contains(axis)).count()];
     let label = |setting: usize| {
-        let levels = trials.head.axes.iter().zip(&trials.settings[setting * candidates(tuned)].levels);
-        let others = levels.take(trials.head.axes.len() - tuned.len());
-        others.map(|(axis, level)| axis.levels[*level].as_str()).collect::<Vec<_>>().join(", ")
+        let levels = axes.iter().zip(candidate(axes, setting));
+        levels.map(|(axis, level)| axis.levels[level].label.as_str()).collect::<Vec<_>>().join(", ")
     };
-    let mut warnings = Vec::new();
-    for (index, axis) in tuned.iter().enumerate() {
-        let Some(scale) = axis.scale() else { continue };
-        let mut order: Vec<usize> = (0..scale.len()).collect();
-        order.sort_by(|a, b| scale[*a].total_cmp(&scale[*b]));
-        for (level, further) in [(order[0], "smaller"), (order[order.len() - 1], "larger")] {
+    let mut warnings = Vec::from_iter(own.and_then(|own| edges_of_options(own, axes, tuned, chosen)));
+    for (index, axis) in tuned.iter().enumerate().take(tuned.len() - usize::from(own.is_some())) {
+        for (level, further) in ends(axis) {
             let settings =
                 (0..chosen.len()).filter(|setting| candidate(tuned, chosen[*setting])[index] == level);
             let mut names: Vec<String> = settings.map(label).collect();
             let count = names.len();
-            if count > 0 && scale[level] != 0.0 {
+            if count > 0 {
                 names.truncate(NAMED_MAX);
                 names.extend((count > NAMED_MAX).then(|| "...".to_owned()));
                 let whose = if chosen.len() > 1 {

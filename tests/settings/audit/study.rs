@@ -42,5 +42,9 @@ pub fn check(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
             ensure!(kept == fresh, "without `{removed}`, the study keeps its old results");
         }
     }
+    let more = [sets.clone(), vec![format!("seeds.init=[{init}, {}]", init + 1)]].concat();
+    if let Ok(fresh) = digests(case, &more, "larger") {
+        ensure!(digests(case, &more, "study")? == fresh, "a study that has grown differs from a new one");
+    }
     Ok(true)
 }

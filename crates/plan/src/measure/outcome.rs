@@ -63,6 +63,10 @@ pub trait Observer: Send {
     #[doc(hidden)]
     fn further_models(&mut self, _models: &[(String, Params)]) {}
 
+    /// The bytes that have been sent to or from the root when it commits a version. It comes before that version's evaluation.
+    #[doc(hidden)]
+    fn wan_bytes(&mut self, _version: Version, _bytes: u64) {}
+
     /// A server pauses or continues.
     #[doc(hidden)]
     fn pause(&mut self, _plan: &Plan, _now: Time, _server: NodeId, _is_paused: bool) {}

@@ -8,6 +8,7 @@ use hcddl_plan::measure::score::{Better, Score};
 use hcddl_runtime::record::cell::unescape;
 use hcddl_sim::study::StudyError;
 use hcddl_sim::study::added::HARDWARE;
+use hcddl_sim::study::cost::{Cost, WAN_BYTES};
 use hcddl_sim::study::dir::{AxisJson, StudyDir, file, read_json};
 use hcddl_sim::study::outcome::Finished;
 use hcddl_sim::study::outline::{Outline, TUNED_COLUMN};
@@ -92,6 +93,8 @@ pub struct StudyRun {
     objective: Option<Objective>,
     /// The objective at each point of the run's curve.
     scores: Vec<f64>,
+    /// Likewise the bytes across the WAN.
+    wan_bytes: Vec<f64>,
 }
 
 impl StudyRun {
@@ -187,6 +190,9 @@ pub struct Study {
     pub predictions: BTreeMap<usize, String>,
 }
 
+/// The only kind of seed in [`Head::seeds`] where all vary together.
+pub(crate) const REPEATS: &str = "independent";
+
 const NEXT_STEP: &str = "let `hcddl study` finish or continue the study";
 
 /// Writes the tables of a study that was interrupted from what is finished of it; one that goes on in another process
@@ -222,8 +228,12 @@ impl Study {
                 axis.levels.iter().filter_map(|seed| seed.parse().ok()).collect(),
             );
         }
-        Outline::read(dir, &[])
+        let outline = Outline::read(dir, &[])
             .map_err(|error| UserError::in_file(&dir.display().to_string(), error.to_string(), ""))?;
+        if outline.has_repeats {
+            head.seeds =
+                BTreeMap::from([(REPEATS.to_owned(), head.seeds.remove("data").unwrap_or_default())]);
+        }
         let settings = settings(&head.axes);
         let mut runs = runs(&Csv::read(&dir.join("runs.csv"), NEXT_STEP)?, &head)?;
         if runs.is_empty() {
@@ -308,14 +318,25 @@ impl Study {
         points.filter(|(_, value)| !value.is_nan())
     }
 
-    /// The earliest time at which a run can have reached the target, as far as its evaluations tell.
-    pub(crate) fn earliest_target(&self, run: usize) -> f64 {
+    /// What a run had spent at one of its evaluations.
+    pub(crate) fn spent(&self, run: usize, at: usize, cost: Cost) -> f64 {
+        let point = &self.curves[run][at];
+        match cost {
+            Cost::Time => point.time,
+            Cost::Trips => point.updates,
+            Cost::WanBytes => self.runs[run].wan_bytes.get(at).copied().unwrap_or(f64::NAN),
+            Cost::Energy => point.energy,
+        }
+    }
+
+    /// The least cost at which a run can have reached the target, as far as its evaluations tell.
+    pub(crate) fn earliest_target(&self, run: usize, cost: Cost) -> f64 {
         let version = self.runs[run].value("commits_to_target");
-        let before = self.curves[run].iter().rfind(|point| point.version < version);
-        if version > before.map_or(0.0, |point| point.version) + 1.0 {
-            before.map_or(0.0, |point| point.time)
+        let before = self.curves[run].iter().rposition(|point| point.version < version);
+        if version > before.map_or(0.0, |at| self.curves[run][at].version) + 1.0 {
+            before.map_or(0.0, |at| self.spent(run, at, cost))
         } else {
-            self.runs[run].outcome().cost
+            self.runs[run].value(cost.column())
         }
     }
 
@@ -342,6 +363,9 @@ impl Study {
     /// Which seeds some runs share.
     #[must_use]
     pub fn design(&self, runs: &[usize]) -> Design {
+        if self.head.seeds.contains_key(REPEATS) {
+            return Design::new(&Vec::from_iter(runs.iter().map(|run| [self.runs[*run].seeds[0], 0, 0])));
+        }
         if self.head.seeds.contains_key("hardware") {
             return Design::with_factors(
                 &runs.iter().map(|run| self.runs[*run].all_seeds()).collect::<Vec<_>>(),
@@ -469,6 +493,7 @@ fn runs(csv: &Csv, head: &Head) -> Result<Vec<StudyRun>, UserError> {
         runs.push(StudyRun {
             objective: better.map(|better| Objective { metric: metric.to_owned(), better }),
             scores: Vec::new(),
+            wan_bytes: Vec::new(),
             number: csv.whole(row, number)?,
             setting,
             seeds,
@@ -495,6 +520,7 @@ fn curves(
     let run = csv.column("run")?;
     let names = ["version", "virtual_time_s", "updates", "bytes", "energy_j", "accuracy", "loss", "reward"];
     let columns = names.map(|name| csv.find(name));
+    let wan_bytes = csv.find(WAN_BYTES);
     for row in 0..csv.len() {
         let Some(at) = position.get(&csv.whole(row, run)?) else { continue };
         let mut values = [f64::NAN; 8];
@@ -506,6 +532,12 @@ fn curves(
         let [version, time, updates, bytes, energy, accuracy, loss, reward] = values;
         runs[*at].scores.extend(
             score.map(|column| csv.number(row, column)).transpose()?.map(|value| value.unwrap_or(f64::NAN)),
+        );
+        runs[*at].wan_bytes.extend(
+            wan_bytes
+                .map(|column| csv.number(row, column))
+                .transpose()?
+                .map(|value| value.unwrap_or(f64::NAN)),
         );
         curves[*at].push(Point { version, time, updates, bytes, energy, accuracy, loss, reward });
     }

@@ -11,6 +11,11 @@ pub(super) struct Groups {
     pub of_setting: Vec<usize>,
 }
 
+/// A name speaks for itself, a number or a switch does not.
+pub(super) fn is_name(level: &str) -> bool {
+    level.starts_with(char::is_alphabetic) && !["true", "false", "none", "null"].contains(&level)
+}
+
 impl Groups {
     pub fn by(study: &Study, outline: &Outline, has_axis: impl Fn(&String) -> bool) -> Self {
         let axes = &study.head.axes;
@@ -18,10 +23,7 @@ impl Groups {
         let own: Vec<usize> = (0..axes.len()).filter(|axis| has_axis(&axes[*axis].name)).collect();
         let label = |axis: usize, level: usize| {
             let level = &axes[axis].levels[level];
-            // The name of a method speaks for itself, a number or a switch does not.
-            let is_name = level.starts_with(char::is_alphabetic)
-                && !["true", "false", "none", "null"].contains(&level.as_str());
-            if is_name && outline.compared.contains(&axes[axis].name) {
+            if is_name(level) && outline.compared.contains(&axes[axis].name) {
                 level.clone()
             } else {
                 format!("{} {level}", names[axis])

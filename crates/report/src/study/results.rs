@@ -58,7 +58,7 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     for axis in &head.axes {
         say("varied", format!("{}: {}", axis.name, axis.levels.join(", ")));
     }
-    let seeds = super::SEEDS.iter().filter_map(|name| {
+    let seeds = super::SEEDS.iter().chain(&[crate::read::study::REPEATS]).filter_map(|name| {
         let seeds = head.seeds.get(*name)?;
         Some(format!("{} {name}", seeds.len()))
     });

@@ -141,7 +141,7 @@ impl Times {
 
 fn summary(cx: &mut Cx<'_>, section: &mut Section) {
     let all: Vec<Times> = cx.settings().into_iter().map(|setting| Times::of(cx, setting)).collect();
-    let answer = Answer::of(cx.study);
+    let answer = Answer::by_time_to_target(cx.study);
     let rows = all.iter().take(SETTINGS).map(|times| {
         let colour = cx.colour(times.setting);
         let (typical, interval) = answer.result(times.setting);
@@ -237,7 +237,8 @@ fn score(criterion: &Criterion, a: &Study, b: &Study, (of_a, of_b): (usize, usiz
         Criterion::Target => {
             let (x, y) = (x.outcome(), y.outcome());
             let found = cheaper(x, y);
-            let is_too_coarse = a.earliest_target(of_a) < y.cost && b.earliest_target(of_b) < x.cost;
+            let is_too_coarse = a.earliest_target(of_a, hcddl_sim::study::cost::Cost::Time) < y.cost
+                && b.earliest_target(of_b, hcddl_sim::study::cost::Cost::Time) < x.cost;
             if is_too_coarse || found == 0.5 && !(x.reached && y.reached) { open } else { found }
         }
         Criterion::Time => larger(y.value("virtual_time_s"), x.value("virtual_time_s")),

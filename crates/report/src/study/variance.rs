@@ -11,6 +11,9 @@ use hcddl_stats::{Interval, Resampling};
 const SHOWN: usize = 8;
 
 pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
+    if cx.outline.has_repeats {
+        return None;
+    }
     let mut section = Section::new("Where the variance comes from");
     let criterion = super::Criterion::at_the_end(cx.study, cx.study);
     add(cx, &mut section, &criterion.measure(cx.study).0, criterion.column(), "variance");

@@ -121,6 +121,13 @@ impl Provenance {
         Self::begun_by(&self.hcddl_version, self.commit.as_deref(), self.revision)
     }
 
+    /// Of a study that has grown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_scenarios(self, scenarios: Vec<Inputs>) -> Self {
+        Self { scenarios, ..self }
+    }
+
     fn begun_by(version: &str, commit: Option<&str>, revision: Revision) -> Self {
         Self {
             format: FORMAT,

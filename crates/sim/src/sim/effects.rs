@@ -162,6 +162,9 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
             if !commit.model.is_empty() {
                 self.models.insert(node, commit.model.clone());
             }
+            if self.plan.peers.is_none() {
+                self.observer.wan_bytes(commit.version, self.core.account.wan_bytes());
+            }
             let reason = self.probe_commit(node, &commit);
             if self.plan.peers.is_some() {
                 // Nobody is above them to be told.

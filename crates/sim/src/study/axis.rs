@@ -1,12 +1,13 @@
 //! Axes: what is varied, and what each level sets.
 
+use super::added::TUNED;
 use super::file::{StudyFile, label, set_path};
 use super::tables::RUNS;
 use hcddl_domain::error::UserError;
 use hcddl_domain::table::nearest;
 use hcddl_plan::scenario::Source;
 use hcddl_plan::scenario::aliases::stored_path;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// Something that is varied.
@@ -64,12 +65,40 @@ pub fn axes(source: &Source, file: &StudyFile, sets: &[String]) -> Result<Vec<Ax
     if written.is_empty() {
         return Err(no_axes(source));
     }
-    let keys = Keys::new();
-    let axes: Result<Vec<Axis>, UserError> =
-        written.iter().map(|(name, value)| axis(source, &keys, name, value)).collect();
-    let axes = axes?;
-    set_once(source, &axes, sets)?;
+    let mut axes = below(source, "axes", written)?;
+    axes.iter_mut()
+        .flat_map(|axis| &mut axis.levels)
+        .for_each(|level| level.sets.retain(|(key, _)| key != TUNED));
+    let mut with_options = axes.clone();
+    for (whole, axis) in with_options.iter_mut().zip(&axes) {
+        for level in &axis.levels {
+            let options = super::options::of_level(source, file, &axis.name, level)?;
+            set_once(source, &options, &[])?;
+            if let Some((key, _)) =
+                level.sets.iter().find(|(key, _)| options.iter().any(|own| within(key, &own.name)))
+            {
+                return Err(source.error(
+                    &level.path,
+                    format!("`{TUNED}` would replace this level's `{key}`"),
+                    "",
+                    "write one of them",
+                ));
+            }
+            whole.levels.extend(options.into_iter().flat_map(|own| own.levels));
+        }
+    }
+    set_once(source, &with_options, sets)?;
     Ok(axes)
+}
+
+/// The axes that are written under a key path of the study.
+pub(super) fn below(
+    source: &Source,
+    path: &str,
+    written: &Map<String, Value>,
+) -> Result<Vec<Axis>, UserError> {
+    let keys = Keys::new();
+    written.iter().map(|(name, value)| axis(source, &keys, format!("{path}.{name}"), name, value)).collect()
 }
 
 fn no_axes(source: &Source) -> UserError {
@@ -112,8 +141,7 @@ impl Keys {
     }
 }
 
-fn axis(source: &Source, keys: &Keys, name: &str, value: &Value) -> Result<Axis, UserError> {
-    let at = format!("axes.{name}");
+fn axis(source: &Source, keys: &Keys, at: String, name: &str, value: &Value) -> Result<Axis, UserError> {
     let is_key = keys.know(name) && !is_own_axis(name, value);
     let levels = match value {
         Value::Array(items) => {
@@ -180,7 +208,7 @@ fn named_level(
         let message = format!("`{value}` does not say which keys it sets");
         return Err(source.error(&at, message, "a map of keys", "write `{network.lan.latency: 1ms}`"));
     };
-    for key in sets.keys() {
+    for key in sets.keys().filter(|key| *key != TUNED) {
         keys.check(source, &format!("{at}.{key}"), key)?;
         if let Some(other) = sets.keys().find(|other| *other != key && within(key, other)) {
             let message = format!("`{other}` and `{key}` overlap, so one would replace the other");

@@ -2,6 +2,7 @@
 
 mod check;
 pub(super) mod continued;
+pub(super) mod growth;
 #[doc(hidden)]
 pub mod stage;
 
@@ -9,6 +10,7 @@ use super::StudyError;
 use super::axis::{Axis, Level};
 use super::file::{Keep, SeedsFile, StudyWritten};
 use super::models::Pins;
+use super::options::Options;
 use super::outline::Outline;
 use super::trial::Trial;
 use hcddl_domain::behaviour::{Behaviour, Legacy};
@@ -53,6 +55,9 @@ pub struct Study<'a> {
     pub outline: Outline,
     variant: Variant,
     tuned: Vec<Axis>,
+    own_options: Option<Options>,
+    /// For each level combination, the digest of its scenario.
+    combinations: Vec<String>,
     /// For each level combination, which learner it needs for a data seed.
     classes: Vec<u32>,
     /// For each level combination, the default of `evaluation.every` in per cent.
@@ -122,7 +127,7 @@ impl<'a> Study<'a> {
         models: Pins,
         variant: Variant,
     ) -> Result<Self, StudyError> {
-        let Grid { axes, tuned, seeds, trial, outline } = Grid::new(&written, &variant)?;
+        let Grid { axes, tuned, own_options, seeds, trial, outline } = Grid::new(&written, &variant)?;
         let file = &written.file;
         if let Some(target) = file.target_accuracy
             && !(target > 0.0 && target <= 1.0)
@@ -144,6 +149,8 @@ impl<'a> Study<'a> {
             axes,
             seeds,
             tuned,
+            own_options,
+            combinations: Vec::new(),
             outline,
             variant,
             target_accuracy: file.target_accuracy,
@@ -193,7 +200,12 @@ impl<'a> Study<'a> {
         levels.reverse();
         levels.extend(self.chosen_levels(number));
         let combination = number / self.runs_of_combination();
-        let seeds = if self.trial.is_some() { Seeds::all(data) } else { Seeds { data, init, interleaving } };
+        self.put_own_options(combination, &mut levels);
+        let seeds = if self.trial.is_some() || self.outline.has_repeats {
+            Seeds::all(data)
+        } else {
+            Seeds { data, init, interleaving }
+        };
         Cell { combination, levels, seeds }
     }
 
@@ -268,7 +280,7 @@ impl<'a> Study<'a> {
         let training = &mut written.file.training;
         let can_stop = (training.rounds.is_some() || training.max_time.is_some())
             && !written.source.has("training.target");
-        if matches!(self.variant.stage, Stage::Tuning) && can_stop {
+        if matches!(self.variant.stage, Stage::Tuning { .. }) && can_stop {
             // A candidate is judged by its time to the target, so the rest of its run is of no use.
             training.target_accuracy = training.target_accuracy.or(self.written.file.target_accuracy);
         }

@@ -99,6 +99,10 @@ pub struct SeedsJson {
 
 const FORMAT: u32 = 1;
 
+/// On devices, this folder holds a run directory for each run, by its number.
+#[doc(hidden)]
+pub const DEPLOYMENTS: &str = "deployments";
+
 impl StudyJson {
     /// What a study is.
     #[must_use]
@@ -164,6 +168,7 @@ impl StudyDir {
     /// A directory of something else, one that another process writes to, a damaged one.
     pub fn open(path: &Path, json: StudyJson, copies: &[(&str, &str)]) -> Result<Self, StudyError> {
         fs::create_dir_all(path).map_err(StudyError::io("create", path))?;
+        super::renumber::recover(path)?;
         match read_json(path)? {
             Some(old) => check_same(path, &old, &json)?,
             None => {
@@ -175,11 +180,7 @@ impl StudyDir {
                 replace(&path.join(file::STUDY), json_text(&json).as_bytes())?;
             }
         }
-        let log_path = path.join(file::FINISHED);
-        let log = Lock::try_take(&log_path).map_err(StudyError::io("open", &log_path))?;
-        let log = log.ok_or_else(|| {
-            StudyError::dir(path, "is being written to by another process; wait for it to end")
-        })?;
+        let log = lock(path)?;
         let mut dir = Self {
             path: path.to_owned(),
             json,
@@ -343,17 +344,26 @@ pub fn read_json(path: &Path) -> Result<Option<StudyJson>, StudyError> {
     serde_json::from_value(value).map(Some).map_err(damaged)
 }
 
+pub(super) fn lock(dir: &Path) -> Result<Lock, StudyError> {
+    let path = dir.join(file::FINISHED);
+    let log = Lock::try_take(&path).map_err(StudyError::io("open", &path))?;
+    log.ok_or_else(|| StudyError::dir(dir, "is being written to by another process; wait for it to end"))
+}
+
+pub(super) fn changed(path: &Path, name: &str) -> StudyError {
+    let problem = format!(
+        "holds runs of the study `{name}` as it was before it was changed; a whole study of this release can gain levels, and \
+         seeds after its last, but must keep all else; undo the change, or name another directory with --out"
+    );
+    StudyError::dir(path, problem)
+}
+
 fn check_same(path: &Path, old: &StudyJson, new: &StudyJson) -> Result<(), StudyError> {
+    if old.digest != new.digest && old.name == new.name {
+        return Err(changed(path, &old.name));
+    }
     if old.digest != new.digest {
-        let problem = if old.name == new.name {
-            format!(
-                "holds runs of the study `{}` as it was before it was changed; name another directory with --out, or \
-                 delete this one",
-                old.name
-            )
-        } else {
-            format!("holds the study `{}`; name another directory with --out", old.name)
-        };
+        let problem = format!("holds the study `{}`; name another directory with --out", old.name);
         return Err(StudyError::dir(path, problem));
     }
     if old.shard != new.shard {

@@ -48,6 +48,12 @@ impl From<Finished> for Entry {
 }
 
 impl Entry {
+    pub(super) fn wan_bytes_to(&self, target: Option<f64>) -> Option<f64> {
+        let reached = self.finished.reached(target)?;
+        let at = self.finished.curve.iter().position(|point| point == reached)?;
+        *self.curves.get(super::cost::WAN_BYTES)?.get(at)?
+    }
+
     #[must_use]
     pub fn failed(run: u64, why: String) -> Self {
         Finished::failed(run, why).into()

@@ -132,7 +132,8 @@ impl StudyWritten {
 }
 
 /// Keys of a study that `--set` may name; every other key is the scenario's.
-const OWN: [&str; 4] = ["seeds", "target_accuracy", "keep", "question"];
+const OWN: [&str; 6] =
+    ["seeds", "target_accuracy", "keep", "question", super::added::RANK_BY, super::added::BASELINE];
 
 /// Reads a study and the scenario that it names; `sets` are `--set path=value` options.
 ///
@@ -165,7 +166,10 @@ pub fn parse(path: &Path, text: String, sets: &[String]) -> Result<StudyWritten,
     }
     let cloned = |sets: Vec<&String>| -> Vec<String> { sets.into_iter().cloned().collect() };
     default_seeds(&mut value);
+    let changes_text =
+        own.iter().filter_map(|set| set_path(set)).any(|key| super::added::is_read_from_text(&key));
     source.apply_sets(&mut value, &cloned(own))?;
+    let text = if changes_text { hcddl_yaml::block::block(&value) } else { text };
     super::added::take(&source, &mut value)?;
     let file: StudyFile = source.typed(value).map_err(super::added::offer)?;
     let (base, base_text) = base(path, &source, &file)?;

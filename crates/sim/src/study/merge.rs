@@ -1,6 +1,7 @@
 //! Joins the directories of a study's shards.
 
 use super::StudyError;
+use super::design::growth;
 use super::dir::{StudyDir, StudyJson, file, read_json, replace};
 use super::outcome::{Finished, Status};
 use hcddl_runtime::record::provenance::{self, Provenance};
@@ -48,6 +49,9 @@ pub fn merge(parts: &[PathBuf], out: &Path) -> Result<StudyDir, StudyError> {
         replace(&out.join(provenance::FILE), hcddl_files::json(&provenance).as_bytes())?;
     }
     super::outline::Outline::read(first, &json.axes)?.write(out)?;
+    if let Ok(digests) = read(growth::FILE) {
+        replace(&out.join(growth::FILE), digests.as_bytes())?;
+    }
     let mut from: BTreeMap<u64, (Finished, PathBuf)> = BTreeMap::new();
     merged.each(|finished| {
         from.insert(finished.run, (finished.timeless(), out.to_owned()));

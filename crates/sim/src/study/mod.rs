@@ -11,6 +11,8 @@
 #[doc(hidden)]
 pub mod added;
 pub mod axis;
+#[doc(hidden)]
+pub mod cost;
 pub mod design;
 pub mod dir;
 mod duplicates;
@@ -27,10 +29,13 @@ mod local_work;
 pub mod memory;
 pub mod merge;
 mod models;
+#[doc(hidden)]
+pub mod options;
 pub mod outcome;
 #[doc(hidden)]
 pub mod outline;
 pub mod queue;
+mod renumber;
 mod resolution;
 mod rows;
 mod scale;

@@ -42,9 +42,14 @@ pub struct Outline {
     pub scales: BTreeMap<String, Vec<f64>>,
     /// For each tuned axis, the level of each setting.
     pub tuned: BTreeMap<String, Vec<String>>,
+    pub rank_by: Option<super::cost::Cost>,
+    /// The level of each compared axis with which the others are compared; empty if there is none.
+    pub baseline: Vec<String>,
     /// Warnings from the tuning.
     pub notes: Vec<String>,
     pub hardware_follows_interleaving: bool,
+    /// Whether the seeds vary together instead of being crossed.
+    pub has_repeats: bool,
     pub is_deployed: bool,
     /// Whether some setting has personal models, and no written objective.
     pub has_personal_models: bool,

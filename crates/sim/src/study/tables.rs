@@ -91,11 +91,11 @@ const UNMEASURED: [&str; 6] = [
     "worker_idle",
 ];
 
-/// Columns of curves.csv.
 /// The study's objective, its direction, and its value for the run's saved model. They follow all other columns of runs.csv.
 #[doc(hidden)]
 pub const OBJECTIVE: [&str; 3] = ["result.objective", "result.better", "result.score"];
 
+/// Columns of curves.csv.
 pub(super) const CURVES: [&str; 9] =
     ["run", "version", "virtual_time_s", "updates", "bytes", "energy_j", "accuracy", "loss", "reward"];
 
@@ -122,8 +122,11 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
         if outline.is_deployed && UNMEASURED.contains(column) { String::new() } else { cell }
     };
     let columns = ["run"].into_iter().chain(axes).chain(RUNS);
-    let columns: Vec<&str> =
-        columns.chain(measured.iter().chain(&tuned).map(String::as_str)).chain(OBJECTIVE).collect();
+    let columns: Vec<&str> = columns
+        .chain(measured.iter().chain(&tuned).map(String::as_str))
+        .chain([super::cost::Cost::WanBytes.column()])
+        .chain(OBJECTIVE)
+        .collect();
     let objective = objectives.common();
     let mut runs = Csv::create(path, file::RUNS, &columns)?;
     let mut curves = Csv::create(
@@ -155,7 +158,13 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
             let score = entry.record.as_ref().and_then(|record| record.value(&objective.metric));
             [objective.metric.clone(), objective.better.word().to_owned(), number(score)]
         });
-        runs.row(fixed.chain(measured.iter().map(cell)).chain(chosen).chain(judged.unwrap_or_default()))?;
+        runs.row(
+            fixed
+                .chain(measured.iter().map(cell))
+                .chain(chosen)
+                .chain([number(entry.wan_bytes_to(json.target_accuracy))])
+                .chain(judged.unwrap_or_default()),
+        )?;
         for (at, point) in finished.curve.iter().enumerate() {
             let further =
                 further.iter().map(|name| number(entry.curves.get(name).and_then(|curve| *curve.get(at)?)));

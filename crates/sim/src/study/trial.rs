@@ -7,7 +7,7 @@ use super::file::StudyWritten;
 use super::watch::Watch;
 use crate::sim::{self, Simulated};
 use hcddl_domain::error::UserError;
-use hcddl_domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Time, Version};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, SimOptions, TimelineSpan};
 use hcddl_plan::plan::{Plan, Target};
@@ -153,6 +153,10 @@ impl Observer for Pruner<'_> {
         }
         self.check(self.steps as f64, self.trial.steps_max);
         self.check(now.seconds(), self.trial.time_s_max);
+    }
+
+    fn wan_bytes(&mut self, version: Version, bytes: u64) {
+        self.watch.wan_bytes(version, bytes);
     }
 
     fn span(&mut self, _: &TimelineSpan) {}

@@ -3,7 +3,7 @@
 use super::entry::{Curves, Entry};
 use super::live::LiveRun;
 use super::outcome::{Counted, Finished, Point, ended, slim};
-use hcddl_domain::{NodeId, Time};
+use hcddl_domain::{NodeId, Time, Version};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
@@ -20,6 +20,8 @@ pub struct Watch {
     /// Updates by contributor and staleness.
     counts: BTreeMap<(NodeId, u64), u64>,
     curves: Curves,
+    /// Of the versions since the last evaluation.
+    wan_bytes: BTreeMap<Version, u64>,
     pub(super) live: Option<LiveRun>,
 }
 
@@ -49,13 +51,21 @@ impl Observer for Watch {
         });
         let is_kept = |name: &str| !name.contains('[') && name != "accuracy" && name != "loss";
         let kept = row.values.iter().filter(|(name, value)| is_kept(name) && value.is_finite());
-        for (name, value) in kept.clone().filter(|(name, _)| !super::tables::CURVES.contains(&name.as_str()))
+        self.wan_bytes = self.wan_bytes.split_off(&row.version);
+        let wan_bytes = self.wan_bytes.get(&row.version).map(|bytes| (super::cost::WAN_BYTES, *bytes as f64));
+        let further = kept.clone().map(|(name, value)| (name.as_str(), *value));
+        for (name, value) in
+            further.filter(|(name, _)| !super::tables::CURVES.contains(name)).chain(wan_bytes)
         {
-            let curve = self.curves.entry(name.clone()).or_default();
+            let curve = self.curves.entry(name.to_owned()).or_default();
             curve.resize(self.curve.len() - 1, None);
-            curve.push(Some(*value));
+            curve.push(Some(value));
         }
         self.measured = kept.map(|(name, value)| (name.clone(), *value)).collect();
+    }
+
+    fn wan_bytes(&mut self, version: Version, bytes: u64) {
+        self.wan_bytes.insert(version, bytes);
     }
 
     fn span(&mut self, _: &TimelineSpan) {}

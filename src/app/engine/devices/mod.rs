@@ -15,9 +15,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// Holds a run directory for each run, by its number.
-const FOLDER: &str = "deployments";
-
 /// The devices of a study.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "FromPython")]
@@ -84,7 +81,7 @@ pub(super) fn run(
     for (index, run) in work.runs.iter().copied().enumerate() {
         let session = session::of_study_run(study, run, &inner)?;
         emulation::announce(&inner, &session);
-        let dir = work.dir.join(FOLDER).join(run.to_string());
+        let dir = work.dir.join(hcddl_sim::study::dir::DEPLOYMENTS).join(run.to_string());
         discard(&inner, options, &dir)?;
         let levels = study.levels(&study.cell(run));
         if !cx.wants_progress() {

@@ -54,7 +54,7 @@ pub(super) struct Jobs {
 }
 
 /// Whether an earlier command has left jobs for the study in `dir`.
-pub(in crate::app::engine) fn has_jobs(dir: &Path) -> bool {
+pub(in crate::app) fn has_jobs(dir: &Path) -> bool {
     dir.join(FOLDER).join(TASKS).exists()
 }
 

@@ -5,7 +5,7 @@ mod follow;
 mod jobs;
 
 pub(super) use follow::run;
-pub(super) use jobs::has_jobs;
+pub(in crate::app) use jobs::has_jobs;
 
 use super::NodeOptions;
 use crate::app::Usage;

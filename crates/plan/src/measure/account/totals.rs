@@ -61,6 +61,12 @@ impl Account {
         self.bytes.values().sum()
     }
 
+    /// Those of them that were sent to or from the root.
+    #[doc(hidden)]
+    pub fn wan_bytes(&self) -> u64 {
+        self.bytes.iter().filter(|((depth, _), _)| *depth == 1).map(|(_, bytes)| bytes).sum()
+    }
+
     /// Mean shares of time by kind of node.
     pub fn time_split(&mut self, plan: &Plan, now: Time) -> BTreeMap<String, TimeSplit> {
         let mut sums: BTreeMap<String, ([u128; 4], u64)> = BTreeMap::new();

@@ -21,7 +21,7 @@ pub(super) fn advise(written: &Written, registry: &Registry, error: UserError) -
         None => format!("`python` names a file, but {NO_PYTHON}"),
         Some(host) if host.has_imported(&file) => return error,
         Some(_) => format!(
-            "`{}` was not imported, since a stored run or a study's level executes no code; if you trust that file, import it \
+            "`{}` was not imported, since a stored run or a list of a study's values executes no code; if you trust that file, import it \
              or set HCDDL_PYTHON to its path",
             file.display()
         ),

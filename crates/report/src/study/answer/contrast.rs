@@ -6,6 +6,7 @@ use crate::read::Study;
 use crate::study::Criterion;
 use hcddl_domain::math;
 use hcddl_plan::measure::record::COARSE;
+use hcddl_sim::study::cost;
 use hcddl_stats::Interval;
 use hcddl_stats::quantile::mean;
 
@@ -46,6 +47,11 @@ pub struct Contrast {
 }
 
 impl Contrast {
+    pub fn reversed(self) -> Self {
+        let interval = self.interval.map(|ends| Interval { low: -ends.high, high: -ends.low });
+        Self { first: self.second, second: self.first, gain: -self.gain, interval }
+    }
+
     /// Whether every pair of runs has the same cost.
     pub fn is_tie(&self) -> bool {
         self.gain < NEGLIGIBLE && self.interval.is_none_or(|interval| interval.high < NEGLIGIBLE)
@@ -59,6 +65,8 @@ impl Contrast {
 pub(super) struct Judge<'a> {
     pub study: &'a Study,
     pub criterion: Criterion,
+    /// What counts on the way to a target.
+    pub rank_by: cost::Cost,
     /// Timing-only runs that end by the clock all take the same time, and differ in the work that they do.
     pub is_per_step: bool,
     /// The probability that a contrast's interval leaves out at each end.
@@ -74,8 +82,13 @@ impl Judge<'_> {
         let value = run.value(self.criterion.column()) / steps;
         let outcome = run.outcome();
         match &self.criterion {
-            Criterion::Target if outcome.reached => {
-                Cost::Between(log(self.study.earliest_target(index)), log(outcome.cost))
+            Criterion::Target if outcome.reached => Cost::Between(
+                log(self.study.earliest_target(index, self.rank_by)),
+                log(run.value(self.rank_by.column())),
+            ),
+            Criterion::Target if outcome.cost.is_finite() && self.rank_by != cost::Cost::Time => {
+                let last = self.study.curves[index].len().checked_sub(1);
+                Cost::Above(log(last.map_or(0.0, |at| self.study.spent(index, at, self.rank_by))))
             }
             Criterion::Target if outcome.cost.is_finite() => Cost::Above(log(outcome.cost)),
             Criterion::Time if run.status == "finished" && value.is_finite() => {
@@ -120,13 +133,8 @@ impl Judge<'_> {
         let margin = design.student_margin(&seen, self.tail).map(|margin| self.widening * margin);
         let interval =
             margin.map(|margin| Interval { low: mean(&least) - margin, high: mean(&most) + margin });
-        let gain = mean(&seen);
-        Some(if gain >= 0.0 {
-            Contrast { first, second, gain, interval }
-        } else {
-            let interval = interval.map(|ends| Interval { low: -ends.high, high: -ends.low });
-            Contrast { first: second, second: first, gain: -gain, interval }
-        })
+        let contrast = Contrast { first, second, gain: mean(&seen), interval };
+        Some(if contrast.gain >= 0.0 { contrast } else { contrast.reversed() })
     }
 }
 

@@ -12,7 +12,9 @@ impl Answer<'_> {
 
     /// The conclusion, and a row for each common setting. `None` if the studies measure different things.
     pub(crate) fn against(&self, measured: &Answer<'_>) -> Option<(Vec<String>, Table)> {
-        if self.judge.criterion != measured.judge.criterion || self.study.target() != measured.study.target()
+        if self.judge.rank_by != measured.judge.rank_by
+            || self.judge.criterion != measured.judge.criterion
+            || self.study.target() != measured.study.target()
         {
             return None;
         }

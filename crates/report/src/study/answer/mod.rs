@@ -1,8 +1,11 @@
 //! The answer of a study: which method wins under each condition. The terminal, the report, the viewer and Python show this one.
 
+mod baseline;
 mod chart;
 mod contrast;
+mod markup;
 mod measured;
+mod overview;
 mod table;
 mod words;
 
@@ -13,6 +16,7 @@ use crate::page::{ANSWER, Block, Section};
 use crate::read::Study;
 use contrast::{Contrast, Estimate, Judge};
 use hcddl_domain::math;
+use hcddl_sim::study::cost::Cost;
 use hcddl_sim::study::outline::Outline;
 use hcddl_sim::study::summary::Column;
 use serde_json::{Value, json};
@@ -48,7 +52,8 @@ struct Verdict {
 impl<'a> Answer<'a> {
     #[must_use]
     pub fn of(study: &'a Study) -> Self {
-        let answer = Self::by(study, Criterion::of(study, study));
+        let answer =
+            Self::ranked(study, Criterion::of(study, study), study.outline().rank_by.unwrap_or_default());
         let contrasts = || answer.verdicts.iter().flat_map(|verdict| &verdict.contrasts);
         let are_whole = answer.estimates.iter().all(|estimate| estimate.reached == estimate.runs);
         if answer.is_time() || answer.verdicts.is_empty() || !are_whole || !contrasts().all(Contrast::is_tie)
@@ -58,7 +63,16 @@ impl<'a> Answer<'a> {
         Self { tie: Some(answer.measure.0), ..Self::by(study, Criterion::Time) }
     }
 
+    /// Whatever cost the study ranks by.
+    pub(super) fn by_time_to_target(study: &'a Study) -> Self {
+        Self::by(study, Criterion::Target)
+    }
+
     fn by(study: &'a Study, criterion: Criterion) -> Self {
+        Self::ranked(study, criterion, Cost::Time)
+    }
+
+    fn ranked(study: &'a Study, criterion: Criterion, rank_by: Cost) -> Self {
         let outline = study.outline();
         let layout = Layout::of(study, &outline);
         let conditions = layout.conditions.labels.len();
@@ -67,6 +81,14 @@ impl<'a> Answer<'a> {
             && study.runs.iter().any(|run| run.status == "finished" && !run.ended_by_rounds);
         let measure = if is_per_step {
             ("time per gradient step".to_owned(), Quantity::Seconds)
+        } else if criterion == Criterion::Target {
+            let quantity = match rank_by {
+                Cost::Time => Quantity::Seconds,
+                Cost::Trips => Quantity::Count,
+                Cost::WanBytes => Quantity::Bytes,
+                Cost::Energy => Quantity::Joules,
+            };
+            (format!("{} to target", rank_by.noun()), quantity)
         } else {
             criterion.measure(study)
         };
@@ -74,8 +96,9 @@ impl<'a> Answer<'a> {
             study,
             criterion,
             is_per_step,
-            // Otherwise equal methods would differ under some condition of most large studies (Bonferroni).
-            tail: 0.025 / conditions as f64,
+            rank_by,
+            // Under each condition, the best method or the baseline meets all others (Bonferroni).
+            tail: 0.025 / (conditions * (layout.methods.labels.len().max(2) - 1)) as f64,
             widening: if outline.tuned.is_empty() { 1.0 } else { TUNING_VARIANCE.sqrt() },
         };
         let estimates = (0..study.settings.len()).map(|setting| judge.estimate(setting)).collect();
@@ -141,7 +164,8 @@ impl<'a> Answer<'a> {
         };
         json!({
             "sentences": self.sentences(), "warnings": self.warnings(), "verdicts": Value::from_iter(self.verdicts.iter().map(verdict)),
-            "objective": self.study.objective(),             "chart": self.chart(), "markdown": self.markdown(), "latex": self.latex(),
+            "objective": self.study.objective(), "overview": self.overview_json(),
+            "chart": self.chart(), "markdown": self.markdown(), "latex": self.latex(),
         })
     }
 
@@ -149,6 +173,7 @@ impl<'a> Answer<'a> {
         let mut section = Section::new(ANSWER);
         self.sentences().into_iter().for_each(|sentence| section.text(sentence));
         self.warnings().iter().for_each(|warning| section.text(format!("Warning: {warning}.")));
+        section.blocks.extend(self.overviews().into_iter().map(Block::Table));
         if let Some(chart) = self.chart() {
             section.figure(figure_name, chart.draw(None), self.caption(&chart));
         }

@@ -1,6 +1,6 @@
 //! The answer as a table, also in Markdown and LaTeX.
 
-use super::{Answer, Criterion};
+use super::{Answer, Criterion, markup};
 use crate::page::Table;
 use crate::read::study::short_names;
 use crate::study::privacy;
@@ -22,6 +22,10 @@ impl Answer<'_> {
     }
 
     pub(crate) fn text(&self, setting: usize, interval: Option<[f64; 2]>) -> String {
+        let estimate = &self.estimates[setting];
+        if self.judge.criterion == Criterion::Target && estimate.reached == 0 && estimate.runs > 0 {
+            return "not reached".to_owned();
+        }
         let value = self.result(setting).0;
         let text = self.column.cell(value, interval);
         if value.is_nan() { text } else { format!("{} {text}", self.bound(setting)).trim().to_owned() }
@@ -51,6 +55,8 @@ impl Answer<'_> {
         let counted = if self.judge.criterion == Criterion::Target { "reached" } else { "runs" };
         let behind = if self.is_time() { "times the best" } else { "behind the best" };
         header.extend([counted, &self.measure.0, behind].map(str::to_owned));
+        let baseline = self.baseline_name();
+        header.extend(baseline.map(|name| self.baseline_heading(name)));
         let epsilons = privacy::epsilons(self.study);
         header.extend(epsilons.iter().map(|(name, _)| format!("largest {name}")));
         let row = |setting: usize| {
@@ -61,6 +67,7 @@ impl Answer<'_> {
             row.push(format!("{} of {}", self.estimates[setting].reached, self.estimates[setting].runs));
             row.push(self.cell(setting));
             row.push(self.behind(setting).unwrap_or_else(|| "–".to_owned()));
+            row.extend(baseline.map(|_| self.against_baseline(setting, true)));
             row.extend(epsilons.iter().map(|(_, cells)| cells[setting].clone()));
             row
         };
@@ -79,62 +86,13 @@ impl Answer<'_> {
 
     #[must_use]
     pub fn markdown(&self) -> String {
-        let Table { header, rows, words, .. } = self.table();
-        let line = |cells: &Vec<String>| {
-            let cell = |(column, text): (usize, &String)| {
-                if (words..words + 3).contains(&column) { text.clone() } else { markdown(text) }
-            };
-            format!("| {} |\n", cells.iter().enumerate().map(cell).collect::<Vec<_>>().join(" | "))
-        };
-        let rule = format!("|{}{}\n", "---|".repeat(words), "--:|".repeat(header.len() - words));
-        [line(&header), rule].into_iter().chain(rows.iter().map(line)).collect()
+        let table = self.table();
+        markup::markdown(&table, table.words..table.words + 3 + usize::from(self.baseline_name().is_some()))
     }
 
     /// It needs no package.
     #[must_use]
     pub fn latex(&self) -> String {
-        let Table { header, rows, words, .. } = self.table();
-        let line = |cells: &Vec<String>| {
-            let text = cells.iter().map(|cell| latex(cell)).collect::<Vec<_>>().join(" & ");
-            // The `\\` before would take these as its arguments.
-            format!("{}{text} \\\\\n", if text.starts_with(['[', '*']) { "{}" } else { "" })
-        };
-        let columns = "l".repeat(words) + &"r".repeat(header.len() - words);
-        let body: String = rows.iter().map(line).collect();
-        format!(
-            "\\begin{{tabular}}{{{columns}}}\n\\hline\n{}\\hline\n{body}\\hline\n\\end{{tabular}}\n",
-            line(&header)
-        )
+        markup::latex(&self.table())
     }
-}
-
-fn markdown(text: &str) -> String {
-    let escape = |c: char| match c {
-        '<' => "&lt;".to_owned(),
-        '&' => "&amp;".to_owned(),
-        '\\' | '|' | '*' | '_' | '`' | '[' | ']' | '~' | '$' => format!("\\{c}"),
-        c if c.is_control() => " ".to_owned(),
-        c => c.to_string(),
-    };
-    text.chars().map(escape).collect()
-}
-
-fn latex(text: &str) -> String {
-    let escape = |c: char| match c {
-        '&' | '%' | '$' | '#' | '_' | '{' | '}' => format!("\\{c}"),
-        '<' | '>' | '|' => format!("${c}$"),
-        '\\' => r"\textbackslash{}".to_owned(),
-        '~' => r"\textasciitilde{}".to_owned(),
-        '^' => r"\textasciicircum{}".to_owned(),
-        '≥' => r"$\geq$".to_owned(),
-        '≤' => r"$\leq$".to_owned(),
-        '≈' => r"$\approx$".to_owned(),
-        '∞' => r"$\infty$".to_owned(),
-        'µ' => r"$\mu$".to_owned(),
-        '–' => "--".to_owned(),
-        '\u{202f}' => r"\,".to_owned(),
-        c if c.is_control() => " ".to_owned(),
-        c => c.to_string(),
-    };
-    text.chars().map(escape).collect()
 }

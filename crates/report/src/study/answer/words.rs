@@ -5,6 +5,7 @@ use crate::figure::Quantity;
 use crate::figure::quantity::digits;
 use hcddl_domain::math;
 use hcddl_plan::measure::fairness::CLIENT;
+use hcddl_sim::study::cost::Cost;
 use hcddl_stats::quantile::mean;
 
 /// The ratio of work from which two methods are not compared fairly. Backup workers stay below it.
@@ -29,6 +30,9 @@ impl Answer<'_> {
             return Vec::new();
         }
         let what = match self.study.target().filter(|_| self.judge.criterion == Criterion::Target) {
+            Some(target) if self.judge.rank_by != Cost::Time => {
+                format!("{} to {target}", self.judge.rank_by.noun())
+            }
             Some(target) => format!("{} to {target}", self.outline.clock()),
             None => self.measure.0.to_owned(),
         };
@@ -93,6 +97,13 @@ impl Answer<'_> {
             .contrasts
             .iter()
             .partition(|contrast| contrast.is_decided() && contrast.first == verdict.leader);
+        if self.has_many_methods() && !open.is_empty() {
+            return format!(
+                "Undecided. {leader} leads, and beats {} of the {} other methods.",
+                beaten.len(),
+                verdict.contrasts.len()
+            );
+        }
         let [beaten, open] =
             [beaten, open].map(|contrasts| listed(&contrasts.into_iter().map(other).collect::<Vec<_>>()));
         let beaten = if beaten.is_empty() { beaten } else { format!(" {leader} beats {beaten}.") };
@@ -122,8 +133,8 @@ impl Answer<'_> {
             return None;
         }
         let number = |gain: f64| match self.measure.1 {
-            Quantity::Seconds if gain > math::ln(1e6) => "∞".to_owned(),
-            Quantity::Seconds => format!("{:.2}", math::exp(gain)),
+            _ if self.is_time() && gain > math::ln(1e6) => "∞".to_owned(),
+            _ if self.is_time() => format!("{:.2}", math::exp(gain)),
             Quantity::Share => format!("{:.2}", 100.0 * gain),
             _ => digits(gain),
         };
@@ -131,12 +142,17 @@ impl Answer<'_> {
         Some(number(contrast.gain) + &ends.unwrap_or_default())
     }
 
+    pub(super) fn adjective(&self) -> &'static str {
+        if self.judge.rank_by == Cost::Time { "fast" } else { "efficient" }
+    }
+
     /// What the first does better than the second.
     fn advantage(&self, contrast: &Contrast) -> String {
         let other = self.method(contrast.second);
+        let good = self.adjective();
         let [first, second] = [contrast.first, contrast.second].map(|setting| &self.estimates[setting]);
         match (self.amount(contrast), contrast.interval) {
-            (Some(factor), _) if self.is_time() => format!("is {factor} times as fast as {other}"),
+            (Some(factor), _) if self.is_time() => format!("is {factor} times as {good} as {other}"),
             (Some(points), _) if self.measure.1 == Quantity::Share => {
                 format!("is {points} points above {other}")
             }
@@ -150,7 +166,7 @@ impl Answer<'_> {
                 } else {
                     String::new()
                 };
-                format!("is at least {:.2} times as fast as {other}{why}", math::exp(ends.low))
+                format!("is at least {:.2} times as {good} as {other}{why}", math::exp(ends.low))
             }
             (None, _) => {
                 let does =

@@ -3,7 +3,7 @@
 use super::{CLASSES_MAX, Study};
 use crate::study::file::Keep;
 use crate::study::identity::{Contents, identity};
-use crate::study::{duplicates, local_work, memory, resolution};
+use crate::study::{added, duplicates, local_work, memory, resolution};
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
@@ -27,13 +27,17 @@ impl Study<'_> {
         let counts_commits = Behaviour::of(self.provenance.revision()).has(Legacy::StudiesCountCommits);
         let (mut growths, mut work) = (Vec::new(), Vec::new());
         let mut draws_hardware = false;
+        let mut combinations = Vec::new();
         let mut has_personal_models = false;
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
             let mut written = self.unpinned(&cell)?;
-            self.hash(&mut hasher, combination, &identity(&written, &mut contents));
+            let (identity, mut own) = (identity(&written, &mut contents), Hasher::default());
+            self.hash(&mut hasher, combination, &identity);
+            own.scenario(&identity.to_string());
             if let Some(hosts) = &self.variant.hosts {
                 hasher.text(&json!([hosts, written.file.deploy]).to_string());
+                own.text(&json!(written.file.deploy).to_string());
             }
             if written.unpinned_model().is_some() {
                 // Mistakes are reported before a download begins.
@@ -47,6 +51,12 @@ impl Study<'_> {
                 written.evaluate_by_growth(percent);
             }
             growths.push(growth);
+            let (has_target, is_deployed) = (self.target_accuracy.is_some(), self.outline.is_deployed);
+            if let Some((why, next_step)) =
+                self.outline.rank_by.and_then(|cost| cost.obstacle(&plan, has_target, is_deployed))
+            {
+                return Err(self.written.source.error(added::RANK_BY, why, "", next_step));
+            }
             // Other levels may draw hardware. If none does, the seeds are reported as duplicates.
             warnings.extend(
                 plan.warnings.iter().filter(|warning| !warning.starts_with("`seeds.hardware`")).cloned(),
@@ -85,6 +95,9 @@ impl Study<'_> {
             let mut fingerprints = prints[class as usize].clone();
             // Levels that share a learner may name other components.
             fingerprints.extend(code_fingerprint(&written, self.registry));
+            // A default can depend on whether a key is written, which the identity does not show.
+            own.text(&json!([growth, defaults]).to_string());
+            combinations.push(own.finish().to_string());
             inputs.push(Inputs { fingerprints, defaults });
             work.push(local_work::Work::of(&plan));
             plans.push(duplicates::fingerprint(plan, self.registry));
@@ -104,7 +117,7 @@ impl Study<'_> {
         }
         (self.timing_only, self.models, self.memory_bytes) = (timing_only, models, memory_bytes);
         (self.classes, self.seeded) = (classes, seeded);
-        self.growths = growths;
+        (self.growths, self.combinations) = (growths, combinations);
         self.outline.has_personal_models = has_personal_models;
         self.outline.hardware_follows_interleaving = draws_hardware;
         self.warnings = warnings.into_iter().collect();
@@ -134,6 +147,9 @@ impl Study<'_> {
         hasher.text(&format!(r#"],"target_accuracy":{target},"keep":{keep},"timing_only":{timing}}}"#));
         if let Some(trial) = self.trial {
             hasher.text(&json!(trial).to_string());
+        }
+        if self.outline.has_repeats {
+            hasher.text(added::REPEATS);
         }
         hasher.finish().to_string()
     }

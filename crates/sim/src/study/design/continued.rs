@@ -44,6 +44,7 @@ impl<'a> Study<'a> {
         variant: super::Variant,
         first_stage: &Path,
     ) -> Result<Self, StudyError> {
+        crate::study::renumber::recover(dir)?;
         let is_begun = dir.join(file::FINISHED).is_file();
         let origin =
             if is_begun { Some(provenance(dir)?) } else { Provenance::read(first_stage).ok().flatten() };
@@ -139,6 +140,7 @@ impl<'a> Study<'a> {
     pub fn record(&self, dir: &StudyDir) -> Result<(), StudyError> {
         self.models.write(dir.path())?;
         self.outline.write(dir.path())?;
+        self.record_digests(dir.path())?;
         let text = hcddl_files::json(&self.provenance.clone().running(self.inputs.clone()));
         replace(&dir.path().join(provenance::FILE), text.as_bytes())
     }
