@@ -8,10 +8,11 @@ scenario:
   partition: classes(1)
   model: {name: mlp, hidden: [32]}
   training: {rounds: 150, target_accuracy: 0.85, batch_size: 20, optimizer: sgd(0.01)}
+  tiers: {global: {policy: hierfavg}}
   devices: {workers: fixed(24ms), servers: pc}
   injections: [{where: lan, direction: up, add: 123ms}, {where: wan, direction: up, add: 1230ms}]
 axes:
-  tiers.global.policy:
+  tiers.local.policy:
     one edge round: {name: hierfavg, kappa1: 60, kappa2: 1}
     four edge rounds: {name: hierfavg, kappa1: 15, kappa2: 4}
     ten edge rounds: {name: hierfavg, kappa1: 6, kappa2: 10}

@@ -30,7 +30,7 @@ axes:
     FedAC: {tiers.global.policy: fedac, tuned: {tiers.global.policy.rate: [0.01, 0.03, 0.1]}}
     Port: {tiers.global.policy: port, tuned: {tiers.global.policy.size: [2, 4, 8]}}
     Pisces: {tiers.global.policy: pisces, tuned: {tiers.global.policy.concurrency: [8, 12, 16]}}
-    HierFAVG: {topology.local_servers: 4, tiers.global.policy: hierfavg, tuned: {tiers.global.policy.kappa2: [1, 2, 4]}}
+    HierFAVG: {topology.local_servers: 4, tiers.global.policy: hierfavg, tiers.local.policy: hierfavg, tuned: {tiers.local.policy.kappa2: [1, 2, 4]}}
     MTGC: {topology.local_servers: 4, tiers.global.policy: mtgc, tiers.local.policy: mtgc, tuned: {tiers.local.policy.group_rounds: [1, 2, 4]}}
     Async-HFL: {topology.local_servers: 4, tiers.global.policy: async_hfl, tiers.local.policy: async_hfl, tuned: {tiers.local.policy.arrivals: [4, 8, 16]}}
     Async tree: {topology.local_servers: 4, tiers.global.policy: fedasync, tiers.local.policy: fedasync, tuned: {tiers.global.policy.alpha: [0.25, 0.5, 1]}}

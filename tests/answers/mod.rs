@@ -63,7 +63,7 @@ fn terminal_and_report_say_where_the_winner_changes() {
     let open = page.split("<summary><h2>").next().unwrap();
     assert!(open.contains("from a_1 &amp; &lt;b&gt; to") && open.contains("time to target against latency"));
     assert_eq!(open.matches("<figure>").count(), 2);
-    assert!(page.contains("at method=long|50%: policy fedavg"), "the card describes the levels");
+    assert!(page.contains("at method=long|50%: The policy is fedavg"), "the card describes the levels");
     assert!(latex.contains(r"a\_1 \& $<$b$>$") && latex.contains(r"long$|$50\%"), "{latex}");
     assert!(markdown.contains(r"| a\_1 &amp; &lt;b> |") && markdown.contains(r"long\|50%"), "{markdown}");
 }

@@ -418,16 +418,16 @@ mod tests {
         devices        8 x pi4; compute times x 1.00 to x 3.00
         model          mlp
         data           digits split by iid into 1 shards
-        training       1 gradient step per job, batch size 32
-        ends           after 10 commits of the root
-        tier global    policy sync, aggregator mean, optimizer adam; clients send gradients; models are sent
-        update global  x = x - the step of adam for sum(w_i * gradient_i) / K; w_i is the policy's weight for update i, K the number of updates
-        tier local     policy ssp {slack: 3}, aggregator mean, optimizer adam; clients send gradients; models are sent
-        update local   x = x - the step of adam for sum(w_i * gradient_i) / K; w_i is the policy's weight for update i, K the number of updates
-        network        transfers share bandwidth fairly
-        link wan       20 ms on average, at most 100mbit
-        link lan       200 us on average
-        evaluation     accuracy, loss, bytes at every version
+        training       A job is 1 gradient step with batch size 32.
+        ends           The run ends after 10 commits of the root.
+        tier global    The policy is sync, the aggregator is mean, and the optimizer is adam. Clients send gradients, and the server replies with its model.
+        update global  x = x - the step of adam for sum(w_i * gradient_i) / K, where w_i is the weight in your policy's verdict and K is the number of updates
+        tier local     The policy is ssp {slack: 3}, the aggregator is mean, and the optimizer is adam. Clients send gradients, and the server replies with its model.
+        update local   x = x - the step of adam for sum(w_i * gradient_i) / K, where w_i is the weight in your policy's verdict and K is the number of updates
+        network        Transfers share bandwidth fairly.
+        link wan       The mean latency is 20 ms. A transfer gets at most 100mbit.
+        link lan       The mean latency is 200 us.
+        evaluation     It scores the model and measures bytes at every version.
         expects        accuracy_min 0.9, no_lost_update true
         seeds          data 1, init 1, interleaving 1
         "#);
@@ -445,13 +445,13 @@ mod tests {
         devices     4 x pi4
         model       mlp; timing only: no gradients are computed
         data        digits split by iid into 1 shards
-        training    1 gradient step per job, batch size 32, local learning rate 0.1
-        ends        after 10 rounds of every peer, or after 90 s of virtual time
-        peers       mix by dpsgd
-        network     transfers share bandwidth fairly
-        link wan    20 ms on average, at most 100mbit
-        link lan    200 us on average
-        evaluation  accuracy, loss, bytes at every version
+        training    A job is 1 gradient step with batch size 32, local learning rate 0.1.
+        ends        The run ends after 10 rounds of every peer, or after 90 s of virtual time.
+        peers       Peers mix their models by dpsgd.
+        network     Transfers share bandwidth fairly.
+        link wan    The mean latency is 20 ms. A transfer gets at most 100mbit.
+        link lan    The mean latency is 200 us.
+        evaluation  It scores the model and measures bytes at every version.
         seeds       data 1, init 1, interleaving 1
         "#);
     }

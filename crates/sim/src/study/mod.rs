@@ -39,6 +39,7 @@ mod renumber;
 mod resolution;
 mod rows;
 mod scale;
+mod scope;
 pub mod summary;
 pub mod tables;
 #[doc(hidden)]

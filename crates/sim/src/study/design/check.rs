@@ -3,7 +3,7 @@
 use super::{CLASSES_MAX, Study};
 use crate::study::file::Keep;
 use crate::study::identity::{Contents, identity};
-use crate::study::{added, duplicates, local_work, memory, resolution};
+use crate::study::{added, duplicates, local_work, memory, resolution, scope};
 use hcddl_domain::behaviour::{Behaviour, Legacy};
 use hcddl_domain::error::UserError;
 use hcddl_learn::Learner;
@@ -28,6 +28,7 @@ impl Study<'_> {
         let (mut growths, mut work) = (Vec::new(), Vec::new());
         let mut draws_hardware = false;
         let mut combinations = Vec::new();
+        let mut of_plans: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
         let mut has_personal_models = false;
         for combination in 0..self.runs / each {
             let cell = self.cell(combination * each);
@@ -58,9 +59,9 @@ impl Study<'_> {
                 return Err(self.written.source.error(added::RANK_BY, why, "", next_step));
             }
             // Other levels may draw hardware. If none does, the seeds are reported as duplicates.
-            warnings.extend(
-                plan.warnings.iter().filter(|warning| !warning.starts_with("`seeds.hardware`")).cloned(),
-            );
+            for warning in plan.warnings.iter().filter(|warning| !warning.starts_with("`seeds.hardware`")) {
+                of_plans.entry(warning.clone()).or_default().insert(combination as usize);
+            }
             targets.insert(plan.stop.target_accuracy.map(f64::to_bits));
             timing_only &= plan.timing_only;
             has_personal_models |= plan.extension().is_personal && plan.extension().objective.is_none();
@@ -102,6 +103,8 @@ impl Study<'_> {
             work.push(local_work::Work::of(&plan));
             plans.push(duplicates::fingerprint(plan, self.registry));
         }
+        warnings
+            .extend(of_plans.into_iter().map(|(warning, own)| scope::qualified(warning, &self.axes, &own)));
         warnings.extend(duplicates::warnings(&self.axes, &plans));
         warnings.extend(local_work::warnings(&self.axes, &work));
         let lowest = targets.iter().flatten().map(|bits| f64::from_bits(*bits)).reduce(f64::min);
