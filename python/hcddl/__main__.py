@@ -9,7 +9,7 @@ import signal
 import sys
 from pathlib import Path
 
-from . import _device_modules, _hcddl, _scenario_code
+from . import _device_modules, _hcddl, _node_process, _scenario_code
 from ._errors import ScenarioError
 
 
@@ -43,6 +43,11 @@ def _run() -> int:
     """Runs the command once the path is set. The launchers of a deployment start here."""
     os.environ["HCDDL_INTERPRETER"] = sys.executable
     command = sys.argv[1] if sys.argv[1:] else ""
+    arguments = sys.argv[1:]
+    if command not in ("agent", "remote", "node", "rehearse", "survey"):
+        os.environ[_node_process.WORKDIR] = os.getcwd()
+    if _device_modules.named():
+        _node_process.prepare(arguments)
     # A supervisor runs no component, and a small device has no memory for further copies of PyTorch.
     for name in [] if command in ("agent", "remote") else _device_modules.named():
         try:
@@ -54,7 +59,7 @@ def _run() -> int:
             return 2
     # Python would only take note of Ctrl-C, and look at that when the program has ended.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    return _hcddl.main(["hcddl", *sys.argv[1:]])
+    return _hcddl.main(["hcddl", *arguments])
 
 
 if __name__ == "__main__":

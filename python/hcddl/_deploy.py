@@ -21,6 +21,7 @@ from ._commands import (
 )
 from ._engines import _strings
 from ._errors import HcddlError, speaking_of_arguments
+from ._node_process import forget_exception, raise_exception
 from ._results import Run
 from .trackers import Tracker, track
 
@@ -56,7 +57,8 @@ def deploy(
     Args:
         out: A new directory for the run, which is needed to stop, fetch or resume it.
         inventory: An Ansible inventory, or hosts separated by commas.
-        local: Instead of `inventory`, run every node as a process on this machine.
+        local: Instead of `inventory`, run every node as a process on this machine. Your code then has this working directory,
+            and its exceptions are raised here.
         emulate: Add the scenario's latency, bandwidth and device speeds to those of the hosts.
         resume: Restart the stopped deployment in `out`, without a scenario.
         python: The hosts' interpreter.
@@ -90,12 +92,15 @@ def deploy(
             flags += [f"--{flag}={item}" for item in items]
         if trackers and (is_new or resume):
             stack.enter_context(track(out, trackers))
+        forget_exception(Path(out))
         try:
             command("deploy", "run", "--quiet", *flags, *(["--", path] if path else []), text=text)
         except HcddlError:
+            raise_exception(Path(out))
             # Training that failed has a summary with its cause.
             if not (is_new and Path(out, "summary.json").is_file() and isinstance(Run(out).summary.reason, dict)):
                 raise
+    raise_exception(Path(out))
     run = Run(out)
     if not detach:
         report_failure(run, check)

@@ -112,13 +112,15 @@ fi
 """
 
 _LAUNCH = r"""
-write_launcher "PYTHONPATH=$(quote "$path")" "$(quote "$python") -c $(quote "$import; sys.exit(_run())")"
+exported="PYTHONPATH=$(quote "$path")"
+[ -z "$folder" ] || exported="$exported HCDDL_WORKDIR=$(quote "$folder")"
+write_launcher "$exported" "$(quote "$python") -c $(quote "$import; sys.exit(_run())")"
 printf '%s\n' "$launcher"
 """
 
 
 def _script(body: str, variables: dict[str, str]) -> str:
-    lines = [f"{name}={shlex.quote(value)}" for name, value in {**variables, "import": _IMPORT}.items()]
+    lines = [f"{name}={shlex.quote(value)}" for name, value in {"folder": "", **variables, "import": _IMPORT}.items()]
     return "\n".join(lines) + _COMMON + body
 
 

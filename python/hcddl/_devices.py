@@ -51,6 +51,7 @@ def local_launcher(modules: list[str]) -> str:
     script = _device_scripts.local(
         cache=str(Path.home() / ".hcddl" / _device_scripts.CACHE),
         python=sys.executable,
+        folder=os.getcwd(),
         path=os.pathsep.join(map(os.path.abspath, sys.path)),
         modules=",".join(modules),
     )

@@ -194,7 +194,11 @@ pub async fn end(
             "not every host could be cleaned; later: hcddl deploy fetch {dir}; hcddl deploy clean {dir}"
         );
         cx.warn(&text);
-    } else {
+    } else if !record
+        .hosts
+        .iter()
+        .any(|host| host.host.local && Path::new(&host.files_dir(&record.run)).exists())
+    {
         // What `--local` used as the base directory of this machine.
         let _ = std::fs::remove_dir_all(dir.join("local"));
     }
@@ -251,9 +255,16 @@ pub async fn fetch_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, dir: &P
 async fn clean_all(cx: &Context<'_>, fleet: &Fleet, record: &Record, cache: bool, which: &[bool]) -> bool {
     let cleaned = each_occupied(fleet, record, |index, remote| {
         let (host, run, wanted) = (record.hosts[index].clone(), record.run.clone(), which[index]);
-        async move { if wanted { controller::clean(&remote, &host, &run, cache).await } else { Ok(()) } }
+        async move { if wanted { host.clean(&remote, &run, cache).await } else { Ok(false) } }
     });
-    said_good(cx, cleaned.await)
+    let cleaned = cleaned.await;
+    let kept = record.hosts.iter().zip(&cleaned).filter(|(_, kept)| matches!(kept, Ok(true)));
+    let places =
+        Vec::from_iter(kept.map(|(host, _)| format!("{}:{}", host.host.name, host.files_dir(&record.run))));
+    if !places.is_empty() {
+        cx.warn(&format!("the files that your code wrote stay on the hosts, in {}", places.join(", ")));
+    }
+    said_good(cx, cleaned)
 }
 
 /// Whether nothing failed; what did is said.

@@ -27,6 +27,18 @@ pub enum Action {
     Tell { text: String },
 }
 
+/// What a cleaned host answers if it still has files that the user's code has written.
+pub(super) const KEPT: &str = "hcddl-kept-files";
+
+impl HostRecord {
+    /// The working directory of nodes with Python components. `hcddl/_node_process.py` makes it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn files_dir(&self, run: &str) -> String {
+        format!("{}/files/{run}", self.base)
+    }
+}
+
 impl Action {
     /// What to send to this host.
     pub fn command(self, remote: &Remote, host: &HostRecord, run: &str) -> String {
@@ -57,6 +69,9 @@ impl Action {
         let (program, base, dir) = (quote(&host.program), quote(&host.base), quote(&host.run_dir(run)));
         let talk = format!("exec {program} remote {dir}");
         let file = |node: &str, name: &str| format!("{dir}/nodes/{}/{name}", quote(node));
+        // What the user's code has written is never removed.
+        let own = quote(&host.files_dir(run));
+        let keep = format!("rmdir {own} {base}/files 2>/dev/null; [ ! -d {own} ] || echo {KEPT}");
         match self {
             Self::Start => format!("exec {program} agent {dir}"),
             Self::Follow => talk,
@@ -74,12 +89,12 @@ impl Action {
             Self::Say { order } => format!("{talk} --say {}", quote(order)),
             Self::Status => format!("[ -d {dir} ] || exit 0; {talk} --status"),
             Self::Stop => format!("[ -d {dir} ] || exit 0; {talk} --stop"),
-            Self::Clean { cache: false } => format!("rm -rf {dir} {dir}.new"),
+            Self::Clean { cache: false } => format!("{keep}; rm -rf {dir} {dir}.new"),
             Self::Clean { cache: true } => {
                 // What was pushed is named by its hash. The user's own files may be in the same folders.
                 let hash = "[0-9a-f]".repeat(64);
                 format!(
-                    "rm -rf {dir} {dir}.new {base}/bin/{hash} {base}/data/{hash}* {base}/python-cache; \
+                    "{keep}; rm -rf {dir} {dir}.new {base}/bin/{hash} {base}/data/{hash}* {base}/python-cache; \
                      rmdir {base}/runs {base}/bin {base}/data 2>/dev/null; true"
                 )
             }

@@ -228,6 +228,15 @@ fn last_status(said: &[u8]) -> Result<Option<AgentStatus>, RemoteError> {
 /// # Errors
 /// [`RemoteError`].
 pub async fn clean(remote: &Remote, host: &HostRecord, run: &str, cache: bool) -> Result<(), RemoteError> {
-    let script = Action::Clean { cache }.command(remote, host, run);
-    remote.must("remove the files of the run", &script, b"").await.map(drop)
+    host.clean(remote, run, cache).await.map(drop)
+}
+
+impl HostRecord {
+    /// As [`clean`]. Returns whether files of the user's code stay in [`HostRecord::files_dir`].
+    #[doc(hidden)]
+    pub async fn clean(&self, remote: &Remote, run: &str, cache: bool) -> Result<bool, RemoteError> {
+        let script = Action::Clean { cache }.command(remote, self, run);
+        let said = remote.must("remove the files of the run", &script, b"").await?;
+        Ok(String::from_utf8_lossy(&said).contains(super::action::KEPT))
+    }
 }
