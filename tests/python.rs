@@ -64,7 +64,7 @@ fn test_package(selection: &[&str]) {
     let python = interpreter(root);
     let folder = tempfile::tempdir().unwrap();
     let package = folder.path().join("hcddl");
-    for part in ["", "algorithms"] {
+    for part in ["", "algorithms", "../_hcddl_command"] {
         std::fs::create_dir(package.join(part)).unwrap();
         for entry in std::fs::read_dir(root.join("python/hcddl").join(part)).unwrap() {
             let path = entry.unwrap().path();

@@ -48,6 +48,12 @@ pub fn main(py: Python<'_>, arguments: Vec<String>) -> u8 {
     }
 }
 
+/// As [`main`], with the built-in components alone, so that nothing else of the package needs to be imported.
+#[pyfunction]
+pub fn native_main(py: Python<'_>, arguments: Vec<String>) -> u8 {
+    py.detach(|| cli::run_code(arguments.into_iter().map(Into::into), &hcddl::Registry::default()))
+}
+
 /// Why this release cannot read the directory of a run or a study, if it cannot.
 #[pyfunction]
 pub fn format_problem(directory: std::path::PathBuf) -> Option<String> {

@@ -50,7 +50,7 @@ mod _hcddl {
         check, examples, explore, init_scenario, is_written, predict, replay, report, simulate, study,
     };
     #[pymodule_export]
-    use super::door::{command, format_problem, main, version};
+    use super::door::{command, format_problem, main, native_main, version};
     #[pymodule_export]
     use super::files::{locked, yaml_as_json};
     #[pymodule_export]

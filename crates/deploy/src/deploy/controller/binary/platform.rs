@@ -71,7 +71,9 @@ impl Platform {
         let mut head = Vec::new();
         File::open(path)?.take(4096).read_to_end(&mut head)?;
         if head.starts_with(b"#!") {
-            let is_launcher = String::from_utf8_lossy(&head).contains("hcddl.__main__");
+            let is_launcher = ["hcddl.__main__", "_hcddl_command"]
+                .iter()
+                .any(|module| String::from_utf8_lossy(&head).contains(module));
             return if is_launcher { Err(Unfit::Launcher) } else { Ok(None) };
         }
         let elf = ElfStream::<AnyEndian, _>::open_stream(File::open(path)?).map_err(|_| Unfit::Format)?;
