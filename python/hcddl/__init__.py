@@ -1,6 +1,11 @@
 """Deterministic simulation of federated and distributed training, with bit-identical results on every run.
 
-    import hcddl
+There are two recommended ways to bring your own model:
+
+    learner = hcddl.torch.learner(module, train, test=test)           # a PyTorch module and its data
+    learner = hcddl.flower.FlowerClients(client_app, initial_arrays)  # the clients of a Flower app
+
+Import `hcddl.torch` or `hcddl.flower`, and pass `learner=learner` to `simulate`, `study` or `deploy`. Built-in models need neither:
 
     run = hcddl.simulate("scenario.yml", set={"tiers.global.policy": "fedbuff(4)"}, seed=3)
     run.accuracy, run.metrics.to_pandas(), run.weights["linear1.weight"]

@@ -148,7 +148,7 @@ class _Values:
         elif attributes is not None and (is_own_class(kind) or kind.__module__.startswith(_TRANSPARENT)):
             # A sampler's epoch is set as it runs.
             keys = (key for key in attributes if is_own_class(kind) or not (key[0] == "_" or key == "epoch"))
-            yield from ((f"{kind.__name__}.{key}", attributes[key]) for key in list(keys))
+            yield from ((f"{kind.__name__}.{key}", attributes[key]) for key in list(keys) if key != "stated_reduction")
         elif attributes and "__wrapped__" in attributes:
             yield "", attributes["__wrapped__"]
         elif "_fingerprint" not in (attributes or ()) and not kind.__module__.startswith(("hcddl", "typing")):

@@ -130,7 +130,7 @@ class Walk:
         # Loggers, clients of services and the like reach much that changes.
         if is_settings or callable(value) or hasattr(type(value), "__len__") or type(value).__module__ == "hcddl._data":
             for key, item in getattr(value, "__dict__", {}).items():
-                if key == "stated_task" and item is None:
+                if key in ("stated_task", "stated_reduction") and item is None:
                     continue
                 is_setting = is_settings or key in ("batch_size", "_fingerprint", "__wrapped__")
                 if is_setting or not (key.startswith("_") or isinstance(item, (int, str, dict))):

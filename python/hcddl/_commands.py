@@ -171,10 +171,11 @@ def simulate(
         view: Print the address of a live viewer, which serves for as long as the returned object exists.
         policy: The root server's policy: a name as in a scenario, or a class (`hcddl.Policy`).
         aggregator: The root server's aggregator: a name, a `hcddl.server_rule` or a `hcddl.aggregator`.
-        model: The model: a name as in a scenario, or a class (`hcddl.Model`, `hcddl.torch.model`).
+        model: The model: a name as in a scenario, a PyTorch classifier, or a class (`hcddl.Model`, `hcddl.torch.model`).
         dataset: The training and test data: a name as in a scenario, or arrays, `((x, y), (x_test, y_test))`.
         data: Alias of `dataset`.
-        learner: Custom training that replaces the model and dataset: a name, a class (`hcddl.Learner`) or a `hcddl.torch.learner`.
+        learner: Custom training that replaces the model and dataset: a `hcddl.torch.learner`, `hcddl.flower.FlowerClients`,
+            a name or a class (`hcddl.Learner`).
         init_from: Initial weights: a safetensors file, or a PyTorch state dict, which is stored beside `out`.
         on_round: Called with each row of `run.metrics` as a dictionary, after every round unless `evaluation.every` is set. If it
             returns true, the run stops with that model, as an interrupted run that can be resumed.

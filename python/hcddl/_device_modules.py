@@ -12,7 +12,7 @@ from pathlib import Path
 
 from . import _hcddl, _scenario_code, _shipping
 from ._device_scripts import CACHE
-from ._errors import HcddlError
+from ._errors import HcddlError, warn
 from ._own_code import is_shipped, walk
 
 # For each component's name, the module whose import registers it.
@@ -35,6 +35,11 @@ def needed(scenario: str) -> list[str]:
     # Keys, comments and the scenario's own name select no component.
     values = re.sub(r"(?m)^(name:|\s*#).*|\w+:(?=\s)", "", scenario)
     words = re.findall(r"[\w/.-]+", values)
+    if any(name in words and getattr(make, "_asks_clients", False) for _, name, make, *_ in _hcddl.components()):
+        warn(
+            "in a deployment, the global server calls every client's `evaluate` on its own host, without their "
+            "`Context.state`; pass `evaluate_fn` to score the model on the server's data instead"
+        )
     used = list(dict.fromkeys(module for name, module in _origins.items() if name in words))
     if named():
         used = list(dict.fromkeys([*named(), *(module for module in used if module in _scenario_code.modules())]))

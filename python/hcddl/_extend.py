@@ -20,6 +20,7 @@ from . import _hcddl
 from ._client_job import ClientJob
 from ._data import Arrays
 from ._device_modules import note_origin
+from ._first_guess import as_component
 from ._errors import warn
 from ._weights import Weights
 
@@ -391,6 +392,7 @@ def _decorator(kind: str, what: str, called: bool = False) -> Callable[..., Any]
     def decorate(thing: Any = None, /, *, name: str | None = None) -> Any:
         if thing is None:
             return functools.partial(decorate, name=name)
+        thing = thing if callable(thing) else as_component(kind, thing)
         add(kind, name or _snake(thing.__name__), thing, *_row(thing, called))
         return thing
 
@@ -484,6 +486,7 @@ def _held(kind: str, thing: Any) -> str:
         note_origin(name, "__main__")
         _hcddl.register("data", name, lambda: arrays, "arrays of NumPy", [])
         return name
+    thing = as_component(kind, thing)
     if not callable(thing):
         raise TypeError(f"expected a name or a class, found {thing!r}")
     # Its own, not that of a class that it derives from.

@@ -55,7 +55,11 @@ def statistics(model: Mapping[str, np.ndarray]) -> set[str]:
 
 
 class FlowerClients(Learner):
-    """All clients of a run as one learner."""
+    """The clients of a Flower app as the `learner` of a simulation, a study, a test or a deployment.
+
+    The arguments are those of `simulate`; `initial` is its `initial_arrays`. Once `hcddl.learner(clients, name=...)` has given
+    them a name, a scenario can override keys of `learner.config` and `learner.run_config`.
+    """
 
     # Makes servers weight each update by the count that `train` returns: Flower clients reveal no size before that.
     _reports_sizes = True
@@ -63,22 +67,29 @@ class FlowerClients(Learner):
     _is_pure = True
     _has_roles = True
     _if_uncounted = UNCOUNTED
+    _new_warnings: type[set[str]] = set
 
     def __init__(
         self,
         app: Any,
-        initial: Any,
-        evaluate_fn: Callable[[int, Any], Any] | None,
-        config: Mapping[str, Any] | Callable[[int], Mapping[str, Any]],
-        run_config: Mapping[str, Any],
+        initial: Any = None,
+        evaluate_fn: Callable[[int, Any], Any] | None = None,
+        config: Mapping[str, Any] | Callable[[int], Mapping[str, Any]] | None = None,
+        run_config: Mapping[str, Any] | None = None,
         weighted_by_key: str = wire.NUM_EXAMPLES,
         *,
         metric_names: Mapping[str, str] | None = None,
         threads: int = 0,
     ) -> None:
-        self._clients = Clients(app, initial, run_config, weighted_by_key)
-        self._evaluate_fn, self._config, self._threads = evaluate_fn, config, threads
+        self._clients = Clients(app, initial, run_config or {}, weighted_by_key)
+        self._clients.warnings, self._metric_names = self._new_warnings(), metric_names
+        self._evaluate_fn, self._config, self._threads = evaluate_fn, config or {}, threads
         self._scores = Scores(metric_names, self._clients.warnings.add)
+
+    def _as_component(self) -> Callable[..., FlowerClients]:
+        from ._flower_component import of
+
+        return of(self)
 
     def begin(self, shards: int, seed: int) -> None:
         self._seed = seed

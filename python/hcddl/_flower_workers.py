@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from . import _flower_random as generators
+from ._abandon import passed_on
 from ._flower_calls import Call, Outcome, cores, survives_fork, too_early
 from ._flower_wire import array_data
 from ._jobs import Parent, Process, _close, seeded, try_process
@@ -27,14 +28,18 @@ class Processes:
     Args:
         own: The generators that the app has seeded on import.
         tried: The message types that have had their first call.
+        is_apart: Whether a count of 1 gets a process too.
     """
 
-    def __init__(self, handler: Handler, count: int, own: generators.States, tried: set[str]) -> None:
+    def __init__(
+        self, handler: Handler, count: int, own: generators.States, tried: set[str], is_apart: bool = False
+    ) -> None:
         self._handler, self._own, self._tried, self._first = handler, own, tried, threading.Lock()
         self._processes: list[Process] = []
         self._end = weakref.finalize(self, _close, self._processes)
         # All start now: later, the ServerApp may have initialised JAX or opened a logger's connection.
-        while count > 1 and len(self._processes) < count and (process := try_process(handler, survives_fork())):
+        count = count if count > 1 or is_apart else 0
+        while len(self._processes) < count and (process := try_process(handler, survives_fork())):
             self._processes.append(process)
         self._queues = [ThreadPoolExecutor(1) for _ in self._processes]
         self._places: dict[int, int] = {}
@@ -63,7 +68,11 @@ class Processes:
         if not self._processes:
             return functools.cache(lambda: self._here(call))
         sent = call if call.time_after in (None, too_early) else dataclasses.replace(call, time_after=Parent.ask)
-        return self._queues[place].submit(self._processes[place], call.seed, sent, answer=call.time_after).result
+        return (
+            self._queues[place]
+            .submit(passed_on(self._processes[place]), call.seed, sent, answer=call.time_after)
+            .result
+        )
 
     def _here(self, call: Call) -> Outcome:
         with seeded(call.seed):
@@ -88,11 +97,16 @@ class SharedMemory:
 
     def __init__(self, handler: Handler, threads: int, *, can_move: bool) -> None:
         self._handler, self._count = handler, (threads or cores()) if can_move else 1
-        self._is_seeded = threads == 1
+        self._is_seeded, self._can_move, self._is_apart = threads == 1, can_move, False
         self._workers: Processes | None = None
         self._tried: set[str] = set()
         self._unseeded = 0
         self._turn = threading.Condition()
+
+    def isolate(self, count: int) -> None:
+        """Runs the calls in so many new processes, if they can move."""
+        if self._can_move:
+            self._count, self._is_seeded, self._is_apart = count, True, True
 
     @contextlib.contextmanager
     def alone(self, seed: int) -> Iterator[None]:
@@ -111,7 +125,7 @@ class SharedMemory:
                     return self._watched(dataclasses.replace(call, first={}))[0]
             if self._is_seeded:
                 self._turn.wait_for(lambda: not self._unseeded)
-                self._workers = self._workers or Processes(self._handler, self._count, {}, self._tried)
+                self._workers = self._workers or Processes(self._handler, self._count, {}, self._tried, self._is_apart)
             else:
                 if not self._unseeded:
                     self._saved = generators.states()

@@ -8,6 +8,7 @@ import importlib
 import os
 import pickle
 import random
+import select
 import signal
 import socket
 import struct
@@ -22,6 +23,7 @@ from typing import Any
 
 import numpy as np
 
+from . import _abandon
 from ._errors import HcddlError, HcddlWarning
 from ._script_seeds import unnoted
 
@@ -29,6 +31,8 @@ from ._script_seeds import unnoted
 _generators = threading.RLock()
 # In place of a traceback, it marks a message of a call that goes on.
 _UNFINISHED = ""
+# Abandons a worker's job. A process that has not yet set up its handler ignores this signal.
+_ABANDON, _POLL_MS = signal.SIGURG, 100
 _SPAWNED = "import sys; sys.path[:] = sys.argv[2:]; from hcddl._jobs import _spawned; _spawned(int(sys.argv[1]))"
 
 
@@ -96,7 +100,7 @@ class _Channel:
     def __init__(self, end: socket.socket) -> None:
         end.settimeout(None)
         end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 22)
-        self._socket, self._reader = end, end.makefile("rb")
+        self._socket = end
 
     def send(self, value: Any) -> None:
         buffers: list[pickle.PickleBuffer] = []
@@ -113,12 +117,19 @@ class _Channel:
 
     def _read(self, size: int) -> memoryview:
         data = np.empty(size, np.uint8).data
-        if self._reader.readinto(data) != size:
-            raise EOFError
+        while size:
+            if not (count := self._socket.recv_into(data[-size:], size, socket.MSG_WAITALL)):
+                raise EOFError
+            size -= count
         return data
 
+    def has_message(self) -> bool:
+        """Waits a moment for one."""
+        poll = select.poll()
+        poll.register(self._socket, select.POLLIN)
+        return bool(poll.poll(_POLL_MS))
+
     def close(self) -> None:
-        self._reader.close()
         self._socket.close()
 
 
@@ -161,12 +172,15 @@ class Parent:
 def _serve(channel: _Channel, handler: Callable[..., Any]) -> None:
     """Answers calls until the parent has gone."""
     Parent.channel = channel
-    # Ctrl-C reaches the whole process group, but the checkpoint needs the results of the running jobs.
+    # Ctrl-C reaches the whole process group, but the parent decides which jobs it still needs.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.SIG_IGN)
-    with contextlib.suppress(EOFError, OSError):
+    signals: list[int] = []
+    signal.signal(_ABANDON, lambda number, _: signals.append(number))
+    with contextlib.suppress(EOFError, OSError), _abandon.when(lambda: bool(signals)):
         while True:
             seed, arguments = channel.receive()
+            signals.clear()
             try:
                 _seed(seed)
                 result = handler(*arguments)
@@ -254,7 +268,13 @@ class Process:
 
     def _next(self) -> tuple[Any, str | None]:
         try:
+            while not self._channel.has_message():
+                if not _abandon.is_wanted():
+                    os.kill(self._pid, _ABANDON)
             result, trace = self._channel.receive()
+        except _abandon.Abandoned:
+            self.close()
+            raise
         except (EOFError, OSError, ValueError):
             self.close()
             raise HcddlError(
@@ -365,7 +385,7 @@ class Workers:
         """Ends a reservation."""
         if worker is self._local:
             self._local_turn.release()
-        else:
+        elif getattr(worker, "_exit_code", None) is None:
             self._last[threading.get_ident()] = worker
             self._idle.append(worker)
         if self._free:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any
 
+from . import _abandon
 from ._errors import HcddlError, HcddlWarning
 from ._extend import _COLUMNS, Learner
 from ._jobs import SecretSeed
@@ -136,9 +137,14 @@ class _Job:
     def clipped_sum(self, indices: list[int], params: Vector, clip: float, key: int) -> Any:
         return self._call(self.learner.clipped_sum, indices, params, clip, self.seed(key))
 
-    def train(self, params: Vector, steps: int, key: int) -> Any:
+    def train(self, params: Vector, steps: int, key: int, is_abandoned: _abandon.Flag | None) -> Any:
         client = self.client
-        return self._call(self.learner.train, client.id, client.version, params, steps, self.seed(key))
+        try:
+            with _abandon.when(is_abandoned):
+                return self._call(self.learner.train, client.id, client.version, params, steps, self.seed(key))
+        except _abandon.Abandoned:
+            # The simulator discards this result.
+            return params, 0.0, 0
 
     def steps(self) -> int | None:
         """Those that a training loop has taken, if they were counted."""
@@ -184,6 +190,12 @@ class Adapter:
         self.frozen_checksum = getattr(learner, "_frozen_checksum", None)
         self.reported = getattr(learner, "_reported", [])
         self.imitate_loaders = getattr(learner, "_imitate_loaders", lambda: None)
+        self.report_per_batch = getattr(learner, "_report_per_batch", lambda: None)
+        self.begin_simulation = getattr(learner, "_begin_simulation", lambda _: None)
+        self.serves_one_run = getattr(learner, "_serves_one_run", False)
+        why = " on the clients' steps, which your code takes; set the learning rate there"
+        own_steps = [] if hasattr(learner, "gradient") else [("training.optimizer", why), ("training.schedule", why)]
+        self.overridden_keys = getattr(learner, "_overridden_keys", own_steps)
         self.counts_work = bool(getattr(learner, "_counts_work", False))
         self.scored: Scored | None = getattr(learner, "_scored", None)
         self.notes = list(getattr(learner, "_notes", []))

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from torch import Generator, default_generator
-from torch.utils.data import ConcatDataset, DataLoader, Subset
+from torch.utils.data import ConcatDataset, DataLoader, RandomSampler, Subset, WeightedRandomSampler
 
+from . import _abandon
 from ._jobs import seed_of, seeded
 from ._torch_data import CACHED_CLIENTS, PerClient, Settings, checked, dataset_of, is_per_client, shuffled
 
@@ -70,6 +71,7 @@ class Batches:
 
     def __iter__(self) -> Iterator[Any]:
         for source, indices in self.places:
+            _abandon.check()
             dataset = dataset_of(opened := source())
             read = getattr(dataset, "__getitems__", None)
             batch = self.collate_of(opened)(read(list(indices)) if read else [dataset[index] for index in indices])
@@ -98,7 +100,7 @@ class Data:
         self, train: Any, test: Any, settings: Settings, collate: Any, device: Any, validation: Any = None
     ) -> None:
         self.settings, self._collate, self.device = settings, collate, device
-        self.imitates_loaders = False
+        self.imitates_loaders = self.keeps_first_draw = False
         self._train = PerClient(train, "data", settings)
         self._epochs: dict[tuple[int, int], list[list[int]]] = {}
         self.shards = [self._shard(client) for client in range(self._train.count)]
@@ -144,6 +146,13 @@ class Data:
         dataset = dataset_of(self.source(client))
         if client == len(self.shards) or len(dataset) == self.sizes[client]:
             return dataset
+        sampler = None if self.keeps_first_draw else getattr(self.source(client), "sampler", None)
+        if isinstance(sampler, RandomSampler) and len(sampler.data_source) == len(dataset):
+            return dataset
+        if isinstance(sampler, WeightedRandomSampler):
+            # A weight of 0 may mark the samples of other clients.
+            drawable = sampler.weights.nonzero().flatten()
+            return dataset if len(drawable) == len(dataset) else Subset(dataset, drawable.tolist())
         if self.shards[client].has_loader:
             return Subset(dataset, sorted(set(itertools.chain(*self._drawn(client, 0)))))
         return Subset(dataset, range(self.sizes[client]))

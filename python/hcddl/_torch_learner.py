@@ -47,6 +47,7 @@ class _TorchLearner:
         """Receives the scenario's settings. Returns the number of samples to partition, if there are any."""
         settings = self._settings = Settings(**given)
         self._notes: list[str] = []
+        self._overridden_keys: list[tuple[str, str]] = []
         if self.sites:
             self.data, self.test, self.validation = of_sites(self.sites, settings)
         if settings.is_private:
@@ -117,12 +118,9 @@ class _TorchLearner:
             if not self.task.fit or len(idle) == len(data.shards):
                 raise ValueError(f"{message}; turn it off, or use smaller batches")
             self._notes.append(f"{message}, so it returns the model unchanged")
-        # The default batch size cannot be told from one that was written.
-        pairs = zip(data.shards, settings.batch_sizes, strict=True)
-        if any(
-            shard.has_loader and size not in (32, shard.batch) and shard.samples > shard.batch for shard, size in pairs
-        ):
-            self._notes.append("`training.batch_size` has no effect: the loaders in `data` make the batches")
+        if any(shard.has_loader for shard in data.shards):
+            why = ": the loaders in `data` make the batches"
+            self._overridden_keys += [(f"training.{key}", why) for key in ("batch_size", "shuffle", "drop_last")]
         module = build(self.make, settings.init_seed)
         trainer = Trainer(self.task, Replica(module if device is None else module.to(device)), data, settings.lr)
         if settings.init_from:
@@ -159,6 +157,9 @@ class _TorchLearner:
         held_out = [data.held_out(client) for client in range(len(data.sizes))]
         self._scored = Scored(kind, *found.shape, held_out, sum(data.held_out(None)), sites)
         self._notes += found.notes
+        if self.task.fit and not found.reads_rate:
+            why = " on the clients' steps: `fit` does not read its learning rate from `hcddl.torch.client().lr`"
+            self._overridden_keys.append(("training.optimizer", why))
         if sites and (own := sorted(found.metrics - {"loss", "accuracy"})):
             keys = "`evaluation.objective`, `evaluation.best` or `training.target`"
             self._notes.append(f"sites report your metrics {own} only if {keys} names them")
@@ -168,6 +169,9 @@ class _TorchLearner:
 
     def _imitate_loaders(self) -> None:
         self._trainer.data.imitate_loaders()
+
+    def _report_per_batch(self) -> None:
+        self._trainer.reports_per_batch = self._trainer.data.keeps_first_draw = True
 
     def _note_state(self, changed: list[str]) -> None:
         if changed and self._parallel:

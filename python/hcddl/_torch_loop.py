@@ -16,6 +16,7 @@ from torch.optim.optimizer import register_optimizer_step_post_hook
 from torch.utils.data import DataLoader, SequentialSampler
 from torch.utils.hooks import unserializable_hook
 
+from . import _abandon
 from ._torch_batches import Batches, Data, Place, borrowed_generators, to_device
 from ._torch_data import dataset_of
 
@@ -120,6 +121,7 @@ def counting_steps(parameters: list[Tensor]) -> Iterator[Callable[[], int | None
     gradients: collections.Counter[int] = collections.Counter()
 
     def after_step(optimizer: Any, *_: Any) -> None:
+        _abandon.check()
         # A loop may create its optimiser anew in each epoch.
         steps[type(optimizer), tuple(map(id, optimizer.param_groups[0]["params"][:1]))] += 1
 

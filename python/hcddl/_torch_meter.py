@@ -19,6 +19,7 @@ import torch
 from torch import Tensor, nn
 from torch.utils._python_dispatch import _pop_mode, _push_mode
 
+from . import _abandon
 from ._patches import SharedPatches
 from ._torch_cost import Counter
 from ._work import Work
@@ -57,6 +58,7 @@ def _patches() -> Iterator[contextlib.AbstractContextManager[Any]]:
         meter = None if is_compiling() else getattr(_thread, "meter", None)
         if meter is None or not (module._parameters or module._modules):
             return plain(module, *args, **kwargs)
+        _abandon.check()
         _thread.meter = None
         try:
             with meter.piece(module, (args, kwargs)):

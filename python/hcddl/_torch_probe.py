@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from torch import Tensor, nn
 
+from . import _torch_reduction as reduction
 from ._clock import skipping_sleep
 from ._jobs import seeded
 from ._learner import Client, run_as
 from ._torch_batches import Batches
 from ._torch_loop import Position, loader_at, of_job
 from ._torch_meter import shapes, uncompiled
-from ._torch_outputs import CallWatch, Meaning, task_of_loss
+from ._torch_outputs import CallWatch, Meaning, is_of_pytorch, task_of_loss
 from ._torch_private import check_module
 from ._torch_step import Trial
 from ._torch_task import Example, find
@@ -42,6 +43,7 @@ class Findings:
     metrics: set[str] = field(default_factory=set)
     outside_state: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    reads_rate: bool = False
 
     def apply(self, trainer: Trainer) -> None:
         vars(trainer).update(self.settings)
@@ -49,6 +51,15 @@ class Findings:
         replica = trainer.replica
         replica.changing = self.changing
         replica.select(replica.trainable + [name for name in replica.buffers if name in self.changing])
+
+
+class _WatchedClient(Client):
+    found: Findings
+
+    def __getattribute__(self, name: str) -> Any:
+        if name == "lr":
+            self.found.reads_rate = True
+        return super().__getattribute__(name)
 
 
 class Probe:
@@ -113,7 +124,9 @@ class Probe:
         trainer, first = self._trainer, self._trainer.first()
 
         def prepare() -> tuple[Client, Any]:
-            client = trainer.load(first, Client(self._client))
+            watched = _WatchedClient(self._client)
+            watched.found = self._found
+            client = trainer.load(first, watched)
             return client, batches if self._task.fit else run_as(client, list, batches)
 
         with self._training:
@@ -178,6 +191,22 @@ class Probe:
                 if trainer.evaluates_with_grad:
                     raise
         self._found.notes += [] if self._task.metrics or self._task.evaluate else notes
+        self._find_reduction(batches)
+
+    def _find_reduction(self, batches: Batches) -> None:
+        trainer, task = self._trainer, self._task
+        if task.stated_reduction:
+            is_summed = task.stated_reduction == "sum"
+        elif (
+            (task.fit and task.evaluate)
+            or trainer.meaning.is_summed
+            or is_of_pytorch(task.loss)
+            and trainer.meaning.task != "other"
+        ):
+            return
+        elif (is_summed := trainer.evaluating(trainer.first(), reduction.is_summed, trainer, batches)) is None:
+            self._found.notes += [] if task.evaluate else [reduction.ASSUMED]
+        trainer.meaning = replace(trainer.meaning, is_summed=bool(is_summed))
 
     def _find_meaning(self, batches: Batches) -> list[str]:
         trainer, task, watch = self._trainer, self._task, CallWatch()

@@ -41,6 +41,7 @@ class Task:
     threads: int
     outputs: Callable[..., Any] | None
     stated_task: str | None = None
+    stated_reduction: str | None = None
 
 
 @dataclass
@@ -67,7 +68,17 @@ def _numbers(metrics: Any, place: str) -> dict[str, float]:
     try:
         return {str(name): float(value) for name, value in metrics.items()}
     except (AttributeError, TypeError, ValueError, RuntimeError):
-        raise TypeError(f"`{place}` must return a dictionary of single numbers, found {metrics!r}") from None
+        raise TypeError(f"`{place}` must return a dictionary of single numbers, found {metrics!r:.200}") from None
+
+
+def _loss_of_fit(value: Any) -> float:
+    try:
+        return math.nan if value is None else float(torch.as_tensor(value).detach())
+    except (TypeError, ValueError, RuntimeError, KeyError):
+        raise TypeError(
+            f"`fit` must return nothing, the loss or a dictionary of numbers, found {type(value).__name__}; "
+            "it trains the model in place"
+        ) from None
 
 
 @contextlib.contextmanager
@@ -91,7 +102,7 @@ class Trainer:
 
     def __init__(self, task: Task, replica: Replica, data: Data, lr: float) -> None:
         self.task, self.replica, self.data, self._lr = task, replica, data, lr
-        self.evaluates_with_grad = self.counts_work = self.may_sleep = False
+        self.evaluates_with_grad = self.counts_work = self.may_sleep = self.reports_per_batch = False
         self._jobs = 0
         self.compares_outputs = is_of_pytorch(task.loss)
         self.meaning = Meaning()
@@ -158,6 +169,8 @@ class Trainer:
             work.add(meter.work())
         changed = self.snapshot().changed_since(before) if before else []
         samples = sum(batches.sizes) or self.data.sizes[job[0]]
+        if self.meaning.is_summed and not (self.task.fit or self.reports_per_batch):
+            loss /= samples
         return Trained(values, loss, samples, state, work if meter else None, position, steps, changed)
 
     def clipped_sum(
@@ -193,7 +206,7 @@ class Trainer:
                 loss = metrics.pop("loss", None)
                 current_client().payloads.update(metrics)
                 self.reported = list(metrics)
-            return math.nan if loss is None else float(torch.as_tensor(loss).detach())
+            return _loss_of_fit(loss)
         (batch,) = batches
         with self.autocast():
             loss = self.forward(batch)[0]

@@ -31,6 +31,7 @@ def learner(
     test: Any = None,
     validation: Any = None,
     loss: Callable[..., Any] | None = None,
+    reduction: str | None = None,
     task: str | None = None,
     outputs: Callable[..., tuple[Any, Any]] | None = None,
     metrics: Callable[..., Mapping[str, Any]] | None = None,
@@ -60,6 +61,8 @@ def learner(
         test: Test data, in any of these forms. Default: `partition.test_share`, or else the training data.
         validation: One validation dataset, for `val_loss`, `val_accuracy` and `hcddl.tune`.
         loss: `loss(outputs, targets)`, such as `F.cross_entropy` (the default), or `loss(model, batch)`.
+        reduction: Whether the loss is the "mean" or the "sum" over a batch. Either is reported per sample, and trains as it
+            is. Default: what trials show.
         task: What the built-in metrics take the outputs for: "multiclass", "binary" (one logit or probability),
             "regression", or "other" for no such metrics. Default: what the loss rewards, if that is certain.
         outputs: `outputs(model, batch)` returns the outputs and the targets, for the loss, the built-in metrics and
@@ -89,6 +92,10 @@ def learner(
             raise TypeError(f"`{key}`: expected something callable, found {function!r}")
     if task is not None and task not in TASKS:
         raise ValueError(f"`task`: expected one of {', '.join(map(repr, TASKS))}, found {task!r}")
+    if reduction not in (None, "mean", "sum"):
+        raise ValueError(f"`reduction`: expected 'mean' or 'sum', found {reduction!r}")
+    if reduction and reduction != (own := getattr(loss, "reduction", reduction) if loss else "mean").removeprefix("batch"):
+        raise ValueError(f"`reduction` is {reduction!r}, but the loss takes the {own}; it describes the loss, so change that")
     if metrics and evaluate:
         raise TypeError("`evaluate` replaces `metrics`; pass one of them")
     if autocast is not None and not isinstance(autocast, torch.dtype):
@@ -100,7 +107,7 @@ def learner(
     make = (lambda: module) if isinstance(module, torch.nn.Module) else module
     tensors = {key: torch.as_tensor(value).detach().clone() for key, value in (payloads or {}).items()}
     # Stored fingerprints follow the alphabetical order of the variables that `build` uses.
-    task_code = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads, outputs, task)
+    task_code = Task(loss, metrics, evaluate, fit, tensors, buffers, autocast, device, threads, outputs, task, reduction)
     kind, collate = LoopLearner if fit else GradientLearner, collate_fn or torch.utils.data.default_collate
 
     def build(**options: Any) -> Any:

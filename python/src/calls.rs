@@ -303,7 +303,20 @@ pub fn run_in_thread<T: Send + 'static>(
                 }
                 if let Err(signal) = py.check_signals() {
                     failure.interrupt.store(true, Ordering::SeqCst);
-                    interrupted.get_or_insert(signal);
+                    if let Some(first) = interrupted.replace(signal) {
+                        py.import("hcddl._abandon")?.call_method0("at_once")?;
+                        let wait = || {
+                            receive
+                                .lock()
+                                .unwrap_or_else(PoisonError::into_inner)
+                                .recv_timeout(LAST_WAIT)
+                                .is_err()
+                        };
+                        if py.detach(wait) {
+                            crate::thread::stop_waiting();
+                        }
+                        return Err(first);
+                    }
                 }
             }
         }
@@ -317,6 +330,9 @@ pub fn run_in_thread<T: Send + 'static>(
     };
     Ok(done)
 }
+
+/// After a second Ctrl-C, a run has this long to write its checkpoint. It is then left to end by itself.
+const LAST_WAIT: Duration = Duration::from_secs(1);
 
 /// An error of the program as an exception: a mistake with a place has that as attributes.
 pub fn raised(py: Python<'_>, error: &app::Error) -> PyErr {

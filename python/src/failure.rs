@@ -117,6 +117,15 @@ impl Host for Here {
         crate::rows::declares(name, attribute)
     }
 
+    fn lacks_gradients(&self, table: &str, choice: &hcddl::domain::Choice) -> bool {
+        let ask = |py: Python<'_>| {
+            let arguments = (table, &choice.name, serde_json::json!(choice.options).to_string());
+            py.import("hcddl._first_guess")?.call_method1("lacks_gradients", arguments)?.extract()
+        };
+        // A mistake in the user's code is reported when the component is built.
+        crate::rows::names(table).contains(&choice.name.as_str()) && attach(ask).unwrap_or(false)
+    }
+
     fn flower_app(&self, plan: &hcddl::plan::Plan) -> Option<Result<Arc<dyn hcddl::learn::Learner>, String>> {
         Some(crate::flower::build(plan, &self.0))
     }

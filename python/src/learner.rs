@@ -76,6 +76,8 @@ struct InPython {
     frozen_checksum: Option<u32>,
     /// The names of the numbers that its training loop returns.
     reported: Vec<String>,
+    overridden_keys: Vec<(String, String)>,
+    serves_one_run: bool,
 }
 
 impl InPython {
@@ -189,7 +191,7 @@ impl InPython {
             || format!("the learner `{}` trained on shard {shard}, version {}", self.name, job.version);
         let key = noise.fresh(Stream::new(self.seed, "batch", u64::from(shard), job.cursor)).word();
         let trained = self.failure.call(doing, |py| {
-            let arguments = (PyArray1::from_slice(py, model), job.steps, key);
+            let arguments = (PyArray1::from_slice(py, model), job.steps, key, user_code::is_abandoned(py)?);
             let answer = running.bind(py).call_method1(intern!(py, "train"), arguments)?;
             let (values, loss, samples): (Bound<'_, PyAny>, f32, u64) = answer.extract()?;
             self.check_size(samples).map_err(PyValueError::new_err)?;
@@ -253,6 +255,12 @@ impl Learner for InPython {
             write(&values, &mut first, "the first model")
         });
         first
+    }
+
+    fn offer_threads(&self, threads: usize) {
+        let doing = || format!("the learner `{}` was initialised", self.name);
+        self.failure
+            .call(doing, |py| self.adapter.call_method1(py, "begin_simulation", (threads,)).map(drop));
     }
 
     fn train(&self, node: NodeId, job: &Train) -> Result<Trained, String> {

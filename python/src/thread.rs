@@ -6,7 +6,7 @@
 use pyo3::ffi;
 use pyo3::{Python, pyfunction};
 use std::cell::RefCell;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// The number of the simulator's own threads that have called Python and have not ended.
@@ -15,13 +15,23 @@ static NATIVE_THREADS: AtomicUsize = AtomicUsize::new(0);
 /// A job that hangs must not keep the process alive.
 const EXIT_WAIT_MAX: Duration = Duration::from_secs(10);
 
+static IS_IMPATIENT: AtomicBool = AtomicBool::new(false);
+
+/// The user has given up on a job that does not end.
+pub fn stop_waiting() {
+    IS_IMPATIENT.store(true, Ordering::SeqCst);
+}
+
 /// Runs at exit. Under a real clock, compute threads may still be in jobs of a finished run. If the interpreter
 /// shuts down meanwhile, it kills them inside PyTorch's C++ frames, which aborts the process.
 #[pyfunction]
 pub fn wait_for_native_threads(py: Python<'_>) {
     let started = Instant::now();
     py.detach(|| {
-        while NATIVE_THREADS.load(Ordering::SeqCst) > 0 && started.elapsed() < EXIT_WAIT_MAX {
+        while NATIVE_THREADS.load(Ordering::SeqCst) > 0
+            && !IS_IMPATIENT.load(Ordering::SeqCst)
+            && started.elapsed() < EXIT_WAIT_MAX
+        {
             std::thread::sleep(Duration::from_millis(1));
         }
     });

@@ -185,3 +185,55 @@ def test_programs_give_the_results_of_a_plain_loop(seeds):
         assert any("`states`" in str(one.message) for one in said) == program.keeps_state_outside, seed
     print(f"{len(refused)} of {len(seeds)} refused", refused[:1])
     assert len(refused) <= len(seeds) / 10, refused
+
+
+def autoencoder(seed):
+    """A module with two outputs, its loss in some form, and each client's data in a file with a relative path."""
+    draw = random.Random(seed)
+    reduce, takes_batch = (torch.mean, torch.sum)[seed % 2], seed // 2 % 2
+    torch.manual_seed(seed)
+
+    class Coder(nn.Sequential):
+        def forward(self, x):
+            return self[1](code := self[0](x).tanh()), code
+
+    def of_outputs(outputs, targets):
+        return reduce((outputs[0] - targets).square().sum(1) + 0.1 * outputs[1].abs().sum(1))
+
+    def read(client):
+        return TensorDataset(*[torch.load(f"part{client}.pt")] * 2)
+
+    for client in range(3):
+        torch.save(torch.randn(draw.randint(5, 30), 4), f"part{client}.pt")
+    model, batch = Coder(nn.Linear(4, 2), nn.Linear(2, 4)), draw.choice([4, 7, 32])
+    loss = (lambda model, batch: of_outputs(model(batch[0]), batch[1])) if takes_batch else of_outputs
+    learner = hcddl.torch.learner(copy.deepcopy(model), read, test=read(2), loss=loss)
+    for _ in range(ROUNDS):
+        copies, sizes = [copy.deepcopy(model) for _ in range(2)], [len(read(client)) for client in range(2)]
+        for client, own in enumerate(copies):
+            for x, _ in DataLoader(read(client), batch):
+                own.zero_grad()
+                of_outputs(own(x), x).backward()
+                torch.optim.SGD(own.parameters(), 0.005).step()
+        for mean, a, b in zip(model.parameters(), *(one.parameters() for one in copies), strict=True):
+            mean.data = (sizes[0] * a.data + sizes[1] * b.data) / sum(sizes)
+    per_sample = sum(of_outputs(model(x), x).item() for x, _ in DataLoader(read(2))) / len(read(2))
+    return learner, {"batch_size": batch, "shuffle": False, "optimizer": "sgd(0.005)"}, model.state_dict(), per_sample
+
+
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)], ids=["few", "many"])
+def test_losses_of_any_form_are_per_sample_also_when_deployed(seeds, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for seed in seeds:
+        learner, training, weights, loss = autoencoder(seed)
+        scenario = {
+            "topology": "flat(2)",
+            "training": training | {"rounds": ROUNDS},
+            "deploy": {"start_timeout": "5min"},
+        }
+        runs = [hcddl.simulate(scenario, learner=learner, policy="fedavg")]
+        if seed % 9 == 3:
+            runs.append(hcddl.deploy(scenario, learner=learner, policy="fedavg", local=True, out=str(seed)))
+        for run in runs:
+            torch.testing.assert_close(run.state_dict(), weights, atol=1e-5, rtol=0)
+            assert run.loss == pytest.approx(loss, rel=1e-4), seed

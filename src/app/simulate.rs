@@ -232,8 +232,8 @@ fn run(
     let dir = dir.synced_on_request();
     let has_only_ended =
         is_resumed && dir.join(file::SUMMARY).is_file() && !dir.join(checkpoint::FILE).is_file();
-    if has_only_ended && cx.registry.host.is_some() && has_failed(&dir) {
-        // The user's code raised an exception before the first checkpoint, so the run goes on from its beginning.
+    if has_only_ended && cx.registry.host.is_some() && has_broken_off(&dir) {
+        // The user's code raised an exception, or was interrupted, before the first checkpoint, so the run goes on from its beginning.
         std::fs::remove_file(dir.join(file::SUMMARY))?;
     } else if has_only_ended {
         let file = dir.path().display().to_string();
@@ -283,9 +283,9 @@ fn run(
     Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.record.end), runs: vec![run] })
 }
 
-fn has_failed(dir: &RunDir) -> bool {
+fn has_broken_off(dir: &RunDir) -> bool {
     hcddl_report::read::run::record(dir.path())
-        .is_ok_and(|record| matches!(record.end.into(), Reason::Failed(_)))
+        .is_ok_and(|record| matches!(record.end.into(), Reason::Failed(_) | Reason::Interrupted))
 }
 
 /// Opens every output, so that a full disk or a missing permission shows before the first event.

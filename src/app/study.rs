@@ -217,7 +217,7 @@ pub(crate) fn design<'a>(cx: &Context<'a>, options: &StudyOptions) -> anyhow::Re
 
 fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> {
     let (written, out) = read(options)?;
-    let mut choice = tuning::Choice { stage: Stage::Only, warnings: Vec::new() };
+    let mut choice = tuning::Choice::default();
     if stage::is_tuned(&written)? {
         // Mistakes are reported before the tuning has taken its time.
         design_final(cx, options, written.clone(), &out, Stage::Tuned(Vec::new()))?.study.extends(&out)?;
@@ -226,12 +226,12 @@ fn run(cx: &Context<'_>, options: &StudyOptions) -> anyhow::Result<StudyResult> 
             ControlFlow::Break(result) => return Ok(result),
         };
     }
-    let mut designed = design_final(cx, options, written, &out, choice.stage)?;
+    let mut designed = design_final(cx, options, written, &out, choice.stage.clone())?;
     advise(cx, &designed.study);
     if designed.study.trial().is_some() {
         return execute(cx, options, &mut designed);
     }
-    designed.study.outline.notes.extend(choice.warnings);
+    choice.describe_in(&mut designed.study.outline);
     designed.study.outline.validity = card::of(&designed.study)?;
     Ok(answered(cx, execute(cx, options, &mut designed)?))
 }

@@ -16,6 +16,12 @@ fn an_algorithm_with_a_client_side_trains_a_pytorch_network() {
     run("torch.sh", &["algorithm.py"]);
 }
 
+#[test]
+#[ignore = "needs root and Python: network namespaces, sshd"]
+fn flower_clients_train_in_a_tree_and_their_files_stay() {
+    run("torch.sh", &["flower_clients.py"]);
+}
+
 fn run(script: &str, arguments: &[&str]) {
     let (lab, root) = (Lab::up(2), Path::new(env!("CARGO_MANIFEST_DIR")));
     let output = Command::new(root.join("tests/lab").join(script))

@@ -101,6 +101,8 @@ pub enum Legacy {
     SeparateHeadlines,
     /// A worker's drawn speed and traces depend on how many servers come before it.
     DrawsByNode,
+    /// A PyTorch learner reports a summed training loss per batch, and cuts the dataset of a random sampler down to its first draw.
+    LossesPerBatch,
 }
 
 impl Legacy {
@@ -141,6 +143,7 @@ impl Legacy {
             | Self::PartialAlgorithmsInTrees
             | Self::SeparateHeadlines
             | Self::DrawsByNode
+            | Self::LossesPerBatch
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

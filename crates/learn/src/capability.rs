@@ -154,6 +154,12 @@ pub trait UserCode {
     fn reported(&self, values: &[f32]) -> std::collections::BTreeMap<String, f64>;
     /// Of the weights that are neither sent nor saved.
     fn frozen_checksum(&self) -> Option<u32>;
+    /// The scenario keys whose work the code does in its own way, each with the end of a sentence that says why.
+    fn overridden_keys(&self) -> &[(String, String)];
+    /// Whether it remembers something of a run, so that the next one needs a learner of its own.
+    fn serves_one_run(&self) -> bool;
+    /// Until the next call, a training loop on this thread may fail once the flag is raised.
+    fn abandon_on(&self, flag: Option<std::sync::Arc<std::sync::atomic::AtomicBool>>);
 }
 
 /// Metrics that a learner defines.

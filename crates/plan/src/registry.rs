@@ -101,6 +101,11 @@ pub trait Host: Send + Sync {
     fn learner_declares(&self, _name: &str, _what: Declared) -> bool {
         false
     }
+    /// Whether a component of its own, from the table of learners or of models, cannot train by plain gradients.
+    #[doc(hidden)]
+    fn lacks_gradients(&self, _table: &str, _choice: &Choice) -> bool {
+        false
+    }
     /// Checks and loads the Flower app of a plan, if it can run one.
     #[doc(hidden)]
     fn flower_app(&self, _plan: &crate::plan::Plan) -> Option<Result<Arc<dyn hcddl_learn::Learner>, String>> {

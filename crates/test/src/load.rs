@@ -97,7 +97,12 @@ impl Sim {
         footprint::ensure_simulation(&plan, learner.as_ref(), &self.registry)
             .map_err(|error| written.source.option_error("model", error))?;
         Ok(Loaded {
-            warnings: [plan.warnings.clone(), learner.notes()].concat(),
+            warnings: [
+                plan.warnings.clone(),
+                learner.notes(),
+                written.evaluation_warnings(&plan, learner.as_ref()),
+            ]
+            .concat(),
             plan,
             learner,
             variation,

@@ -99,6 +99,8 @@ fn read(
         fingerprint: adapter.getattr("fingerprint")?.extract()?,
         frozen_checksum: adapter.getattr("frozen_checksum")?.extract()?,
         reported: adapter.getattr("reported")?.extract()?,
+        overridden_keys: adapter.getattr("overridden_keys")?.extract()?,
+        serves_one_run: adapter.getattr("serves_one_run")?.extract()?,
         adapter: adapter.unbind(),
     })
 }

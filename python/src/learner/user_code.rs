@@ -8,12 +8,44 @@ use hcddl::learn::capability::UserCode;
 use hcddl::learn::tally::{Statistics, Tally};
 use hcddl::learn::{Learner, Split, Trained};
 use hcddl::measure::metrics::Values;
+use pyo3::prelude::*;
+use pyo3::types::PyCFunction;
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+thread_local! {
+    static ABANDON: RefCell<Option<Arc<AtomicBool>>> = const { RefCell::new(None) };
+}
+
+/// A function for any thread of Python, which says whether this thread's job is no longer wanted.
+pub(super) fn is_abandoned(py: Python<'_>) -> PyResult<Option<Bound<'_, PyCFunction>>> {
+    let flag = ABANDON.with_borrow(Clone::clone);
+    flag.map(|flag| PyCFunction::new_closure(py, None, None, move |_, _| flag.load(Ordering::Relaxed)))
+        .transpose()
+}
 
 impl UserCode for InPython {
+    fn abandon_on(&self, flag: Option<Arc<AtomicBool>>) {
+        ABANDON.set(flag);
+    }
+
+    fn overridden_keys(&self) -> &[(String, String)] {
+        &self.overridden_keys
+    }
+
+    fn serves_one_run(&self) -> bool {
+        self.serves_one_run
+    }
+
     fn follow(&self, behaviour: Behaviour) {
-        if behaviour.has(Legacy::ImitatedLoaders) {
-            let doing = || format!("the learner `{}` was initialised", self.name);
-            self.failure.call(doing, |py| self.adapter.call_method0(py, "imitate_loaders").map(drop));
+        for (legacy, method) in
+            [(Legacy::ImitatedLoaders, "imitate_loaders"), (Legacy::LossesPerBatch, "report_per_batch")]
+        {
+            if behaviour.has(legacy) {
+                let doing = || format!("the learner `{}` was initialised", self.name);
+                self.failure.call(doing, |py| self.adapter.call_method0(py, method).map(drop));
+            }
         }
     }
 

@@ -6,12 +6,28 @@ use crate::app::{Context, Ending, Engine, Usage};
 use hcddl_sim::study::design::stage::{Stage, TUNING_DIR, Variant};
 use hcddl_sim::study::dir::read_json;
 use hcddl_sim::study::file::StudyWritten;
+use hcddl_sim::study::outline::Outline;
 use std::ops::ControlFlow;
 use std::path::Path;
 
+#[derive(Default)]
 pub(super) struct Choice {
     pub stage: Stage,
-    pub warnings: Vec<String>,
+    warnings: Vec<String>,
+    /// For each tuned axis, whether it has no effect on each setting.
+    is_idle: Vec<(String, Vec<bool>)>,
+}
+
+impl Choice {
+    pub fn describe_in(self, outline: &mut Outline) {
+        outline.notes.extend(self.warnings);
+        for (axis, is_idle) in self.is_idle {
+            let labels = outline.tuned.get_mut(&axis).into_iter().flatten().zip(is_idle);
+            labels
+                .filter(|(label, is_idle)| *is_idle && !label.is_empty())
+                .for_each(|(label, _)| "no effect".clone_into(label));
+        }
+    }
 }
 
 pub(super) fn design<'a>(
@@ -60,6 +76,8 @@ pub(super) fn run(
         study.target_accuracy.is_none() && target.is_some_and(|target| target.at_most.is_some());
     let trials = hcddl_report::read::Study::read(&result.dir)?;
     let chosen = axis::choose(&trials, study.tuned_axes(), is_minimised);
-    let warnings = axis::edges(study, &chosen);
-    Ok(ControlFlow::Continue(Choice { stage: Stage::Tuned(chosen), warnings }))
+    let is_idle = axis::without_effect(&trials, study.tuned_axes());
+    let warnings = axis::edges(study, &chosen, &is_idle);
+    let is_idle = study.tuned_axes().iter().map(|axis| axis.name.clone()).zip(is_idle).collect();
+    Ok(ControlFlow::Continue(Choice { stage: Stage::Tuned(chosen), warnings, is_idle }))
 }

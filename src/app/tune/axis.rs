@@ -45,6 +45,25 @@ fn candidates(tuned: &[Axis]) -> usize {
     tuned.iter().map(|axis| axis.levels.len()).product()
 }
 
+/// For each tuned axis and setting, whether all its levels gave the same runs, as where the user's code overrides the key.
+pub fn without_effect(trials: &Study, tuned: &[Axis]) -> Vec<Vec<bool>> {
+    let mut results = vec![Vec::new(); trials.settings.len()];
+    for run in &trials.runs {
+        results[run.setting].push((
+            &run.weight_digest,
+            ["virtual_time_s", "energy_j"].map(|column| run.value(column).to_bits()),
+        ));
+    }
+    let of_axis = |(index, axis): (usize, &Axis)| {
+        let stride = candidates(&tuned[index + 1..]);
+        let are_equal = |own: &[Vec<_>]| {
+            (0..own.len()).all(|at| own[at] == own[at - stride * candidate(tuned, at)[index]])
+        };
+        results.chunks(candidates(tuned)).map(|own| axis.levels.len() > 1 && are_equal(own)).collect()
+    };
+    tuned.iter().enumerate().map(of_axis).collect()
+}
+
 /// The smallest and the largest level of a numeric axis, and the direction beyond each. Nothing lies below 0.
 fn ends(axis: &Axis) -> Vec<(usize, &'static str)> {
     let Some(scale) = axis.scale() else { return Vec::new() };
@@ -57,11 +76,18 @@ fn ends(axis: &Axis) -> Vec<(usize, &'static str)> {
 }
 
 /// Names the options of levels for which most conditions chose the same end.
-fn edges_of_options(own: &Options, axes: &[Axis], tuned: &[Axis], chosen: &[usize]) -> Option<String> {
+fn edges_of_options(
+    own: &Options,
+    axes: &[Axis],
+    tuned: &[Axis],
+    chosen: &[usize],
+    is_idle: &[bool],
+) -> Option<String> {
     let owner = axes.iter().find(|axis| axis.name == own.owner)?;
     let mut found = Vec::new();
     for (level, options) in own.axes.iter().enumerate() {
-        let settings = (0..chosen.len()).filter(|setting| own.level_in(axes, *setting) == level);
+        let settings =
+            (0..chosen.len()).filter(|setting| own.level_in(axes, *setting) == level && !is_idle[*setting]);
         let picks = Vec::from_iter(
             settings.filter_map(|setting| Some(candidate(options, candidate(tuned, chosen[setting]).pop()?))),
         );
@@ -79,18 +105,23 @@ fn edges_of_options(own: &Options, axes: &[Axis], tuned: &[Axis], chosen: &[usiz
 }
 
 /// A warning for each end of a numeric axis that was chosen.
-pub fn edges(trials: &hcddl_sim::study::Study<'_>, chosen: &[usize]) -> Vec<String> {
+pub fn edges(trials: &hcddl_sim::study::Study<'_>, chosen: &[usize], is_idle: &[Vec<bool>]) -> Vec<String> {
     let (tuned, own) = (trials.tuned_axes(), trials.own_options());
     let axes = &trials.axes[..trials.axes.iter().take_while(|axis| !tuned.contains(axis)).count()];
     let label = |setting: usize| {
         let levels = axes.iter().zip(candidate(axes, setting));
         levels.map(|(axis, level)| axis.levels[level].label.as_str()).collect::<Vec<_>>().join(", ")
     };
-    let mut warnings = Vec::from_iter(own.and_then(|own| edges_of_options(own, axes, tuned, chosen)));
+    let mut warnings =
+        Vec::from_iter(own.and_then(|own| edges_of_options(own, axes, tuned, chosen, is_idle.last()?)));
     for (index, axis) in tuned.iter().enumerate().take(tuned.len() - usize::from(own.is_some())) {
+        if !is_idle[index].contains(&false) {
+            warnings.push(format!("all levels of `{}` gave the same runs, so none is the best; it has no effect on this training", axis.name));
+        }
         for (level, further) in ends(axis) {
-            let settings =
-                (0..chosen.len()).filter(|setting| candidate(tuned, chosen[*setting])[index] == level);
+            let settings = (0..chosen.len()).filter(|setting| {
+                candidate(tuned, chosen[*setting])[index] == level && !is_idle[index][*setting]
+            });
             let mut names: Vec<String> = settings.map(label).collect();
             let count = names.len();
             if count > 0 {

@@ -29,6 +29,11 @@ impl Written {
         let mut warnings = Vec::from_iter(clients_warning(plan, learner));
         warnings.extend(selection_warnings(plan, learner));
         warnings.extend(budget::early_end(plan, learner));
+        let overridden = learner.capabilities().user_code.map_or(&[][..], |code| code.overridden_keys());
+        let unsaid = overridden
+            .iter()
+            .filter(|(key, _)| self.source.has(key) && !plan.warnings.iter().any(|said| said.contains(key)));
+        warnings.extend(unsaid.map(|(key, why)| format!("`{key}` has no effect{why}")));
         if self.source.has("evaluation.best") && !learner.has_validation() {
             warnings.push("`evaluation.best` has no effect: the data has no validation split".to_owned());
         }

@@ -78,7 +78,7 @@ impl<R: Runner> Conductor<'_, R> {
     pub(super) async fn checkpoint(&mut self) -> Result<(), RunError> {
         let Some(dir) = self.options.checkpoint_dir.clone() else { return Ok(()) };
         let checkpoint = self.snapshot().await?;
-        if self.core.tools.problem().is_some() {
+        if self.core.tools.problem().is_some() || self.must_restart {
             return Ok(());
         }
         hcddl_runtime::record::checkpoint::write(&dir, &checkpoint)
@@ -129,7 +129,12 @@ impl<R: Runner> Conductor<'_, R> {
             job.result = match result {
                 Promise::Running(handle) => Promise::Ready(self.pool.wait(handle)),
                 Promise::Long(mut long) => {
-                    long.finished(&mut self.pool).map_or(Promise::Long(long), Promise::Ready)
+                    let outcome = if self.has_long_jobs {
+                        long.finished(&mut self.pool)
+                    } else {
+                        long.wait(&mut self.pool)
+                    };
+                    outcome.map_or(Promise::Long(long), Promise::Ready)
                 }
                 ready => ready,
             };
@@ -219,17 +224,21 @@ impl<R: Runner> Conductor<'_, R> {
         self.trace = checkpoint.trace;
         let nodes = self.plan.nodes.len();
         let jobs = checkpoint.jobs.into_iter().map(|saved| {
+            let open = saved
+                .open
+                .map(Open::of)
+                .map(|open| if saved.unfinished.is_some() { open.anew() } else { open });
             let job = Job {
                 node: saved.node,
                 job: saved.job,
                 started: saved.started,
                 duration: saved.duration,
                 label: saved.label.into(),
-                result: saved
-                    .unfinished
-                    .map_or(Promise::Ready(saved.outcome), |work| self.begin_long(saved.node, work)),
+                result: saved.unfinished.map_or(Promise::Ready(saved.outcome), |work| {
+                    self.begin_long(saved.node, work, open.clone())
+                }),
                 shared: saved.shared,
-                open: saved.open.map(Open::of),
+                open: open.map(Box::new),
             };
             (saved.key, job)
         });

@@ -48,6 +48,10 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub interrupt: Arc<AtomicBool>,
     /// See `long_jobs.rs`.
     pub has_long_jobs: bool,
+    /// Whether an interruption ends the jobs that are under way.
+    pub abandons_jobs: bool,
+    /// The first job was abandoned within the event that began it, where no checkpoint can be taken. Nothing was trained yet.
+    pub must_restart: bool,
     /// What changes over time.
     pub traces: Traces,
     pub trace: Chain,
@@ -121,7 +125,7 @@ enum Rest {
 /// Events between two looks at the checkpoint timer and the progress bar.
 const LOOK_EVERY: u64 = 1024;
 /// A job that was really computed counts as so many: it may take long.
-const REAL_JOB: u64 = 64;
+pub(super) const REAL_JOB: u64 = 64;
 
 impl<R: Runner> Conductor<'_, R> {
     /// Handles events until the run is over.
@@ -155,7 +159,7 @@ impl<R: Runner> Conductor<'_, R> {
             if self.clock.started.is_some() && self.wait_for_real_job(Some(time)) {
                 continue;
             }
-            if self.has_long_jobs && matches!(next, Next::Heap) && !self.await_first_event().await? {
+            if self.abandons_jobs && matches!(next, Next::Heap) && !self.await_first_event().await? {
                 continue;
             }
             if time > self.now

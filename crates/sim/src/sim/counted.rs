@@ -4,25 +4,45 @@
 use super::conductor::Conductor;
 use super::heap::Pending;
 use super::jobs::{Job, Promise};
+use super::long_jobs::LongWork;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{JobId, NodeId, Span};
 use hcddl_learn::capability::Counted;
 use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::Outcome;
 use hcddl_runtime::run::carrier::Runner;
+use hcddl_runtime::run::execute::Tools;
 use std::sync::{Arc, OnceLock};
 
 /// Where a job leaves its count.
-pub(super) struct Open(Arc<OnceLock<Counted>>);
+#[derive(Clone)]
+pub(super) struct Open {
+    count: Arc<OnceLock<Counted>>,
+    assigned: Option<(u64, Span)>,
+}
 
 impl Open {
-    pub fn of(work: Counted) -> Box<Self> {
-        Box::new(Self(Arc::new(work.into())))
+    pub fn of(work: Counted) -> Self {
+        Self { assigned: work.assigned, count: Arc::new(work.into()) }
+    }
+
+    /// For the same job, when it begins again.
+    pub fn anew(&self) -> Self {
+        Self { count: Arc::default(), assigned: self.assigned }
+    }
+
+    pub fn count(&self, tools: &Tools, execute: impl FnOnce() -> Outcome) -> Outcome {
+        let take = || tools.learner.capabilities().counted_work.map(|work| work.take()).unwrap_or_default();
+        // This thread may have trained for an evaluation.
+        take();
+        let outcome = execute();
+        self.count.get_or_init(take);
+        outcome
     }
 
     /// Call it once the job's result is there.
     pub fn work(&self) -> Counted {
-        self.0.get().cloned().unwrap_or_default()
+        Counted { assigned: self.assigned, ..self.count.get().cloned().unwrap_or_default() }
     }
 }
 
@@ -57,18 +77,15 @@ impl<R: Runner> Conductor<'_, R> {
         if is_first {
             self.probe.collect(&mut self.pool, self.observer, true);
         }
-        let (tools, count, label) =
-            (Arc::clone(&self.core.tools), Arc::new(OnceLock::new()), work.label().into());
-        let open = Some(Box::new(Open(Arc::clone(&count))));
-        let result = Promise::Running(self.pool.start(move || {
-            let take =
-                || tools.learner.capabilities().counted_work.map(|work| work.take()).unwrap_or_default();
-            // This thread may have trained for an evaluation.
-            take();
-            let outcome = tools.execute(node, work);
-            count.get_or_init(|| Counted { assigned, ..take() });
-            outcome
-        }));
+        let (tools, label) = (Arc::clone(&self.core.tools), work.label().into());
+        let counter = Open { count: Arc::default(), assigned };
+        let open = Some(Box::new(counter.clone()));
+        let result = match self.abandons_jobs.then(|| LongWork::of(&work)).flatten() {
+            Some(long) => self.begin_long(node, long, Some(counter)),
+            None => {
+                Promise::Running(self.pool.start(move || counter.count(&tools, || tools.execute(node, work))))
+            }
+        };
         let key = self.jobs.insert(Job {
             node,
             job,
@@ -79,12 +96,16 @@ impl<R: Runner> Conductor<'_, R> {
             shared: false,
             open,
         });
-        let rest = is_first.then(|| self.close(key)).flatten().unwrap_or_default();
+        self.must_restart |= is_first && !self.settle(key);
+        let rest = (is_first && !self.must_restart).then(|| self.close(key)).flatten().unwrap_or_default();
         self.schedule_end(key, duration + rest);
     }
 
     /// Gives an open job its real duration, and returns by how much that has grown.
     pub(super) fn close(&mut self, key: u64) -> Option<Span> {
+        if self.jobs.get(key)?.open.is_some() && !self.settle(key) {
+            self.repeat(key);
+        }
         let entry = self.jobs.get_mut(key)?;
         let open = entry.open.take()?;
         let result = std::mem::replace(&mut entry.result, Promise::Ready(Outcome::Failed(String::new())));

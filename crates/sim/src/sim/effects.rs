@@ -222,11 +222,17 @@ impl<R: Runner> Conductor<'_, R> {
         if self.has_long_jobs
             && let Some(long) = LongWork::of(&work)
         {
-            return self.begin_long(node, long);
+            return self.begin_long(node, long, None);
         }
         let tools = Arc::clone(&self.core.tools);
         let is_small = self.compute.flops(node, &work) < SMALL_FLOPS
             && !(work.training().is_some() && tools.learner.capabilities().has_slow_jobs);
+        if self.abandons_jobs
+            && !is_small
+            && let Some(long @ LongWork::Train(_)) = LongWork::of(&work)
+        {
+            return self.begin_long(node, long, None);
+        }
         let member = tools.join(&mut self.groups, node, &work);
         let execute = move || tools.execute_in(member.as_ref(), node, work);
         Promise::Running(if is_small { self.pool.later(execute) } else { self.pool.start(execute) })

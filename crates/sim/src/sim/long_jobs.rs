@@ -1,7 +1,9 @@
 //! A pretrained model's job can take an hour. The conductor shows its steps while it waits, and Ctrl-C ends it within one.
 //! A checkpoint then holds the job's description instead of its result, and a resumed run computes it again.
+//! The training jobs of the user's own code end in the same way.
 
 use super::conductor::Conductor;
+use super::counted::Open;
 use super::heap::Pending;
 use super::jobs::Promise;
 use hcddl_domain::{NodeId, Params, Version};
@@ -14,7 +16,7 @@ use hcddl_runtime::run::pool::{Handle, Pool};
 use hcddl_runtime::run::steps::{Steps, describe};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 const SHOW_EVERY: Duration = Duration::from_millis(200);
@@ -63,6 +65,11 @@ impl LongJob {
         pool.wait(self.handle.take_if(|handle| handle.is_done())?)
     }
 
+    /// The outcome, unless the run is interrupted first.
+    pub fn wait(&mut self, pool: &mut Pool) -> Option<Outcome> {
+        pool.wait(self.handle.take()?)
+    }
+
     /// The outcome, even if the run is interrupted.
     pub fn complete(self, pool: &mut Pool, tools: &Tools) -> Outcome {
         self.handle
@@ -72,19 +79,36 @@ impl LongJob {
 }
 
 impl<R: Runner> Conductor<'_, R> {
-    pub(super) fn begin_long(&mut self, node: NodeId, work: LongWork) -> Promise {
-        let (mut tools, job, interrupt) =
-            (Tools::clone(&self.core.tools), work.to_work(), Arc::clone(&self.interrupt));
+    pub(super) fn begin_long(&mut self, node: NodeId, work: LongWork, open: Option<Open>) -> Promise {
+        self.begin_until(node, work, open, Arc::clone(&self.interrupt))
+    }
+
+    fn begin_until(
+        &mut self,
+        node: NodeId,
+        work: LongWork,
+        open: Option<Open>,
+        interrupt: Arc<AtomicBool>,
+    ) -> Promise {
+        let (mut tools, job) = (Tools::clone(&self.core.tools), work.to_work());
         tools.evaluator.abandon = Some(Arc::clone(&interrupt));
         let steps = Arc::new(Steps::of(&job));
         let counted = Arc::clone(&steps);
         let handle = self.pool.start(move || {
             let go_on = || !interrupt.load(Ordering::Relaxed);
-            let outcome = go_on().then(|| {
-                tools.execute_while(node, job, &|| {
+            let execute = || {
+                let code = tools.learner.capabilities().user_code;
+                code.inspect(|code| code.abandon_on(Some(Arc::clone(&interrupt))));
+                let outcome = tools.execute_while(node, job, &|| {
                     counted.begin_one();
                     go_on()
-                })
+                });
+                code.inspect(|code| code.abandon_on(None));
+                outcome
+            };
+            let outcome = go_on().then(|| match &open {
+                Some(open) => open.count(&tools, execute),
+                None => execute(),
             });
             counted.end();
             outcome.filter(|_| go_on())
@@ -92,9 +116,39 @@ impl<R: Runner> Conductor<'_, R> {
         Promise::Long(Box::new(LongJob { work, node, steps, handle: Some(handle) }))
     }
 
+    /// Waits for a job. Returns false if it was abandoned.
+    pub(super) fn settle(&mut self, key: u64) -> bool {
+        if !self.jobs.get(key).is_some_and(|job| matches!(job.result, Promise::Long(_))) {
+            return true;
+        }
+        self.since_look += super::conductor::REAL_JOB;
+        let settled = self.blocked_by(|Self { jobs, pool, .. }| {
+            let result = &mut jobs.get_mut(key)?.result;
+            if let Promise::Long(job) = result {
+                *result = Promise::Ready(job.wait(pool)?);
+            }
+            Some(())
+        });
+        settled.is_some()
+    }
+
+    /// Begins an abandoned job again, because the current event cannot end without it.
+    pub(super) fn repeat(&mut self, key: u64) -> Option<()> {
+        let entry = self.jobs.get_mut(key)?;
+        let Promise::Long(job) = &entry.result else { return None };
+        let open = entry.open.as_deref().map(Open::anew);
+        entry.open = open.clone().map(Box::new);
+        let (node, work) = (job.node, job.work.clone());
+        let result = self.begin_until(node, work, open, Arc::default());
+        self.jobs.get_mut(key).map(|entry| entry.result = result)
+    }
+
     /// Waits a moment if the next event ends a long job. Returns whether that event can happen.
     pub(super) fn is_first_event_ready(&mut self) -> bool {
         let Some(&Pending::JobDone { key, .. }) = self.heap.first() else { return true };
+        if !self.has_long_jobs {
+            return self.settle(key);
+        }
         let Some(Promise::Long(job)) = self.jobs.get(key).map(|job| &job.result) else { return true };
         let is_done = job.handle.as_ref().is_none_or(|handle| handle.is_done_within(SHOW_EVERY));
         if !is_done {

@@ -301,6 +301,9 @@ impl<'a, R: Runner> Conductor<'a, R> {
             rules: Rules::new(plan, director),
             interrupt,
             has_long_jobs,
+            abandons_jobs: has_long_jobs
+                || learner.capabilities().user_code.is_some() && options.clock == Clock::Virtual,
+            must_restart: false,
             traces: Traces::new(plan),
             trace: Chain::default(),
             now: Time::ZERO,

@@ -61,7 +61,11 @@ impl Learners {
         match slot {
             Some(slot) => {
                 let mut made = slot.lock().unwrap_or_else(PoisonError::into_inner);
-                made.get_or_insert_with(make).clone()
+                let learner = made.get_or_insert_with(make).clone()?;
+                if learner.capabilities().user_code.is_some_and(|code| code.serves_one_run()) {
+                    *made = None;
+                }
+                Ok(learner)
             }
             None => make(),
         }

@@ -48,12 +48,27 @@ pub(super) struct Written {
     pub(super) uplink: Option<String>,
 }
 
+/// Whether the default policy would ask the user's code for gradients that it cannot give.
+fn refuses_sync(cx: &Resolver<'_>) -> bool {
+    let (file, Some(host)) = (cx.file, &cx.registry.host) else { return false };
+    let is_decided = ["training.update", "training.freeze"].iter().any(|key| cx.source.has(key))
+        || file.tiers.iter().any(|(name, tier)| {
+            tier.update.is_some() || tier.optimizer.is_some() || name != "global" && tier.policy.is_some()
+        });
+    let component = match &file.learner {
+        _ if is_decided => return false,
+        Some(learner) => learner.resolve(cx.registry).map(|(_, choice)| ("learners", choice)),
+        None => file.model.resolve(cx.registry).map(|(_, choice)| ("models", choice)),
+    };
+    component.is_ok_and(|(table, choice)| host.lacks_gradients(table, &choice))
+}
+
 impl Written {
     pub(super) fn read(cx: &mut Resolver<'_>, keys: &[String]) -> Result<Self, UserError> {
         let file = cx.file;
-        let sync = Pick::text("sync");
-        let (policy, path) = find(file, keys, "policy", |t| t.policy.as_ref())
-            .unwrap_or((&sync, format!("tiers.{}.policy", keys[0])));
+        let named = find(file, keys, "policy", |t| t.policy.as_ref());
+        let default = Pick::text(if named.is_none() && refuses_sync(cx) { "fedavg" } else { "sync" });
+        let (policy, path) = named.unwrap_or((&default, format!("tiers.{}.policy", keys[0])));
         let (mut composition, policy) =
             cx.build(policy, &path).map_err(|error| explain_missing_python(policy, error))?;
         let algorithm = Algorithm::of(&composition);
