@@ -3,6 +3,7 @@
 use super::{At, Law, LawRow, World};
 use hcddl_domain::NodeId;
 use hcddl_plan::plan::Role;
+use hcddl_protocol::node::kinds::FAILED;
 use hcddl_protocol::node::{Commit, Effect, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +60,8 @@ impl Law for Barrier<'_> {
                 round.alive.remove(child);
                 round.disturbed = DISTURBED;
             }
+            // To a policy, a client whose job failed leaves and joins again.
+            Event::Received { message, .. } if message.kind == FAILED => round.disturbed = DISTURBED,
             Event::Start if at.now > hcddl_domain::Time::ZERO => round.disturbed = DISTURBED,
             _ => {}
         }

@@ -5,7 +5,7 @@ use super::{At, Law, LawRow, World};
 use hcddl_domain::{Era, Message, NodeId, Progress};
 use hcddl_plan::plan::Role;
 use hcddl_protocol::node::Event;
-use hcddl_protocol::node::kinds::{ASSIGN, READY, UPDATE};
+use hcddl_protocol::node::kinds::{ASSIGN, FAILED, READY, UPDATE};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {
@@ -93,6 +93,11 @@ impl Law for Clocks<'_> {
 
     fn delivered(&mut self, at: At, from: NodeId, message: &Message) -> Result<(), String> {
         let Progress { clock, era } = message.head.detail.into();
+        // To a policy, a client whose job failed leaves and joins again.
+        if message.kind == FAILED && self.counted.get(&(at.node, from)) == Some(&era) {
+            self.counted.remove(&(at.node, from));
+            self.came.insert((at.node, from));
+        }
         if message.kind == UPDATE && self.counted.get(&(at.node, from)) == Some(&era) {
             let new = match self.said.get(&(at.node, from)) {
                 None if self.again.contains(&at.node) => 1,
