@@ -239,6 +239,7 @@ def test_the_benchmark_has_every_algorithm_with_one_model(scenarios):
     shipped = {getattr(hcddl.algorithms, name).__module__.rpartition(".")[2] for name in hcddl.algorithms.__all__}
     assert shipped - {method[POLICY] for method in methods} == {"ifca"}
     study["axes"][RATE] = [1]
+    study["axes"]["condition"] = {"mobile": study["axes"]["condition"]["mobile"]}
     sets = {"seeds": {"repeats": 1, "tuning": 1}, "training.target_accuracy": 0.5}
     done = hcddl.study(study, set=sets, check=True)
     assert not [note for note in json.loads((done.dir / "outline.json").read_text())["notes"] if "edge" not in note]

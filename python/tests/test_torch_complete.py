@@ -154,7 +154,8 @@ def test_one_output_is_a_number_or_a_logit(loss, target, metric, score):
 @pytest.mark.parametrize(("options", "layer"), [({}, "head"), ({"personal_layers": ["batch_norm"]}, "norm")])
 def test_personal_models_differ_in_their_personal_layer(fit, options, layer):
     changes = {"tiers.global.policy": {"name": "fedper", **options}, "evaluation.own_models": True}
-    run = simulate(changes=changes | {"evaluation.metrics": ["loss", "accuracy"]}, fit=fit)
+    with pytest.warns(hcddl.HcddlWarning, match="leaves out the clients' personal models"):
+        run = simulate(changes=changes | {"evaluation.metrics": ["loss", "accuracy"]}, fit=fit)
     first, second = (run.state_dict(client=name) for name in ("worker1", "worker2"))
     assert {name.split(".")[0] for name in first if not torch.equal(first[name], second[name])} == {layer}
     expected = outputs_of(run, client="worker2").argmax(1).tolist()

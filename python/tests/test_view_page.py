@@ -169,7 +169,7 @@ def test_a_study_opens_with_its_winner_and_a_search_is_one_row(page, tmp_path):
     page.get_by_role("link", name="rates").click()
     expect(page.locator(".answer")).to_contain_text("bold wins")
     expect(page.get_by_alt_text("final accuracy against optimizer")).to_have_js_property("naturalWidth", 880)
-    expect(page.get_by_text("A line is the median of up to 3 seeds")).to_be_visible()
+    expect(page.get_by_text("A line is the mean of up to 3 seeds")).to_be_visible()
 
 
 def test_clusters_collapse_and_open_on_a_narrow_dark_screen(page, tmp_path):

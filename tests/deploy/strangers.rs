@@ -78,7 +78,10 @@ fn strangers_on_the_same_machine_get_nothing_from_any_port() {
         }
     }
     run.wait(children.into_iter().map(|(_, child)| child).collect());
-    let written = fs::metadata(run.dir.path().join("global.txt")).unwrap().len() - before;
+    let log = fs::read_to_string(run.dir.path().join("global.txt")).unwrap();
+    // `-v` also traces each commit.
+    let written: usize =
+        log[before as usize..].lines().filter(|line| !line.contains("global commit")).map(str::len).sum();
     assert!(written < 20_000, "3000 strangers cost {written} bytes of log\n{}", run.logs());
     assert_eq!(run.gather().summary.commits, 400);
 }

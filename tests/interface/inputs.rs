@@ -65,6 +65,8 @@ fn scenario_keys_are_accepted() {
     assert_accepted(recorded("keys.txt").concat().lines(), |line| {
         match (is_unknown(line), is_unknown(&format!("{line}_misspelt"))) {
             (true, _) => Err("unknown".into()),
+            // A learner's own metric can have any name, so the parser cannot know a misspelling.
+            (false, false) if line.starts_with("evaluation.best=") => Ok(()),
             (false, false) => Err("a misspelling passes too, so this check proves nothing".into()),
             (false, true) => Ok(()),
         }
