@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import importlib
+import io
 import os
 import pickle
 import random
@@ -19,6 +20,7 @@ import traceback
 import warnings
 import weakref
 from collections.abc import Callable, Iterator
+from types import CodeType
 from typing import Any
 
 import numpy as np
@@ -199,7 +201,23 @@ def _spawned(descriptor: int) -> None:
 def _can_fork() -> bool:
     # With a GPU present, autograd starts threads that a forked process lacks.
     torch = sys.modules.get("torch")
-    return sys.platform == "linux" and not (torch and torch.cuda.device_count())
+    return sys.platform == "linux" and not (torch and getattr(torch, "accelerator", torch.cuda).device_count())
+
+
+def by_value(thing: Any) -> bytes:
+    """As `cloudpickle.dumps`, but code keeps the name of its file, which a traceback needs."""
+    base = importlib.import_module("cloudpickle").Pickler
+
+    def reduce(code: CodeType) -> tuple[Any, ...]:
+        return _code_in_file, (code.co_filename, *base.dispatch_table[CodeType](code))
+
+    pickler = type("Pickler", (base,), {"dispatch_table": {**base.dispatch_table, CodeType: reduce}})
+    pickler(file := io.BytesIO()).dump(thing)
+    return file.getvalue()
+
+
+def _code_in_file(name: str, make: Callable[..., CodeType], arguments: tuple[Any, ...]) -> CodeType:
+    return make(*arguments).replace(co_filename=name)
 
 
 def _reopen_streams() -> None:
@@ -301,7 +319,7 @@ class Process:
 def new_process(handler: Callable[..., Any], fork: bool) -> Process:
     """`fork` says whether the handler survives a fork."""
     with _generators:
-        given = handler if fork and _can_fork() else importlib.import_module("cloudpickle").dumps(handler)
+        given = handler if fork and _can_fork() else by_value(handler)
     return Process(given)
 
 

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from . import _hcddl
 from ._errors import HcddlError
+from ._jobs import by_value
 from ._own_code import is_installed, is_shipped, own_modules, source_files
 
 PREFIX = "hcddl_components_"
@@ -33,7 +34,7 @@ def write_module(words: list[str], folder: Path) -> str:
         kind, name, make, *_ = component
         try:
             if name in words or not (kind in _LARGE or is_shipped(make)):
-                pickles.append(importlib.import_module("cloudpickle").dumps(component))
+                pickles.append(by_value(component))
         except Exception as error:
             imports = os.environ.get("HCDDL_PYTHON", "").replace(",", " ").split()
             if name in words and not imports:

@@ -56,7 +56,7 @@ for full_name in torch._C._dispatch_get_all_op_names():
     is_view = packet in ("t", "transpose", "slice", "select", "expand", "split_with_sizes", "unsqueeze", "squeeze")
     if space == "aten" and (
         is_view
-        or packet in ("copy_", "sum", "mean")
+        or packet in ("copy_", "sum", "mean", "abs", "arange", "linspace", "eye", "stack", "logical_not", "logsumexp")
         or torch._C._dispatch_has_kernel_for_dispatch_key(full_name, "CPU")
     ):
         op = getattr(getattr(torch.ops.aten, packet), overload or "default")

@@ -55,7 +55,7 @@ CASES = {
 def results(device, given, options):
     learner = hcddl.torch.learner(**{"module": network, "data": data, **given}, test=data, device=device)
     scenario = {"topology": "flat(2)", "training": {"rounds": 3}}
-    run = hcddl.simulate(scenario, learner=learner, check=True, **options)
+    run = hcddl.simulate(scenario, learner=learner, check=True, threads=1, **options)
     return run.state_dict(), run.summary.metrics, run.predict(x[:3]).to_pydict()
 
 
