@@ -99,7 +99,7 @@ fn room(read: &dyn Fn(&Path) -> Option<String>) -> (u64, &'static str) {
         1024 * on_disk.filter_map(|line| line.split_whitespace().nth(2)?.parse::<u64>().ok()).sum::<u64>();
     let limits = [
         (field("/proc/meminfo", "MemTotal:").map(|total| total * 1024 + swap), "this machine"),
-        (cgroup_limit(read).map(|limit| limit.saturating_add(swap)), "the cgroup's limit"),
+        (cgroup_limit(read, swap), "the cgroup's limit"),
         (field("/proc/self/limits", "Max address space"), "`ulimit -v`"),
         (field("/proc/self/limits", "Max data size"), "`ulimit -d`"),
     ];
@@ -108,15 +108,23 @@ fn room(read: &dyn Fn(&Path) -> Option<String>) -> (u64, &'static str) {
     (limit.saturating_sub(field("/proc/self/status", "RssAnon:").unwrap_or(0) * 1024), source)
 }
 
-fn cgroup_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
+/// With as much of the machine's swap as the group may use.
+fn cgroup_limit(read: &dyn Fn(&Path) -> Option<String>, swap: u64) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
-    let limit = |line: &str| -> Option<u64> {
-        let (root, group, file) = match line.strip_prefix("0::/") {
-            Some(group) => ("/sys/fs/cgroup", group, "memory.max"),
-            None => ("/sys/fs/cgroup/memory", line.split_once(":memory:/")?.1, "memory.limit_in_bytes"),
-        };
+    let least = |root: &str, group: &str, file: &str| {
         let files = Path::new(group).ancestors().map(|group| Path::new(root).join(group).join(file));
-        files.filter_map(|file| read(&file)?.trim().parse().ok()).min()
+        files.filter_map(|file| read(&file)?.trim().parse::<u64>().ok()).min()
+    };
+    let limit = |line: &str| -> Option<u64> {
+        if let Some(group) = line.strip_prefix("0::/") {
+            let [memory, own_swap] =
+                ["memory.max", "memory.swap.max"].map(|file| least("/sys/fs/cgroup", group, file));
+            return Some(memory?.saturating_add(swap.min(own_swap.unwrap_or(swap))));
+        }
+        let group = line.split_once(":memory:/")?.1;
+        let [memory, both] = ["memory.limit_in_bytes", "memory.memsw.limit_in_bytes"]
+            .map(|file| least("/sys/fs/cgroup/memory", group, file));
+        Some(memory?.saturating_add(swap).min(both.unwrap_or(u64::MAX)))
     };
     groups.lines().filter_map(limit).min()
 }
